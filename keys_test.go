@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -59,10 +60,10 @@ func TestKeys(t *testing.T) {
 	var asked []rules.KeysQuery
 	list := func(ctx context.Context, b rules.Backend, q rules.KeysQuery) (rules.KeysPage, core.Result, error) {
 		asked = append(asked, q)
-		if r := b.Do(ctx, &core.Request{Op: core.OpGet, Key: core.NewKey("a")}, q.Timeout); r.Code != contract.CodeOK {
+		if r := b.Do(ctx, &core.Request{Op: core.OpGet, Key: kvstore.NewKey("a")}, q.Timeout); r.Code != contract.CodeOK {
 			t.Errorf("a read of the list: %v", r.Code)
 		}
-		if st := b.Status(); st.Self != "n1" || b.Refuses(0, core.OpList, core.Key{}, time.Second) != contract.CodeOK {
+		if st := b.Status(); st.Self != "n1" || b.Refuses(0, core.OpList, kvstore.Key{}, time.Second) != contract.CodeOK {
 			t.Errorf("the backend of the list is %s", st.Self)
 		}
 		switch q.Cursor {

@@ -29,6 +29,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/space"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -248,7 +249,7 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 		o.Buckets = c.Metrics.Buckets
 	}
 	if c.Sync == SyncInterval {
-		o.Runtime.Durability = core.NoSync
+		o.Runtime.Durability = kvstore.NoSync
 	}
 	n := &o.Runtime.Node
 	n.Zone, n.Datacentre, n.Weight = c.Zone, c.Datacentre, c.Weight

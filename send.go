@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/wholenode"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -154,7 +155,7 @@ func within(ctx context.Context, timeout time.Duration) time.Duration {
 }
 
 // failure returns the error of a request for a key, and what a guarded key has if the caller wants to know that.
-func (s sender) failure(ctx context.Context, q *calls.Request, key core.Key, r *core.Result) (out calls.Result, e *Error) {
+func (s sender) failure(ctx context.Context, q *calls.Request, key kvstore.Key, r *core.Result) (out calls.Result, e *Error) {
 	e = failed(ctx, q.Op.Base(), *r)
 	if r.Code == contract.CodeStopped {
 		e.Cause = s.Err()
@@ -169,7 +170,7 @@ func (s sender) failure(ctx context.Context, q *calls.Request, key core.Key, r *
 }
 
 // resultOf converts the result of a request for a key that has succeeded.
-func resultOf(q *calls.Request, key core.Key, r *core.Result) (out calls.Result, _ *Error) {
+func resultOf(q *calls.Request, key kvstore.Key, r *core.Result) (out calls.Result, _ *Error) {
 	wantsContext := q.Remember != nil
 	switch q.Op {
 	case core.OpGet:
@@ -319,7 +320,7 @@ func (b backend) Do(ctx context.Context, q *core.Request, timeout time.Duration)
 }
 
 // Refuses implements rules.Backend. Do refuses requests.
-func (backend) Refuses(core.Connection, core.Op, core.Key, time.Duration) contract.Code {
+func (backend) Refuses(core.Connection, core.Op, kvstore.Key, time.Duration) contract.Code {
 	return contract.CodeOK
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/request"
 )
 
@@ -38,8 +39,8 @@ func withCondition(c request.Condition) Option {
 // those that a Redis client sees in the database with this number.
 func WithDatabase(n int) Option {
 	return func(o *options) {
-		if n < 1 || n > core.MaxDatabase {
-			o.Reject(fmt.Errorf("the database is %d; guarded keys are in databases 1 to %d", n, core.MaxDatabase))
+		if n < 1 || n > kvstore.MaxDatabase {
+			o.Reject(fmt.Errorf("the database is %d; guarded keys are in databases 1 to %d", n, kvstore.MaxDatabase))
 		}
 		o.Database = uint8(n)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/bench"
 )
 
@@ -102,9 +102,9 @@ func (c *command) measureRows() error {
 			return err
 		}
 	}
-	restore := func(n int, key func(int) core.Key) func() error {
+	restore := func(n int, key func(int) kvstore.Key) func() error {
 		return func() error {
-			keys := make([]core.Key, n)
+			keys := make([]kvstore.Key, n)
 			for i := range keys {
 				keys[i] = key(i)
 			}
@@ -116,9 +116,9 @@ func (c *command) measureRows() error {
 		flags = []string{"--encryption-key-file", c.keyFile}
 	}
 	err := m.withCluster(flags,
-		restore(l.keys, func(i int) core.Key { return core.NewKey(keyOf(i)) }), timeRefill(&keys),
-		restore(c.rows, func(i int) core.Key {
-			return core.NewCollection(partitions, rowCaller{rows: c.rows}.collectionOf(i)).Row([]byte(keyOf(i)))
+		restore(l.keys, func(i int) kvstore.Key { return kvstore.NewKey(keyOf(i)) }), timeRefill(&keys),
+		restore(c.rows, func(i int) kvstore.Key {
+			return kvstore.NewCollection(partitions, rowCaller{rows: c.rows}.collectionOf(i)).Row([]byte(keyOf(i)))
 		}),
 		func() error { return l.addRowCosts(r, rowCaller{m.dynamo, c.rows}) }, timeRefill(&all))
 	if err == nil {

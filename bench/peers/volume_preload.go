@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/ops/bench"
@@ -18,9 +18,9 @@ const keysPerLine = 1_000_000
 
 // preload restores the keys that puts will not write. It sends them in the order of a backup.
 func (m *moves) preload() error {
-	keys := make([]core.Key, max(0, m.keys-volumePuts))
+	keys := make([]kvstore.Key, max(0, m.keys-volumePuts))
 	for i := range keys {
-		keys[i] = core.NewKey(keyOf(i))
+		keys[i] = kvstore.NewKey(keyOf(i))
 	}
 	return m.restoreKeys(keys)
 }
@@ -38,11 +38,11 @@ func (l load) newValue(rng *rand.Rand) []byte {
 }
 
 // restoreKeys restores keys with new values.
-func (m *moves) restoreKeys(keys []core.Key) error {
+func (m *moves) restoreKeys(keys []kvstore.Key) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	slices.SortFunc(keys, core.Key.Compare)
+	slices.SortFunc(keys, kvstore.Key.Compare)
 	ctx, cancel := m.stepContext()
 	defer cancel()
 	status, err := m.cluster[0].Status(ctx)

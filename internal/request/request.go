@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -123,5 +124,5 @@ func (q *Request[_, _, _]) DatabaseOrNone() uint8 {
 	if !q.Op.IsGuarded() {
 		return 0
 	}
-	return cmp.Or(q.Database, core.DefaultDatabase)
+	return cmp.Or(q.Database, kvstore.DefaultDatabase)
 }

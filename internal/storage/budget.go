@@ -1,16 +1,16 @@
 package storage
 
-import "github.com/dynamo-kv/dynamo/internal/model/core"
+import "github.com/dynamo-kv/dynamo/internal/model/kvstore"
 
 // Budget compares the pairs that a scan has returned with its limit. All engines use
 // it, so that a limit means the same for each of them.
 type Budget struct {
-	limit core.Limit
-	taken core.Limit
+	limit kvstore.Limit
+	taken kvstore.Limit
 }
 
 // NewBudget returns the budget of a new scan.
-func NewBudget(l core.Limit) Budget { return Budget{limit: l} }
+func NewBudget(l kvstore.Limit) Budget { return Budget{limit: l} }
 
 // Take counts one returned pair.
 func (b *Budget) Take(key, value []byte) {

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Errors of engines and of Open. Use errors.Is to compare them.
@@ -39,7 +39,7 @@ var (
 // Engine is an ordered key-value store of bytes. Any number of goroutines may call its
 // methods concurrently.
 //
-// Get and Scan are described in core.Store. Get returns core.ErrNotFound without
+// Get and Scan are described in kvstore.Store. Get returns kvstore.ErrNotFound without
 // wrapping it. An empty value is not a missing key. A nil key is the empty key. As the
 // end of a scan, nil means the end of the store.
 //
@@ -49,17 +49,17 @@ var (
 // returns one pair. next is the first key that was not returned, or nil if there is
 // none in the range. f may call Get, Scan and Commit, but not Close.
 type Engine interface {
-	core.Store
+	kvstore.Store
 
 	// Commit applies the writes of the batch in order, as one atomic change. Get and Scan
 	// see them when Commit returns, even if the batch fails later.
 	//
 	// The engine calls done exactly once, from any goroutine, maybe before Commit returns.
 	// The argument of done is one of these:
-	//   - nil: the batch has the requested durability. With core.Sync, the batch survives a
+	//   - nil: the batch has the requested durability. With kvstore.Sync, the batch survives a
 	//     crash of the machine, and so do all batches whose Commit returned before this call.
-	//     An empty batch with core.Sync can be used to sync the earlier ones. With
-	//     core.NoSync, a crash keeps any prefix of the batches in commit order.
+	//     An empty batch with kvstore.Sync can be used to sync the earlier ones. With
+	//     kvstore.NoSync, a crash keeps any prefix of the batches in commit order.
 	//   - ErrClosed: the engine is closed, and the batch is not applied.
 	//   - an error that wraps ErrFull: the batch needs more memory than the engine may use,
 	//     and is not applied. A batch that does not increase the memory is never refused.
@@ -68,7 +68,7 @@ type Engine interface {
 	// If one goroutine commits several batches, their done functions are called in the same
 	// order. done must not block, and must not use the engine.
 	//
-	// Only engines whose Driver has Ingests accept core.Bulk, for batches that are not empty and delete nothing. Such a batch
+	// Only engines whose Driver has Ingests accept kvstore.Bulk, for batches that are not empty and delete nothing. Such a batch
 	// becomes durable after all earlier ones, and completes in any order with later ones. Until it is durable, each call that
 	// touches a key between its first and its last one waits. No other goroutine may commit such keys during the call.
 	//
@@ -77,7 +77,7 @@ type Engine interface {
 	//
 	// After Commit returns, the caller may reuse the slice batch. The keys and values in
 	// it must not change any more.
-	Commit(batch []core.Write, d core.Durability, done func(error))
+	Commit(batch []kvstore.Write, d kvstore.Durability, done func(error))
 
 	// Stats returns counters and sizes. They are zero after Close.
 	Stats() Stats
@@ -90,7 +90,7 @@ type Engine interface {
 }
 
 // Commit commits a batch to an engine, and waits for its completion.
-func Commit(e Engine, d core.Durability, batch ...core.Write) error {
+func Commit(e Engine, d kvstore.Durability, batch ...kvstore.Write) error {
 	done := make(chan error, 1)
 	e.Commit(batch, d, func(err error) { done <- err })
 	return <-done
@@ -121,7 +121,7 @@ type Stats struct {
 	// ReusableBytes is the part of DiskBytes that the engine overwrites with new data, and never returns to the file system.
 	ReusableBytes int64
 	MemoryBytes   int64  // size of data and caches in memory
-	Headroom      int64  // sum of core.Write.Headroom; only engines that are not durable know it
+	Headroom      int64  // sum of kvstore.Write.Headroom; only engines that are not durable know it
 	Commits       uint64 // batches
 	Fsyncs        uint64 // synced files and directories
 	// FsyncTimes is the histogram of their durations, with the bounds of

@@ -1,11 +1,11 @@
 package storage
 
-import "github.com/dynamo-kv/dynamo/internal/model/core"
+import "github.com/dynamo-kv/dynamo/internal/model/kvstore"
 
 // Kept has the files with the keys that an engine has discarded because of damage. They stay until the caller gives them up.
 // Only one goroutine at a time may use them.
 type Kept struct {
-	core.Discarded
+	kvstore.Discarded
 	// Folder has the files. If an operator removes it, Each finds nothing.
 	Folder string
 	// Remove removes the files.
@@ -17,7 +17,7 @@ type Kept struct {
 // DecodeDiscarded returns options whose hooks Discard and OnKept see decoded pairs. It is for the layers above an engine.
 func (o Options) DecodeDiscarded(decode func(storedKey, storedValue []byte) (key, value []byte, err error)) Options {
 	if discard := o.Discard; discard != nil {
-		o.Discard = func(e Engine, d core.Discarded) (core.Lost, error) { return discard(e, d.Through(decode)) }
+		o.Discard = func(e Engine, d kvstore.Discarded) (kvstore.Lost, error) { return discard(e, d.Through(decode)) }
 	}
 	if report := o.OnKept; report != nil {
 		o.OnKept = func(k *Kept) error {

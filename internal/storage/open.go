@@ -10,7 +10,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/osutil/oserr"
 	"github.com/dynamo-kv/dynamo/internal/osutil/shell"
 )
@@ -193,9 +193,9 @@ func newLockedEngine(e Engine, lock io.Closer) Engine {
 	return &lockedEngine{Engine: e, close: sync.OnceValue(func() error { return cmp.Or(e.Close(), lock.Close()) })}
 }
 
-// GetEach implements core.EachGetter.
+// GetEach implements kvstore.EachGetter.
 func (l *lockedEngine) GetEach(keys [][]byte, f func(i int, value []byte, err error) bool) {
-	core.GetEach(l.Engine, keys, f)
+	kvstore.GetEach(l.Engine, keys, f)
 }
 
 // Close closes the engine, and then unlocks the directory.

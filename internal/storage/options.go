@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage/keyfile"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -50,7 +50,7 @@ type Options struct {
 	// CacheBytes is the size of the block cache, for engines that have one. 0 means
 	// DefaultCacheBytes.
 	CacheBytes int64
-	// ContinuedBytes is the total size of the values that the caller keeps in memory to continue them (core.Write.Kept).
+	// ContinuedBytes is the total size of the values that the caller keeps in memory to continue them (kvstore.Write.Kept).
 	// The log of pebble makes space for them.
 	ContinuedBytes int64
 	// Cores is the number of cores that may commit at a time. Pebble runs enough background work in parallel to keep up with them.
@@ -76,7 +76,7 @@ type Options struct {
 	// an engine that still has them, and it must not read them. It makes the consequences
 	// durable, and returns the ranges to remove, which include the damaged ones. After a
 	// crash it is called again. If it returns an error, the engine opens with the damage.
-	Discard func(e Engine, damaged core.Discarded) (core.Lost, error)
+	Discard func(e Engine, damaged kvstore.Discarded) (kvstore.Lost, error)
 	// OnKept, if not nil, is called by Open if the engine keeps the files of discarded keys. Its error is that of Open.
 	OnKept func(*Kept) error
 	// Salvage, if not nil, says that an operator accepts damage. Each failed read of a table then counts as damage. Unless
@@ -117,7 +117,7 @@ type Driver struct {
 	Durable bool
 	// Compresses reports whether the engine compresses records if Options.Compress is set.
 	Compresses bool
-	// Ingests reports whether the engine accepts core.Bulk.
+	// Ingests reports whether the engine accepts kvstore.Bulk.
 	Ingests bool
 	// Need estimates how many bytes of disk space the engine needs for itself: for its
 	// logs, and to reclaim the space of replaced data.

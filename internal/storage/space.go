@@ -7,7 +7,7 @@ import (
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -18,18 +18,18 @@ var ErrRoomUnknown = errors.New("the free space is unknown")
 // Room returns how much space is left for an engine that Open has opened with these
 // options. For a durable engine this is the free space of the file system, otherwise
 // the rest of Options.MemoryBytes.
-func Room(o Options, e Engine, drivers ...Driver) (core.SpaceReport, error) {
+func Room(o Options, e Engine, drivers ...Driver) (kvstore.SpaceReport, error) {
 	driver, err := o.driver(drivers)
 	if err != nil {
-		return core.SpaceReport{}, err
+		return kvstore.SpaceReport{}, err
 	}
 	if !driver.Durable {
 		if o.MemoryBytes == 0 {
-			return core.SpaceReport{}, ErrRoomUnknown
+			return kvstore.SpaceReport{}, ErrRoomUnknown
 		}
 		stats := e.Stats()
 		limit, taken := uint64(o.MemoryBytes), uint64(stats.MemoryBytes+stats.Headroom)
-		return core.SpaceReport{Left: limit - min(taken, limit), Total: limit, KeepsHeadroom: true}, nil
+		return kvstore.SpaceReport{Left: limit - min(taken, limit), Total: limit, KeepsHeadroom: true}, nil
 	}
 	if o.FS == nil {
 		o.FS = vfs.OS()
@@ -37,11 +37,11 @@ func Room(o Options, e Engine, drivers ...Driver) (core.SpaceReport, error) {
 	usage, err := o.FS.GetDiskUsage(o.Dir)
 	switch {
 	case errors.Is(err, pebblevfs.ErrUnsupported), errors.Is(err, syscall.ENOSYS), err == nil && usage.TotalBytes == 0:
-		return core.SpaceReport{}, ErrRoomUnknown
+		return kvstore.SpaceReport{}, ErrRoomUnknown
 	case err != nil:
-		return core.SpaceReport{}, fmt.Errorf("cannot get the free disk space of %s: %w", o.Dir, err)
+		return kvstore.SpaceReport{}, fmt.Errorf("cannot get the free disk space of %s: %w", o.Dir, err)
 	}
-	report := core.SpaceReport{Left: usage.AvailBytes, Total: usage.TotalBytes, Need: driver.Need}
+	report := kvstore.SpaceReport{Left: usage.AvailBytes, Total: usage.TotalBytes, Need: driver.Need}
 	if driver.Reuses {
 		report.Reusable = uint64(e.Stats().ReusableBytes)
 	}

@@ -8,7 +8,7 @@ import (
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -25,11 +25,11 @@ func (m fixedUsage) GetDiskUsage(string) (pebblevfs.DiskUsage, error) { return m
 
 func TestRoomOnADisk(t *testing.T) {
 	driver := storage.Driver{Name: "some", Durable: true, Need: 7}
-	room := func(fs vfs.FS) (core.SpaceReport, error) {
+	room := func(fs vfs.FS) (kvstore.SpaceReport, error) {
 		return storage.Room(storage.Options{Engine: "some", Dir: t.TempDir(), FS: fs}, nil, driver)
 	}
 	got, err := room(fixedUsage{usage: pebblevfs.DiskUsage{AvailBytes: 30, TotalBytes: 100, UsedBytes: 60}})
-	if want := (core.SpaceReport{Left: 30, Total: 100, Need: 7}); err != nil || got != want {
+	if want := (kvstore.SpaceReport{Left: 30, Total: 100, Need: 7}); err != nil || got != want {
 		t.Errorf("%+v, %v; want %+v", got, err, want)
 	}
 	if got, err := room(nil); err != nil || got.Left > got.Total || got.Total == 0 {
@@ -51,13 +51,13 @@ func TestRoomInMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e.Commit([]core.Write{{Key: []byte("k"), Value: make([]byte, 99), Headroom: 50}}, core.Sync, func(err error) {
+	e.Commit([]kvstore.Write{{Key: []byte("k"), Value: make([]byte, 99), Headroom: 50}}, kvstore.Sync, func(err error) {
 		if err != nil {
 			t.Error(err)
 		}
 	})
 	got, err := storage.Room(o, e, memory.Driver())
-	if taken := uint64(e.Stats().MemoryBytes); err != nil || got != (core.SpaceReport{Left: 1000 - taken - 50, Total: 1000, KeepsHeadroom: true}) {
+	if taken := uint64(e.Stats().MemoryBytes); err != nil || got != (kvstore.SpaceReport{Left: 1000 - taken - 50, Total: 1000, KeepsHeadroom: true}) {
 		t.Errorf("%+v, %v with %d bytes in use", got, err, taken)
 	}
 	o.MemoryBytes = 0

@@ -14,8 +14,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 )
 
@@ -23,7 +23,7 @@ import (
 func backupRecords() []backup.Record {
 	written, expires := time.Now().Add(-time.Hour).UnixNano(), time.Now().Add(time.Hour).UnixNano()
 	record := func(key string, values ...[]byte) backup.Record {
-		r := backup.Record{Key: core.NewKey(key), Digest: 1}
+		r := backup.Record{Key: kvstore.NewKey(key), Digest: 1}
 		for i, data := range values {
 			r.Values = append(r.Values, backup.Value{Data: data, Timestamp: written + int64(i), Expires: expires * int64(i%2)})
 		}

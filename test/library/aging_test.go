@@ -18,7 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
@@ -189,11 +189,11 @@ func (a *aging) restAndMeasure() []agingSize {
 func (a *aging) records(n *dynamo.Node) (records, controlBytes int) {
 	engine := testaccess.Service(n).Parts().Engine
 	for from := []byte{0}; from != nil; {
-		from = must(engine.Scan(from, []byte{0xff}, core.Limit{Keys: 1024, Bytes: 1 << 20}, func(key, value []byte) bool {
-			if _, isJournal := core.ParseJournalKey(key); !isJournal { // the journal overwrites itself in laps
+		from = must(engine.Scan(from, []byte{0xff}, kvstore.Limit{Keys: 1024, Bytes: 1 << 20}, func(key, value []byte) bool {
+			if _, isJournal := kvstore.ParseJournalKey(key); !isJournal { // the journal overwrites itself in laps
 				records++
 			}
-			if core.IsControlKey(key) {
+			if kvstore.IsControlKey(key) {
 				controlBytes += len(value)
 			}
 			return true

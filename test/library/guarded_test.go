@@ -19,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/store"
@@ -155,7 +156,7 @@ func TestGuardedSetIsNoValue(t *testing.T) {
 	onBothGuarded(t, func(t *testing.T, s store.GuardedStore, n *dynamo.Node) {
 		ctx, g := t.Context(), s.Guarded("k")
 		set := &core.Guarded{Database: 1, Write: core.GuardedWrite{Value: core.GuardedValue{Type: types.Set, Data: []byte("members")}}}
-		r := must(testaccess.Service(n).Do(ctx, &core.Request{Op: core.OpGuardedWrite, Key: core.NewKey("k"), Guarded: set}, time.Minute))(t)
+		r := must(testaccess.Service(n).Do(ctx, &core.Request{Op: core.OpGuardedWrite, Key: kvstore.NewKey("k"), Guarded: set}, time.Minute))(t)
 		wantError(t, errorOf(g.Get(ctx)), store.ErrWrongType, "Redis")
 		wantError(t, errorOf(g.Change(ctx, increment)), store.ErrWrongType)
 		wantGuarded(t, g, "v", must(g.Put(ctx, []byte("v"), store.IfVersion(r.Guarded.Version)))(t))

@@ -30,6 +30,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/httpjson"
@@ -70,7 +71,7 @@ func startCertified(t *testing.T, a *tlstest.Authority, c *dynamo.Config, ids ..
 func batchOf(from, to string) []byte {
 	var enc wire.Encoder
 	return bytes.Clone(enc.Encode(0, []core.Envelope{{
-		From: id.Node(from), To: id.Node(to), Deadline: time.Second, Msg: &core.Read{Key: core.NewKey("k")},
+		From: id.Node(from), To: id.Node(to), Deadline: time.Second, Msg: &core.Read{Key: kvstore.NewKey("k")},
 	}}, func(size int) []byte { return make([]byte, size) }))
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
@@ -44,7 +45,7 @@ func writeStamps(t *testing.T, o storage.Options, record []byte) {
 		t.Fatal(err)
 	}
 	done := make(chan error, 1)
-	engine.Commit([]core.Write{{Key: core.ControlKey("stamps"), Value: record}}, core.Sync, func(err error) { done <- err })
+	engine.Commit([]kvstore.Write{{Key: kvstore.ControlKey("stamps"), Value: record}}, kvstore.Sync, func(err error) { done <- err })
 	if err := errors.Join(<-done, engine.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +146,7 @@ func TestOldDiskIsSetAside(t *testing.T) {
 	if found := aside(); len(found) != 1 {
 		t.Errorf("the directories with old data are %v, want one", found)
 	}
-	own := testaccess.Service(restored).Parts().Runtime.Do(t.Context(), &core.Request{Op: core.OpInspect, Key: core.NewKey("k")}, time.Minute)
+	own := testaccess.Service(restored).Parts().Runtime.Do(t.Context(), &core.Request{Op: core.OpInspect, Key: kvstore.NewKey("k")}, time.Minute)
 	for _, v := range own.Set.Live() {
 		if string(v.Data) == "old" {
 			t.Error("the node still has a value of its old disk")

@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/tcpframes"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
@@ -126,7 +127,7 @@ func TestReadOfLargeSet(t *testing.T) {
 		data[i] = byte(i) // so that all values differ
 		set, _ = set.Put(version.Clock{}, version.Actor{Node: "n9", Epoch: version.Epoch{Seq: 1}}, version.Write{Data: data[i:][:id.MaxValueBytes]})
 	}
-	apply := &core.Apply{Key: core.NewKey(key), Set: set}
+	apply := &core.Apply{Key: kvstore.NewKey(key), Set: set}
 	if reply, code := testaccess.Service(nodes[1]).Parts().Runtime.Ask(t.Context(), "n9", apply.Key, apply, patience); code != contract.CodeOK {
 		t.Fatalf("the set is not stored: %v, %v", reply, code)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/migrate"
 	"github.com/dynamo-kv/dynamo/internal/ops/salvage"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -160,14 +161,14 @@ func TestScrubbingFindsLostRecords(t *testing.T) {
 				own(t, h.node, "k")
 			}
 			parts := testaccess.Service(h.node).Parts()
-			lost := []core.Write{{Key: core.NewKey("k").Data(), Delete: true}}
-			_, err := parts.Engine.Scan(nil, nil, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(key, _ []byte) bool {
-				if _, kind, _, ok := core.ParseRowIndexKey(key); ok && kind == core.RowPage {
-					lost = append(lost, core.Write{Key: key, Delete: true})
+			lost := []kvstore.Write{{Key: kvstore.NewKey("k").Data(), Delete: true}}
+			_, err := parts.Engine.Scan(nil, nil, kvstore.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(key, _ []byte) bool {
+				if _, kind, _, ok := kvstore.ParseRowIndexKey(key); ok && kind == kvstore.RowPage {
+					lost = append(lost, kvstore.Write{Key: key, Delete: true})
 				}
 				return true
 			})
-			if err = errors.Join(err, storage.Commit(parts.Engine, core.Sync, lost...)); err != nil || len(lost) != 2 {
+			if err = errors.Join(err, storage.Commit(parts.Engine, kvstore.Sync, lost...)); err != nil || len(lost) != 2 {
 				t.Fatalf("%d records are removed: %v", len(lost), err)
 			}
 			l.pass(90 * time.Second)

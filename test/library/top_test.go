@@ -29,6 +29,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -201,7 +202,7 @@ func (l *lab) holdKey(key string) {
 	l.t.Helper()
 	do := func(op core.Op, key string, step core.GuardedStep) (stamp uint64) {
 		step.ID = 7
-		q := &core.Request{Op: op, Key: core.NewKey(key), Guarded: &core.Guarded{Database: 1, Step: &step}}
+		q := &core.Request{Op: op, Key: kvstore.NewKey(key), Guarded: &core.Guarded{Database: 1, Step: &step}}
 		r := testaccess.Service(l.hosts[0].node).Parts().Runtime.Do(l.t.Context(), q, 10*time.Second)
 		if r.Code != contract.CodeOK && r.Code != contract.CodeNotFound {
 			l.t.Fatalf("%+v: %v", step, r.Code)
@@ -211,7 +212,7 @@ func (l *lab) holdKey(key string) {
 	last := key + "-last"
 	do(core.OpGuardedWrite, key, core.GuardedStep{
 		Kind: core.HoldStep, Stamp: do(core.OpGuardedGet, key, core.GuardedStep{}), Writes: true,
-		Last: core.NewKey(last), LastStamp: do(core.OpGuardedGet, last, core.GuardedStep{}),
+		Last: kvstore.NewKey(last), LastStamp: do(core.OpGuardedGet, last, core.GuardedStep{}),
 	})
 }
 

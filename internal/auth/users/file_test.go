@@ -10,6 +10,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/osutil/textfile"
 )
 
@@ -135,9 +136,9 @@ func TestEdit(t *testing.T) {
 	}
 	err := Edit(link, func(f *File) error {
 		u := *f.Find("ann")
-		u.Rights = Rights{core.RightWrite: {{core.AllDatabases, "a b"}}}
+		u.Rights = Rights{core.RightWrite: {{kvstore.AllDatabases, "a b"}}}
 		f.Set(&u)
-		f.Set(&User{Name: "eve", Rights: Rights{core.RightRead: {{core.AllDatabases, ""}}}})
+		f.Set(&User{Name: "eve", Rights: Rights{core.RightRead: {{kvstore.AllDatabases, ""}}}})
 		if !f.Remove("bob") || f.Remove("nobody") {
 			t.Error("the wrong user was removed")
 		}

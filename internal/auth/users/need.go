@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Need says what a client must be allowed to do to make a request.
@@ -14,12 +15,12 @@ type Need struct {
 	all    bool         // the rights must be for all keys, and not only for those of the request
 	// databases are those in which the client needs the rights. The zero value stands for all, so a server that does not call In
 	// cannot grant too much.
-	databases core.Databases
+	databases kvstore.Databases
 }
 
 // In returns the need for a request that uses only one database, which is 0 for ordinary keys and rows.
 func (n Need) In(database uint8) Need {
-	n.databases = core.OnlyDatabase(database)
+	n.databases = kvstore.OnlyDatabase(database)
 	return n
 }
 

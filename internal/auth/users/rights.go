@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Rights has the grants of each right, sorted by their databases.
@@ -18,12 +19,12 @@ type Rights [core.Rights][]grant
 
 // grant covers the keys with a prefix in some databases. The empty prefix stands for all keys.
 type grant struct {
-	databases core.Databases
+	databases kvstore.Databases
 	prefix    string
 }
 
 // databasesOf returns the databases in which a right covers a key, or all keys that begin with a prefix.
-func (r *Rights) databasesOf(right core.Right, keys string) (covered core.Databases) {
+func (r *Rights) databasesOf(right core.Right, keys string) (covered kvstore.Databases) {
 	for _, g := range r[right] {
 		if strings.HasPrefix(keys, g.prefix) {
 			covered |= g.databases
@@ -61,11 +62,11 @@ func (r *Rights) add(text string) (err error) {
 	if right == core.Rights {
 		return fmt.Errorf("%s is not a right; write read, write or admin for all keys, or add prefixes or databases, as in read=cart/,user/ or write@2", shown)
 	}
-	databases := core.AllDatabases
+	databases := kvstore.AllDatabases
 	if hasDatabases {
 		var ok bool
-		if databases, ok = core.ParseDatabases(databaseList); !ok {
-			return fmt.Errorf("%s: the databases must be numbers or ranges between 0 and %d, as in write@2 or read@0,4-6", shown, core.MaxDatabase)
+		if databases, ok = kvstore.ParseDatabases(databaseList); !ok {
+			return fmt.Errorf("%s: the databases must be numbers or ranges between 0 and %d, as in write@2 or read@0,4-6", shown, kvstore.MaxDatabase)
 		}
 	}
 	prefixes := []string{""}
@@ -112,9 +113,9 @@ func (r *Rights) String() string {
 	return strings.Join(texts, " ")
 }
 
-func format(right core.Right, databases core.Databases, prefixes []string) string {
+func format(right core.Right, databases kvstore.Databases, prefixes []string) string {
 	head := right.String()
-	if databases != core.AllDatabases {
+	if databases != kvstore.AllDatabases {
 		head += "@" + databases.String()
 	}
 	if slices.Contains(prefixes, "") {

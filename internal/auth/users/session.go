@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Client is what a client says about itself.
@@ -115,10 +116,10 @@ func (s *Session) Check(ctx context.Context, n Need, keys string) error {
 	if s.err != nil {
 		return s.err
 	}
-	needed := cmp.Or(n.databases, core.AllDatabases)
+	needed := cmp.Or(n.databases, kvstore.AllDatabases)
 	if n.all {
 		keys = ""
-		needed = core.AllDatabases
+		needed = kvstore.AllDatabases
 	}
 	for _, right := range n.rights {
 		if s.user.Rights.databasesOf(right, keys)&needed != needed {
@@ -175,14 +176,14 @@ func parseAuthorization(text string) (credentials.Credentials, error) {
 }
 
 // lacks returns the error of a request that needs another right.
-func (u *User) lacks(right core.Right, needed core.Databases, keys string) error {
+func (u *User) lacks(right core.Right, needed kvstore.Databases, keys string) error {
 	what, has := "for all keys", u.Rights.String()
 	if keys != "" {
 		what = "for " + shorten(escape(keys))
 	}
 	switch {
 	case u.Rights.databasesOf(right, keys) == 0: // the database is not the reason
-	case needed == core.AllDatabases:
+	case needed == kvstore.AllDatabases:
 		what += " in all databases"
 	default:
 		what += " in database " + needed.String()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -26,7 +27,7 @@ func foreground(t *testing.T, all []*member, length time.Duration) []time.Durati
 			for i := c; time.Now().Before(end); i += callers {
 				began := time.Now()
 				r := all[c%2].Do(t.Context(), &core.Request{
-					Op: core.OpPut, Key: core.NewKey(fmt.Appendf(nil, "foreground-%d", i%997)), Value: []byte("v"),
+					Op: core.OpPut, Key: kvstore.NewKey(fmt.Appendf(nil, "foreground-%d", i%997)), Value: []byte("v"),
 					Options: core.Options{Overwrite: true, W: 3},
 				}, 2*time.Second)
 				if r.Outcome != core.Written {

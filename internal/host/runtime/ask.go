@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -73,7 +74,7 @@ func isOutside(e *core.Envelope) bool { return e.Req.Machine() == core.MachineOu
 //
 // If there is no reply, the code says why. The message may still have been executed, unless the
 // code is CodeNotReady or CodeOverloaded.
-func (r *Runtime) Ask(ctx context.Context, from id.Node, key core.Key, m core.Message, timeout time.Duration) (core.Message, contract.Code) {
+func (r *Runtime) Ask(ctx context.Context, from id.Node, key kvstore.Key, m core.Message, timeout time.Duration) (core.Message, contract.Code) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	deadline := r.clock.mono() + timeout
@@ -88,7 +89,7 @@ func (r *Runtime) Ask(ctx context.Context, from id.Node, key core.Key, m core.Me
 	}
 }
 
-func (r *Runtime) askOnce(ctx context.Context, from id.Node, key core.Key, m core.Message, deadline time.Duration) (core.Message, contract.Code) {
+func (r *Runtime) askOnce(ctx context.Context, from id.Node, key kvstore.Key, m core.Message, deadline time.Duration) (core.Message, contract.Code) {
 	v := r.view.Load()
 	l := v.ReadLayout()
 	if l == nil {

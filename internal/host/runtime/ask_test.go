@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -24,28 +25,28 @@ func setOf(data string) version.Siblings {
 
 // ask calls Ask on the first node.
 func (c *cluster) ask(key string, m core.Message) (core.Message, contract.Code) {
-	return c.nodes[0].Ask(c.t.Context(), name(0), core.NewKey(key), m, 2*time.Second)
+	return c.nodes[0].Ask(c.t.Context(), name(0), kvstore.NewKey(key), m, 2*time.Second)
 }
 
 func TestAskIsAnsweredByThisNodeAlone(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		c.network.Isolate("n1")
-		if m, code := c.ask("k", &core.Apply{Key: core.NewKey("k"), Set: setOf("v")}); code != contract.CodeOK {
+		if m, code := c.ask("k", &core.Apply{Key: kvstore.NewKey("k"), Set: setOf("v")}); code != contract.CodeOK {
 			t.Fatalf("an apply: %#v, %v", m, code)
 		} else if _, ok := m.(*core.Applied); !ok {
 			t.Errorf("an apply is answered with %#v", m)
 		}
-		if m, _ := c.ask("k", &core.Read{Key: core.NewKey("k")}); !m.(*core.ReadReply).Set.Equal(setOf("v")) {
+		if m, _ := c.ask("k", &core.Read{Key: kvstore.NewKey("k")}); !m.(*core.ReadReply).Set.Equal(setOf("v")) {
 			t.Errorf("a read is answered with %+v", m)
 		}
-		if m, _ := c.ask("l", &core.Hint{Key: core.NewKey("l"), Set: setOf("w"), Owner: "n4"}); m == nil {
+		if m, _ := c.ask("l", &core.Hint{Key: kvstore.NewKey("l"), Set: setOf("w"), Owner: "n4"}); m == nil {
 			t.Errorf("a hint has no answer")
 		}
-		if m, _ := c.ask("k", &core.Apply{Key: core.NewKey("k"), Set: setOf("other bytes")}); m.(*core.Refused).Why != core.RefusedInvalid {
+		if m, _ := c.ask("k", &core.Apply{Key: kvstore.NewKey("k"), Set: setOf("other bytes")}); m.(*core.Refused).Why != core.RefusedInvalid {
 			t.Errorf("equal dots with different bytes are answered with %#v", m)
 		}
-		if r := c.nodes[1].Do(t.Context(), &core.Request{Op: core.OpInspect, Key: core.NewKey("k")}, time.Second); r.Code != contract.CodeNotFound {
+		if r := c.nodes[1].Do(t.Context(), &core.Request{Op: core.OpInspect, Key: kvstore.NewKey("k")}, time.Second); r.Code != contract.CodeNotFound {
 			t.Errorf("another node has stored it: %+v", r)
 		}
 	})
@@ -59,7 +60,7 @@ type heldEngine struct {
 	done []func()
 }
 
-func (s *heldEngine) Commit(batch []core.Write, d core.Durability, done func(error)) {
+func (s *heldEngine) Commit(batch []kvstore.Write, d kvstore.Durability, done func(error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.hold {
@@ -92,14 +93,14 @@ func TestAskWaitsUntilItIsDurable(t *testing.T) {
 		disk.mu.Lock()
 		disk.hold = true
 		disk.mu.Unlock()
-		if m, code := c.ask("k", &core.Apply{Key: core.NewKey("k"), Set: setOf("v")}); m != nil || code != contract.CodeTimeout {
+		if m, code := c.ask("k", &core.Apply{Key: kvstore.NewKey("k"), Set: setOf("v")}); m != nil || code != contract.CodeTimeout {
 			t.Errorf("an apply that is not durable is answered with %#v, %v", m, code)
 		}
 		if sum, code := c.nodes[0].Sum(t.Context(), 0, ^ring.Position(0), 0, time.Second); code != contract.CodeTimeout {
 			t.Errorf("the sum of data that is not durable is %+v, %v", sum, code)
 		}
 		disk.release()
-		if m, code := c.ask("k", &core.Apply{Key: core.NewKey("k"), Set: setOf("v")}); code != contract.CodeOK {
+		if m, code := c.ask("k", &core.Apply{Key: kvstore.NewKey("k"), Set: setOf("v")}); code != contract.CodeOK {
 			t.Errorf("a repeated apply: %#v, %v", m, code)
 		}
 		if sum, code := c.nodes[0].Sum(t.Context(), 0, ^ring.Position(0), 0, time.Second); code != contract.CodeOK || sum.Sum == (core.TreeHash{}) {
@@ -113,7 +114,7 @@ func TestSumListsARange(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		const keys = 3000
 		for i := range keys {
-			if _, code := c.ask(fmt.Sprint("key-", i), &core.Apply{Key: core.NewKey(fmt.Append(nil, "key-", i)), Set: setOf("v")}); code != contract.CodeOK {
+			if _, code := c.ask(fmt.Sprint("key-", i), &core.Apply{Key: kvstore.NewKey(fmt.Append(nil, "key-", i)), Set: setOf("v")}); code != contract.CodeOK {
 				t.Fatal(code)
 			}
 		}
@@ -149,7 +150,7 @@ func TestPeersDoNotAnswerAsks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		req := core.NewReqID(core.MaxShards-1, core.MachineOutside, 1, 1)
-		for _, m := range []core.Message{&core.Applied{}, &core.Apply{Key: core.NewKey("k"), Set: setOf("v")}, &core.GossipReply{}, &core.Gossip{}} {
+		for _, m := range []core.Message{&core.Applied{}, &core.Apply{Key: kvstore.NewKey("k"), Set: setOf("v")}, &core.GossipReply{}, &core.Gossip{}} {
 			_, isReply := m.(*core.Applied)
 			c.nodes[0].Deliver(&core.Envelope{
 				From: "n1", To: "n1", Cluster: c.nodes[0].Status().Cluster, Req: req, Reply: isReply, Deadline: core.Never, Msg: m,
@@ -157,7 +158,7 @@ func TestPeersDoNotAnswerAsks(t *testing.T) {
 		}
 		c.nodes[0].Process()
 		synctest.Wait()
-		if r := c.nodes[0].Do(t.Context(), &core.Request{Op: core.OpInspect, Key: core.NewKey("k")}, time.Second); r.Code != contract.CodeNotFound {
+		if r := c.nodes[0].Do(t.Context(), &core.Request{Op: core.OpInspect, Key: kvstore.NewKey("k")}, time.Second); r.Code != contract.CodeNotFound {
 			t.Errorf("a peer's message with the ID of an Ask is executed: %+v", r)
 		}
 	})
@@ -168,7 +169,7 @@ func TestAskEnds(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		read := &core.Read{Key: core.NewKey("k")}
+		read := &core.Read{Key: kvstore.NewKey("k")}
 		for range 2000 { // more than maxAsks: a call that has ended frees its slot
 			if m, code := c.nodes[0].Ask(ctx, "n1", read.Key, read, time.Second); m == nil && code != contract.CodeTimeout {
 				t.Fatalf("a cancelled call ends with %v", code)

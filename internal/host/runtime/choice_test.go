@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -166,7 +167,7 @@ func TestFiguresOfSlowNode(t *testing.T) {
 		}
 		c.inCluster(t, late, func(cl *cluster) {
 			put := func(i int) {
-				r := cl.nodes[0].Do(cl.t.Context(), &core.Request{Op: core.OpPut, Key: core.NewKey(cl.foreign(i)), Value: []byte("v")}, 2*time.Second)
+				r := cl.nodes[0].Do(cl.t.Context(), &core.Request{Op: core.OpPut, Key: kvstore.NewKey(cl.foreign(i)), Value: []byte("v")}, 2*time.Second)
 				if r.Outcome != core.Written {
 					t.Errorf("put: %+v", r)
 				}

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -52,7 +53,7 @@ func (d forgetfulDisk) Get(key []byte) ([]byte, error) {
 	return value, err
 }
 
-func (d forgetfulDisk) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+func (d forgetfulDisk) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	time.Sleep(diskTime)
 	return d.Engine.Scan(from, to, limit, func(key, value []byte) bool {
 		d.read(key)
@@ -60,7 +61,7 @@ func (d forgetfulDisk) Scan(from, to []byte, limit core.Limit, f func(key, value
 	})
 }
 
-func (d forgetfulDisk) Commit(batch []core.Write, durability core.Durability, done func(error)) {
+func (d forgetfulDisk) Commit(batch []kvstore.Write, durability kvstore.Durability, done func(error)) {
 	d.mu.Lock()
 	for _, w := range batch {
 		d.used[string(w.Key)] = time.Now()
@@ -70,8 +71,8 @@ func (d forgetfulDisk) Commit(batch []core.Write, durability core.Durability, do
 }
 
 func (d forgetfulDisk) read(key []byte) {
-	_, _, _, named, _ := core.ParseDueKey(key)
-	if !core.IsDataKey(key) && !core.IsHintKey(key) && !core.IsGuardedKey(key) && len(named) == 0 {
+	_, _, _, named, _ := kvstore.ParseDueKey(key)
+	if !kvstore.IsDataKey(key) && !kvstore.IsHintKey(key) && !kvstore.IsGuardedKey(key) && len(named) == 0 {
 		return // a start reads a few records about each partition
 	}
 	d.mu.Lock()
@@ -149,13 +150,13 @@ func (c *coldCluster) write(ttl time.Duration) {
 			write := core.GuardedWrite{Value: core.GuardedValue{Type: types.Value, Data: value, Expires: expires, TTL: ttl}}
 			q = &core.Request{Op: core.OpGuardedWrite, Guarded: &core.Guarded{Database: 1, Write: write}}
 		}
-		q.Key = core.NewKey(fmt.Sprint(i))
+		q.Key = kvstore.NewKey(fmt.Sprint(i))
 		c.do(q)
 	}
 }
 
 func (c *coldCluster) get(i int) {
-	q := &core.Request{Op: core.OpGet, Key: core.NewKey(fmt.Sprint(i))}
+	q := &core.Request{Op: core.OpGet, Key: kvstore.NewKey(fmt.Sprint(i))}
 	if c.guarded {
 		q.Op, q.Guarded = core.OpGuardedGet, &core.Guarded{Database: 1}
 	}
@@ -187,7 +188,7 @@ func (c *coldCluster) list() {
 func (c *coldCluster) restore() {
 	var all [coldPartitions][]core.RestoredKey
 	for i := range coldKeys {
-		key := core.NewKey(fmt.Sprint("new", i))
+		key := kvstore.NewKey(fmt.Sprint("new", i))
 		p := c.members[0].Status().Layouts.Reading().At(key.Position())
 		all[p] = append(all[p], core.RestoredKey{Key: key, Writes: []version.Write{{ID: version.WriteID{1}, Data: []byte("v")}}})
 	}
@@ -227,8 +228,8 @@ func (c *coldCluster) expire() {
 }
 
 func (c *coldCluster) storedAtThird() (keys int) {
-	_, _ = c.members[2].store.Scan(nil, nil, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(key, _ []byte) bool {
-		if core.IsDataKey(key) || core.IsGuardedKey(key) {
+	_, _ = c.members[2].store.Scan(nil, nil, kvstore.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(key, _ []byte) bool {
+		if kvstore.IsDataKey(key) || kvstore.IsGuardedKey(key) {
 			keys++
 		}
 		return true

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
@@ -20,7 +21,7 @@ type blockedEngine struct {
 }
 
 func (h blockedEngine) Get(key []byte) ([]byte, error) {
-	if key[0] == core.NewKey("k").Data()[0] {
+	if key[0] == kvstore.NewKey("k").Data()[0] {
 		select {
 		case h.reads <- struct{}{}:
 		default:
@@ -90,7 +91,7 @@ func TestRefusedRequestsAreCounted(t *testing.T) {
 				t.Errorf("a put above the limit: %v", got.Code)
 			}
 		}
-		if n.Refuses(0, core.OpPut, core.NewKey("k"), time.Second) != contract.CodeOverloaded {
+		if n.Refuses(0, core.OpPut, kvstore.NewKey("k"), time.Second) != contract.CodeOverloaded {
 			t.Error("a put above the limit would be accepted")
 		}
 		got := n.Counters()
@@ -103,7 +104,7 @@ func TestRefusedRequestsAreCounted(t *testing.T) {
 		for range n.Queued().PeersLimit + more {
 			n.Deliver(&core.Envelope{
 				From: "n9", To: "n1", Cluster: st.Cluster, Stamp: st.Layouts.Stamp(), Partition: at, Deadline: time.Hour,
-				Msg: &core.Read{Key: core.NewKey("k")},
+				Msg: &core.Read{Key: kvstore.NewKey("k")},
 			})
 		}
 		n.Process()

@@ -12,8 +12,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -36,7 +36,7 @@ func (a *countingEngine) Get(key []byte) ([]byte, error) {
 func (a *countingEngine) reads(key string) int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.keys[string(core.NewKey(key).Data())]
+	return a.keys[string(kvstore.NewKey(key).Data())]
 }
 
 // TestDamageReachesItsShard checks that a lost record is reported only to the shard that owns
@@ -50,7 +50,7 @@ func TestDamageReachesItsShard(t *testing.T) {
 		}
 		engine := &countingEngine{Engine: store, keys: make(map[string]int)}
 		damage := runtime.NewDamage(4)
-		damage.Found(core.NewKey("before").Data())
+		damage.Found(kvstore.NewKey("before").Data())
 		r, err := runtime.New(runtime.Options{
 			Engine: engine, Damage: damage, Logger: slog.New(slog.DiscardHandler),
 			Connect: func(h runtime.Handler, mono func() time.Duration) (runtime.Transport, error) {
@@ -72,14 +72,14 @@ func TestDamageReachesItsShard(t *testing.T) {
 		if n := engine.reads("before"); n != 1 {
 			t.Errorf("%d shards have checked the record that was found before the layout; want 1", n)
 		}
-		damage.Found(core.NewKey("after").Data())
+		damage.Found(kvstore.NewKey("after").Data())
 		synctest.Wait()
 		if n := engine.reads("after"); n != 1 {
 			t.Errorf("%d shards have checked the record that was found after the layout; want 1", n)
 		}
 		built := r.Status().Trees.Built
 		for i := range 100_000 {
-			damage.Found(core.NewKey(fmt.Append(nil, i)).Data())
+			damage.Found(kvstore.NewKey(fmt.Append(nil, i)).Data())
 		}
 		time.Sleep(5 * time.Second)
 		if n := r.Status().Trees.Built - built; n < 32 {

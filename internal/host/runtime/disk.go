@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -36,24 +37,24 @@ func newWatchedEngine(e Engine) *watchedEngine {
 	return w
 }
 
-// Get implements core.Store.
+// Get implements kvstore.Store.
 func (w *watchedEngine) Get(key []byte) ([]byte, error) {
 	defer w.reads.end(w.reads.begin())
 	return w.engine.Get(key)
 }
 
-// GetEach implements core.EachGetter. Each key counts as a read of its own.
+// GetEach implements kvstore.EachGetter. Each key counts as a read of its own.
 func (w *watchedEngine) GetEach(keys [][]byte, f func(i int, value []byte, err error) bool) {
 	group := w.reads.begin()
-	core.GetEach(w.engine, keys, func(i int, value []byte, err error) bool {
+	kvstore.GetEach(w.engine, keys, func(i int, value []byte, err error) bool {
 		group = w.reads.renew(group)
 		return f(i, value, err)
 	})
 	w.reads.end(group)
 }
 
-// Scan implements core.Store. Each pair counts as a read of its own.
-func (w *watchedEngine) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+// Scan implements kvstore.Store. Each pair counts as a read of its own.
+func (w *watchedEngine) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	group := w.reads.begin()
 	next, err := w.engine.Scan(from, to, limit, func(key, value []byte) bool {
 		group = w.reads.renew(group)
@@ -64,7 +65,7 @@ func (w *watchedEngine) Scan(from, to []byte, limit core.Limit, f func(key, valu
 }
 
 // Commit implements Engine. A commit runs until the engine calls done.
-func (w *watchedEngine) Commit(batch []core.Write, d core.Durability, done func(error)) {
+func (w *watchedEngine) Commit(batch []kvstore.Write, d kvstore.Durability, done func(error)) {
 	group := w.commits.begin()
 	w.engine.Commit(batch, d, func(err error) {
 		w.commits.end(group)
@@ -177,4 +178,4 @@ func (r *Runtime) StorageStats() storage.Stats {
 }
 
 // Sync begins to sync all earlier commits. The engine itself reports a failure.
-func (r *Runtime) Sync() { r.engine.Commit(nil, core.Sync, func(error) {}) }
+func (r *Runtime) Sync() { r.engine.Commit(nil, kvstore.Sync, func(error) {}) }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -36,12 +37,12 @@ func (e *faultyEngine) Get(key []byte) ([]byte, error) {
 	return e.Engine.Get(key)
 }
 
-func (e *faultyEngine) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+func (e *faultyEngine) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	e.block(e.fault.Load().scan)
 	return e.Engine.Scan(from, to, limit, f)
 }
 
-func (e *faultyEngine) Commit(batch []core.Write, d core.Durability, done func(error)) {
+func (e *faultyEngine) Commit(batch []kvstore.Write, d kvstore.Durability, done func(error)) {
 	e.block(e.fault.Load().commit)
 	e.Engine.Commit(batch, d, done)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -24,7 +25,7 @@ func TestDrain(t *testing.T) {
 		}
 		c := tunedCluster(t, 1, wrap, func(o *node.Options) { o.N, o.Coordinator.R, o.Coordinator.W = 1, 1, 1 })
 		n := c.nodes[0]
-		put := &core.Request{Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true}}
+		put := &core.Request{Op: core.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true}}
 		slow.hold()
 		result := make(resultChannel, 1)
 		n.Enqueue(put, time.Minute, result)

@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -36,7 +37,7 @@ func TestEnqueue(t *testing.T) {
 		results := make(chan core.Result, 100)
 		begin := func(op core.Op, i int) {
 			c.nodes[0].Enqueue(&core.Request{
-				Op: op, Key: core.NewKey(fmt.Append(nil, i)), Value: fmt.Append(nil, i), Options: core.Options{Overwrite: op == core.OpPut},
+				Op: op, Key: kvstore.NewKey(fmt.Append(nil, i)), Value: fmt.Append(nil, i), Options: core.Options{Overwrite: op == core.OpPut},
 			}, 2*time.Second, resultChannel(results))
 			c.nodes[0].Process()
 		}
@@ -93,14 +94,14 @@ func BenchmarkRequest(b *testing.B) {
 	b.Run("do", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			r.Do(context.Background(), &core.Request{Op: core.OpInspect, Key: core.NewKey(key)}, time.Second)
+			r.Do(context.Background(), &core.Request{Op: core.OpInspect, Key: kvstore.NewKey(key)}, time.Second)
 		}
 	})
 	b.Run("enqueue", func(b *testing.B) {
 		results := make(resultChannel, 1)
 		b.ReportAllocs()
 		for b.Loop() {
-			r.Enqueue(&core.Request{Op: core.OpInspect, Key: core.NewKey(key)}, time.Second, results)
+			r.Enqueue(&core.Request{Op: core.OpInspect, Key: kvstore.NewKey(key)}, time.Second, results)
 			r.Process()
 			<-results
 		}

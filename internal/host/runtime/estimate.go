@@ -8,8 +8,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -27,15 +27,15 @@ const (
 
 // keyCount is the latest estimate of the number of keys that this node stores.
 type keyCount struct {
-	latest   [core.MaxDatabase + 1]atomic.Uint64 // by database; 0 has the ordinary keys
-	counting atomic.Bool                         // the next estimate is under way
-	due      time.Time                           // when the next estimate may begin; used by the one that has set counting
+	latest   [kvstore.MaxDatabase + 1]atomic.Uint64 // by database; 0 has the ordinary keys
+	counting atomic.Bool                            // the next estimate is under way
+	due      time.Time                              // when the next estimate may begin; used by the one that has set counting
 }
 
 // byDatabase has a number of keys for each database.
-type byDatabase [core.MaxDatabase + 1]uint64
+type byDatabase [kvstore.MaxDatabase + 1]uint64
 
-// keyRange is core.DataRange or core.GuardedRange.
+// keyRange is kvstore.DataRange or kvstore.GuardedRange.
 type keyRange func(first, last ring.Position) (from, to []byte)
 
 // StoredKeys estimates how many keys this node stores in each database. The first one has the ordinary keys.
@@ -56,8 +56,8 @@ func (r *Runtime) countKeys(done chan<- struct{}) (began bool) {
 	}
 	start := time.Now()
 	began = !start.Before(r.keys.due) && r.reads.background.add(0, func(bool) {
-		ordinary, err := r.estimateKeys(core.DataRange)
-		others, othersErr := r.estimateKeys(core.GuardedRange)
+		ordinary, err := r.estimateKeys(kvstore.DataRange)
+		others, othersErr := r.estimateKeys(kvstore.GuardedRange)
 		if err == nil && othersErr == nil { // otherwise the engine has failed, which stops the node
 			for database := range r.keys.latest {
 				r.keys.latest[database].Store(ordinary[database] + others[database])
@@ -108,7 +108,7 @@ func (r *Runtime) estimateKeys(in keyRange) (keys byDatabase, err error) {
 func (r *Runtime) sampleKeys(in keyRange, first ring.Position, count *byDatabase) (end ring.Position, whole bool, err error) {
 	from, to := in(first, ^ring.Position(0))
 	now := time.Now().UnixNano()
-	next, err := r.engine.Scan(from, to, core.Limit{Keys: sampleKeys, Bytes: sampleBytes}, func(key, value []byte) bool {
+	next, err := r.engine.Scan(from, to, kvstore.Limit{Keys: sampleKeys, Bytes: sampleBytes}, func(key, value []byte) bool {
 		if database, exists := databaseOf(key, value, now); exists {
 			count[database]++
 		}
@@ -117,19 +117,19 @@ func (r *Runtime) sampleKeys(in keyRange, first ring.Position, count *byDatabase
 	if err != nil || next == nil {
 		return ^ring.Position(0), true, err
 	}
-	return core.DataPosition(next), false, nil
+	return kvstore.DataPosition(next), false, nil
 }
 
 // databaseOf returns the database of a record, and whether its key has a value. Rows do not count, because a few
 // collections would spoil the samples.
 func databaseOf(key, record []byte, now int64) (database uint8, exists bool) {
-	if !core.IsGuardedKey(key) {
+	if !kvstore.IsGuardedKey(key) {
 		set, err := replica.StoredSet(record)
-		return 0, err == nil && expiry.Exists(set, now) && !core.IsRowRecord(key)
+		return 0, err == nil && expiry.Exists(set, now) && !kvstore.IsRowRecord(key)
 	}
 	_, _, v, err := guarded.Inspect(record)
-	database = core.GuardedKeyAt(key).Database()
-	return database, err == nil && database <= core.MaxDatabase && v.Exists() && (v.Expires == 0 || v.Expires > now)
+	database = kvstore.GuardedKeyAt(key).Database()
+	return database, err == nil && database <= kvstore.MaxDatabase && v.Exists() && (v.Expires == 0 || v.Expires > now)
 }
 
 // owned returns how many partitions this node owns between two positions, with fractions at both ends.

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -17,7 +18,7 @@ import (
 // storeEngine is an engine with a fixed content.
 type storeEngine struct{ *coretest.Store }
 
-func (storeEngine) Commit([]core.Write, core.Durability, func(error)) {}
+func (storeEngine) Commit([]kvstore.Write, kvstore.Durability, func(error)) {}
 
 func (storeEngine) Stats() storage.Stats { return storage.Stats{} }
 
@@ -37,7 +38,7 @@ func TestKeysAreEstimated(t *testing.T) {
 		var out core.Out
 		want := 0
 		for i := range most {
-			key := core.NewKey(fmt.Sprint("key-", i))
+			key := kvstore.NewKey(fmt.Sprint("key-", i))
 			if !l.Owns("n1", l.At(key.Position())) {
 				continue
 			}
@@ -49,7 +50,7 @@ func TestKeysAreEstimated(t *testing.T) {
 		store.Commit(out.Writes)
 		node := &Runtime{self: "n1", engine: newWatchedEngine(storeEngine{store})}
 		node.view.Store(&core.View{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}})
-		keys, err := node.estimateKeys(core.DataRange)
+		keys, err := node.estimateKeys(kvstore.DataRange)
 		got := keys[0]
 		if off := math.Abs(float64(got)/float64(want) - 1); err != nil || off > 0.2 || most < sampleKeys && got != uint64(want) {
 			t.Errorf("%d nodes: %d keys are estimated, %v; there are %d", nodes, got, err, want)

@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
@@ -19,10 +20,10 @@ type takeoverEngine struct {
 	writes atomic.Int64
 }
 
-func (e *takeoverEngine) Commit(batch []core.Write, d core.Durability, done func(error)) {
+func (e *takeoverEngine) Commit(batch []kvstore.Write, d kvstore.Durability, done func(error)) {
 	for _, w := range batch {
 		// Each start stores its incarnation in these two records, which does not keep an older release from opening the disk.
-		if !bytes.Equal(w.Key, core.ControlKey(stored.IdentityRecord)) && !bytes.Equal(w.Key, core.ControlKey(stored.IndexedRecord)) {
+		if !bytes.Equal(w.Key, kvstore.ControlKey(stored.IdentityRecord)) && !bytes.Equal(w.Key, kvstore.ControlKey(stored.IndexedRecord)) {
 			e.writes.Add(1)
 		}
 	}
@@ -48,7 +49,7 @@ func stoppedNode(t *testing.T, format core.Format) *takeoverEngine {
 	var out core.Out
 	stored.Write(&out, stored.DecisionsRecord, decided.AppendBinary(nil))
 	committed := make(chan error, 1)
-	e.Engine.Commit(out.Writes, core.Sync, func(err error) { committed <- err })
+	e.Engine.Commit(out.Writes, kvstore.Sync, func(err error) { committed <- err })
 	if err := <-committed; err != nil {
 		t.Fatal(err)
 	}

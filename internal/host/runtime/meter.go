@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -21,7 +22,7 @@ const (
 )
 
 // Meter measures the free space of the storage. It returns an error if that is not possible now.
-type Meter func() (core.SpaceReport, error)
+type Meter func() (kvstore.SpaceReport, error)
 
 // meter measures the free space, and decides when to measure it again.
 type meter struct {
@@ -35,7 +36,7 @@ type meter struct {
 func newMeter(measure Meter) meter { return meter{measure: measure, early: make(chan struct{}, 1)} }
 
 // count counts the bytes of a batch.
-func (m *meter) count(batch []core.Write) {
+func (m *meter) count(batch []kvstore.Write) {
 	if m.measure == nil {
 		return
 	}
@@ -54,7 +55,7 @@ func (m *meter) count(batch []core.Write) {
 
 // read measures the free space. ok is false if this has failed; the previous result then stays
 // valid.
-func (m *meter) read(logger *slog.Logger) (r core.SpaceReport, ok bool) {
+func (m *meter) read(logger *slog.Logger) (r kvstore.SpaceReport, ok bool) {
 	m.written.Store(0)
 	r, err := m.measure()
 	if err != nil {

@@ -26,6 +26,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
@@ -84,7 +85,7 @@ func (e *slowEngine) release() {
 	e.held = nil
 }
 
-func (e *slowEngine) Commit(batch []core.Write, d core.Durability, done func(error)) {
+func (e *slowEngine) Commit(batch []kvstore.Write, d kvstore.Durability, done func(error)) {
 	e.mu.Lock()
 	held := e.held
 	e.mu.Unlock()
@@ -282,7 +283,7 @@ func (w *watched) grows(by float64, series string, do func()) {
 
 // do sends a request through a node.
 func (w *watched) do(n int, op core.Op, key string, o core.Options, timeout time.Duration) core.Result {
-	q := &core.Request{Op: op, Key: core.NewKey(key), Options: o}
+	q := &core.Request{Op: op, Key: kvstore.NewKey(key), Options: o}
 	switch op { //nolint:exhaustive // the others have no value
 	case core.OpPut:
 		q.Value = []byte("v")
@@ -423,7 +424,7 @@ func (w *watched) dead() {
 func (w *watched) guarded() {
 	do := func(n int, op core.Op, key string, typ types.Type) core.Result {
 		g := &core.Guarded{Database: 1, Write: core.GuardedWrite{Value: core.GuardedValue{Type: typ}}}
-		return w.nodes[n].Do(w.t.Context(), &core.Request{Op: op, Key: core.NewKey(key), Guarded: g}, usual)
+		return w.nodes[n].Do(w.t.Context(), &core.Request{Op: op, Key: kvstore.NewKey(key), Guarded: g}, usual)
 	}
 	w.grows(keys, "dynamo_request_duration_seconds{op=guarded_write}", func() {
 		w.grows(keys, "dynamo_requests_total{op=guarded_get,status=ok}", func() {
@@ -627,7 +628,7 @@ func (w *watched) removal() {
 
 func (w *watched) deletes() {
 	long := &core.Request{
-		Op: core.OpPut, Key: core.NewKey("long"), Value: []byte("v"), Context: clockOf(20), HasContext: true, Options: core.Options{W: 3},
+		Op: core.OpPut, Key: kvstore.NewKey("long"), Value: []byte("v"), Context: clockOf(20), HasContext: true, Options: core.Options{W: 3},
 	}
 	w.want(contract.CodeOK, w.nodes[0].Do(w.t.Context(), long, usual))
 	for i := range keys {
@@ -670,8 +671,8 @@ func (w *watched) limits() {
 		})
 	})
 	w.grows(1, "dynamo_limits_hit_total{limit=clock_entries}", func() {
-		w.want(contract.CodeOK, w.owner("clock").Do(w.t.Context(), &core.Request{Op: core.OpPut, Key: core.NewKey("clock")}, usual))
-		q := &core.Request{Op: core.OpPut, Key: core.NewKey("clock"), Context: clockOf(id.MaxClockEntries), HasContext: true} // its context does not cover the stored version
+		w.want(contract.CodeOK, w.owner("clock").Do(w.t.Context(), &core.Request{Op: core.OpPut, Key: kvstore.NewKey("clock")}, usual))
+		q := &core.Request{Op: core.OpPut, Key: kvstore.NewKey("clock"), Context: clockOf(id.MaxClockEntries), HasContext: true} // its context does not cover the stored version
 		w.want(contract.CodeClockTooLong, w.owner("clock").Do(w.t.Context(), q, usual))
 	})
 }
@@ -694,20 +695,20 @@ func (w *watched) alarms() {
 	n := w.owner(key)
 	put := func(o core.Options, context version.Clock) core.Result {
 		return n.Do(w.t.Context(), &core.Request{
-			Op: core.OpPut, Key: core.NewKey(key), Value: []byte("v"), Context: context, HasContext: !context.IsEmpty(), Options: o,
+			Op: core.OpPut, Key: kvstore.NewKey(key), Value: []byte("v"), Context: context, HasContext: !context.IsEmpty(), Options: o,
 		}, usual)
 	}
 	w.want(contract.CodeOK, put(core.Options{Overwrite: true}, version.Clock{}))
-	held := n.Do(w.t.Context(), &core.Request{Op: core.OpInspect, Key: core.NewKey(key)}, usual).Set
+	held := n.Do(w.t.Context(), &core.Request{Op: core.OpInspect, Key: kvstore.NewKey(key)}, usual).Set
 	dot := held.Versions[0].Dot
 	w.grows(1, "dynamo_lost_data_total{}", func() {
 		put(core.Options{}, version.DotClock(version.Dot{Actor: dot.Actor, Counter: dot.Counter + 5}))
 	})
 	w.grows(1, "dynamo_conflicts_total{}", func() {
-		held = n.Do(w.t.Context(), &core.Request{Op: core.OpInspect, Key: core.NewKey(key)}, usual).Set
+		held = n.Do(w.t.Context(), &core.Request{Op: core.OpInspect, Key: kvstore.NewKey(key)}, usual).Set
 		forged := version.Siblings{Clock: held.Clock, Versions: slices.Clone(held.Versions)}
 		forged.Versions[0].Data = []byte("forged")
-		w.deliver(n, "n1", &core.Apply{Key: core.NewKey(key), Set: forged}, 0)
+		w.deliver(n, "n1", &core.Apply{Key: kvstore.NewKey(key), Set: forged}, 0)
 	})
 }
 

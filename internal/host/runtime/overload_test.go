@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -21,10 +22,10 @@ const step = 250 * time.Microsecond
 // So virtual time has loads that a node cannot handle.
 type busyEngine struct{ runtime.Engine }
 
-func (l busyEngine) Commit(batch []core.Write, d core.Durability, done func(error)) {
+func (l busyEngine) Commit(batch []kvstore.Write, d kvstore.Durability, done func(error)) {
 	keys := 0
 	for _, w := range batch {
-		if core.IsDataKey(w.Key) {
+		if kvstore.IsDataKey(w.Key) {
 			keys++
 		}
 	}
@@ -53,7 +54,7 @@ func (c *cluster) offer(rate int, warm time.Duration) (o offered) {
 			go func() {
 				defer cancel()
 				r := c.nodes[i%len(c.nodes)].Do(ctx, &core.Request{
-					Op: core.OpPut, Key: core.NewKey(fmt.Appendf(nil, "key-%d", i%5000)), Value: []byte("v"),
+					Op: core.OpPut, Key: kvstore.NewKey(fmt.Appendf(nil, "key-%d", i%5000)), Value: []byte("v"),
 					Options: core.Options{Overwrite: true},
 				}, timeout)
 				if !counts(at) {
@@ -145,7 +146,7 @@ func TestCallersThatWaitAreServed(t *testing.T) {
 				n := caller % len(c.nodes) // each has its own keys, because overwrites that meet need a second version
 				for i := range each {
 					results <- c.nodes[n].Do(t.Context(), &core.Request{
-						Op: core.OpPut, Key: core.NewKey(fmt.Appendf(nil, "key-%d-%d", n, (caller*each+i*7)%5000)), Value: []byte("v"),
+						Op: core.OpPut, Key: kvstore.NewKey(fmt.Appendf(nil, "key-%d-%d", n, (caller*each+i*7)%5000)), Value: []byte("v"),
 						Options: core.Options{Overwrite: true},
 					}, timeout)
 				}

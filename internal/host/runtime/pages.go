@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -22,7 +22,7 @@ const (
 // loop would decompress them again.
 type page struct {
 	from, to []byte
-	limit    core.Limit // without Borrows
+	limit    kvstore.Limit // without Borrows
 
 	pairs []pair
 	next  []byte
@@ -58,7 +58,7 @@ type pages struct {
 
 // spanOf returns the span of a store key, or of the bound of a range. ok is false for other records than those of keys.
 func spanOf(key []byte) (span int, ok bool) {
-	at, ok := core.PositionOf(key)
+	at, ok := kvstore.PositionOf(key)
 	return int(at >> (64 - spanBits)), ok
 }
 
@@ -95,7 +95,7 @@ func (ps *pages) put(p *page) {
 }
 
 // take removes and returns the page of a scan. It returns nil if there is none.
-func (ps *pages) take(from, to []byte, limit core.Limit) *page {
+func (ps *pages) take(from, to []byte, limit kvstore.Limit) *page {
 	limit.Borrows = false
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -114,7 +114,7 @@ func (ps *pages) remove(i int) {
 }
 
 // keepPage scans the engine, and keeps the result for Scan.
-func (s *shardStore) keepPage(from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte, err error) {
+func (s *shardStore) keepPage(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) (next []byte, err error) {
 	if _, ok := spanOf(from); !ok {
 		return s.scan(from, to, limit, f)
 	}

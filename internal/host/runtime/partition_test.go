@@ -9,13 +9,14 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // write puts a value through a node. It is a blind put, unless the options say otherwise.
 func (c *cluster) write(n int, key, value string, o core.Options) core.Result {
 	return c.nodes[n].Do(c.t.Context(), &core.Request{
-		Op: core.OpPut, Key: core.NewKey(key), Value: []byte(value), Options: o,
+		Op: core.OpPut, Key: kvstore.NewKey(key), Value: []byte(value), Options: o,
 	}, 2*time.Second)
 }
 
@@ -31,7 +32,7 @@ func values(r core.Result) []string {
 
 // own returns a node's own copy of a key.
 func (c *cluster) own(n int, key string) core.Result {
-	return c.nodes[n].Do(c.t.Context(), &core.Request{Op: core.OpInspect, Key: core.NewKey(key)}, 2*time.Second)
+	return c.nodes[n].Do(c.t.Context(), &core.Request{Op: core.OpInspect, Key: kvstore.NewKey(key)}, 2*time.Second)
 }
 
 // rejoined heals the network and waits until all nodes see each other alive and no hints are

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -21,7 +22,7 @@ func (e *oneKey) Get([]byte) ([]byte, error) { return []byte(e.value), nil }
 
 // TestPrefetchedRecords checks that a prefetched record is not used after the key was written.
 func TestPrefetchedRecords(t *testing.T) {
-	key := core.NewKey("k")
+	key := kvstore.NewKey("k")
 	for name, test := range map[string]struct {
 		before, written uint64 // batches that are durable at the prefetch, and that write the key
 		want            string
@@ -36,7 +37,7 @@ func TestPrefetchedRecords(t *testing.T) {
 			s.durable.Store(test.before)
 			s.fetch(core.PrefetchKeys(key.Data()), true)
 			engine.value = "new"
-			s.committing(test.written, []core.Write{{Key: key.Data()}})
+			s.committing(test.written, []kvstore.Write{{Key: key.Data()}})
 			for _, want := range []string{test.want, "new"} { // each prefetched record is used once
 				if got, err := s.Get(key.Data()); string(got) != want || err != nil {
 					t.Errorf("the record is %q, %v; want %q", got, err, want)
@@ -52,7 +53,7 @@ type slowEngine struct{ Engine }
 
 func (slowEngine) Get([]byte) ([]byte, error) {
 	time.Sleep(time.Second)
-	return nil, core.ErrNotFound
+	return nil, kvstore.ErrNotFound
 }
 
 func TestBackgroundReadsYieldToClients(t *testing.T) {
@@ -96,7 +97,7 @@ type twoKeys struct {
 	value string
 }
 
-func (e *twoKeys) Scan(_, _ []byte, _ core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+func (e *twoKeys) Scan(_, _ []byte, _ kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	if !f([]byte("a"), []byte(e.value)) {
 		return []byte("b"), nil
 	}
@@ -106,11 +107,11 @@ func (e *twoKeys) Scan(_, _ []byte, _ core.Limit, f func(key, value []byte) bool
 
 func TestPrefetchedPages(t *testing.T) {
 	const durable, middle = 3, 1 << 63
-	from, to := core.DataRange(middle, math.MaxUint64)
-	limit := core.Limit{Keys: 9, Bytes: 99}
+	from, to := kvstore.DataRange(middle, math.MaxUint64)
+	limit := kvstore.Limit{Keys: 9, Bytes: 99}
 	write := func(batch uint64, at ring.Position) func(*shardStore) {
-		key, _ := core.DataRange(at, at)
-		return func(s *shardStore) { s.committing(batch, []core.Write{{Key: append(key, 'k')}}) }
+		key, _ := kvstore.DataRange(at, at)
+		return func(s *shardStore) { s.committing(batch, []kvstore.Write{{Key: append(key, 'k')}}) }
 	}
 	for name, test := range map[string]struct {
 		meanwhile func(*shardStore)

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
@@ -67,7 +68,7 @@ func TestSlowDiskDoesNotBlockALoop(t *testing.T) {
 		defer disk.mu.Unlock()
 		again := 0
 		for i := range reads {
-			again += disk.reads[string(core.NewKey(fmt.Sprint("key ", i)).Data())] - 1
+			again += disk.reads[string(kvstore.NewKey(fmt.Sprint("key ", i)).Data())] - 1
 		}
 		if again > 0 {
 			t.Errorf("%d of %d records were read again from the engine", again, reads)
@@ -82,7 +83,7 @@ func TestCachedRecordsAreNotPrefetched(t *testing.T) {
 		disk := addNodeWithSlowDisk(t, c)
 		c.get(0, "one")
 		c.get(0, "another one") // now the node has noticed that the disk is slow
-		key := core.NewKey("k")
+		key := kvstore.NewKey("k")
 		c.get(0, "k")
 		if r := c.nodes[0].Do(t.Context(), &core.Request{Op: core.OpPut, Key: key}, time.Minute); r.Code != contract.CodeOK {
 			t.Fatalf("the put ends with %v", r.Code)
@@ -99,15 +100,15 @@ func TestCachedRecordsAreNotPrefetched(t *testing.T) {
 const testCollections, testRows = 100, 40
 
 // coldRows starts a node with collections, whose disk then becomes slow. It has no caches.
-func coldRows(t *testing.T, delay time.Duration) (c *cluster, collection func(int) core.Collection) {
+func coldRows(t *testing.T, delay time.Duration) (c *cluster, collection func(int) kvstore.Collection) {
 	c, disk := newCluster(t, 0, nil), &coldDisk{reads: map[string]int{}}
 	c.add(0, func(e runtime.Engine) runtime.Engine {
 		disk.Engine = e
 		return disk
 	})
 	await(t, c.nodes[0], func(s core.ClusterStatus) bool { return s.Serving })
-	collection = func(i int) core.Collection {
-		return core.NewCollection(c.nodes[0].Partitions(), fmt.Sprint("inbox/", i))
+	collection = func(i int) kvstore.Collection {
+		return kvstore.NewCollection(c.nodes[0].Partitions(), fmt.Sprint("inbox/", i))
 	}
 	for i := range testCollections * testRows {
 		c.putRow(collection(i / testRows).Row(fmt.Append(nil, i)))
@@ -165,8 +166,8 @@ func TestOverloadByRanges(t *testing.T) {
 }
 
 // readRows returns how many rows a range or the first step of a watch has.
-func readRows(t *testing.T, n *runtime.Runtime, c core.Collection, watch bool, timeout time.Duration) int {
-	q := &core.Request{Op: core.OpRange, List: &core.ListOptions{Rows: &core.RowRange{Collection: c}, Data: true}}
+func readRows(t *testing.T, n *runtime.Runtime, c kvstore.Collection, watch bool, timeout time.Duration) int {
+	q := &core.Request{Op: core.OpRange, List: &core.ListOptions{Rows: &kvstore.RowRange{Collection: c}, Data: true}}
 	if watch {
 		q = &core.Request{Op: core.OpWatch, Watch: &core.Watch{Collection: c}}
 	}
@@ -180,7 +181,7 @@ func readRows(t *testing.T, n *runtime.Runtime, c core.Collection, watch bool, t
 	}
 }
 
-func (c *cluster) putRow(row core.Key) {
+func (c *cluster) putRow(row kvstore.Key) {
 	c.t.Helper()
 	if r := c.nodes[0].Do(c.t.Context(), &core.Request{Op: core.OpPut, Key: row}, time.Minute); r.Code != contract.CodeOK {
 		c.t.Fatalf("the put ends with %v", r.Code)

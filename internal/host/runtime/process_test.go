@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
@@ -20,7 +21,7 @@ type gatedCommits struct {
 	arrived atomic.Int32
 }
 
-func (g *gatedCommits) Commit(batch []core.Write, d core.Durability, done func(error)) {
+func (g *gatedCommits) Commit(batch []kvstore.Write, d kvstore.Durability, done func(error)) {
 	if g.isShut.Load() {
 		g.arrived.Add(1)
 		<-g.opened
@@ -44,7 +45,7 @@ func TestLargeRoundRunsShardsInParallel(t *testing.T) {
 			gate.isShut.Store(true)
 			results := make(resultChannel, puts)
 			for i := range puts {
-				n.Enqueue(&core.Request{Op: core.OpPut, Key: core.NewKey(fmt.Append(nil, i)), Value: []byte("v")}, time.Second, results)
+				n.Enqueue(&core.Request{Op: core.OpPut, Key: kvstore.NewKey(fmt.Append(nil, i)), Value: []byte("v")}, time.Second, results)
 			}
 			go n.EndRound()
 			synctest.Wait()

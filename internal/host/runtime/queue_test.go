@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // recorder is a machine that records its inputs.
@@ -51,7 +52,7 @@ func (r *recorder) clients() (n int) {
 // newRecorder returns a recorder with this capacity and its loop.
 func newRecorder(capacity int) (*loop, *recorder) {
 	r := &recorder{capacity: capacity}
-	return (&Runtime{clock: newClock(Clocks{})}).newLoop(r, core.NoSync, nil), r
+	return (&Runtime{clock: newClock(Clocks{})}).newLoop(r, kvstore.NoSync, nil), r
 }
 
 func (l *loop) fill(t *testing.T, clients, requests, replies int) {

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -33,7 +33,7 @@ type clientReader struct{ store *shardStore }
 
 func (r clientReader) Get(key []byte) ([]byte, error) { return r.store.keep(key, &r.store.clientReads) }
 
-func (r clientReader) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+func (r clientReader) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	return r.store.keepPage(from, to, limit, f)
 }
 
@@ -52,7 +52,7 @@ func (r clientReader) GetAll(keys [][]byte, maxBytes int) {
 	for part := range slices.Chunk(keys, 1+len(keys)/min(rowReaders, 1+int(s.clientReads.average.Load()/int64(slowRead)))) {
 		readers.Go(func() {
 			durable := s.durable.Load()
-			core.GetEach(s.engine, part, func(i int, value []byte, err error) bool {
+			kvstore.GetEach(s.engine, part, func(i int, value []byte, err error) bool {
 				s.records.put(part[i], record{value: value, err: err, durable: durable})
 				return size.Add(int64(len(value))) < int64(maxBytes)
 			})
@@ -69,7 +69,7 @@ func (r backgroundReader) Get(key []byte) (value []byte, err error) {
 	return value, err
 }
 
-func (r backgroundReader) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte, err error) {
+func (r backgroundReader) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) (next []byte, err error) {
 	r.inTurn(func() { next, err = r.store.keepPage(from, to, limit, f) })
 	return next, err
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -67,7 +68,7 @@ func (p *prefetcher) read(key []byte, speed *readSpeed) ([]byte, error) {
 }
 
 // scan scans the engine and measures the time.
-func (p *prefetcher) scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+func (p *prefetcher) scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	began, work := time.Now(), time.Duration(0)
 	next, err := p.engine.Scan(from, to, limit, func(key, value []byte) bool {
 		work += scanTime + time.Duration(len(value))*copyTime

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -21,7 +22,7 @@ func TestDeletedKeysAreRemoved(t *testing.T) {
 		const keys, replicas = 40, 3
 		c := newCluster(t, 4, nil)
 		for i := range keys {
-			del := &core.Request{Op: core.OpDelete, Key: core.NewKey(fmt.Append(nil, i)), Options: core.Options{Overwrite: true, W: replicas}}
+			del := &core.Request{Op: core.OpDelete, Key: kvstore.NewKey(fmt.Append(nil, i)), Options: core.Options{Overwrite: true, W: replicas}}
 			if r := c.put(i%4, fmt.Sprint(i), "v"); r.Outcome != core.Written {
 				t.Fatalf("put %d: %v", i, r.Code)
 			}

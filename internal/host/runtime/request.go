@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -47,7 +48,7 @@ func (r *Runtime) refuseRequest(q *core.Request, code contract.Code) {
 
 // Refuses returns the error code with which a request for this key and with this timeout would be refused now, and
 // counts the refusal. It returns CodeOK if the request would be accepted.
-func (r *Runtime) Refuses(from core.Connection, op core.Op, key core.Key, timeout time.Duration) contract.Code {
+func (r *Runtime) Refuses(from core.Connection, op core.Op, key kvstore.Key, timeout time.Duration) contract.Code {
 	_, code := r.shardOf(from, op, key.Position(), timeout)
 	if code != contract.CodeOK {
 		r.refused.count(op, code)

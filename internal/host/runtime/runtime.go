@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -21,8 +22,8 @@ import (
 // goroutine: when the batch is durable, or with an error, which stops the node. Batches that one
 // goroutine commits in sequence complete in that order.
 type Engine interface {
-	core.Store
-	Commit(batch []core.Write, d core.Durability, done func(error))
+	kvstore.Store
+	Commit(batch []kvstore.Write, d kvstore.Durability, done func(error))
 	Stats() storage.Stats
 }
 
@@ -56,7 +57,7 @@ type Handler interface {
 type Options struct {
 	Node       node.Options
 	Engine     Engine
-	Durability core.Durability
+	Durability kvstore.Durability
 	// Log is the engine's log; nil if only the engine can sync it.
 	Log storage.Log
 	// Fence carries out core.Out.Fence; nil if the engine has no data directory.
@@ -156,7 +157,7 @@ func New(o Options) (*Runtime, error) {
 		l.shard, l.store = shard, store
 		r.shards = append(r.shards, l)
 	}
-	r.control = r.newLoop(control, core.Sync, nil) // its state is small, and must never be older than the data
+	r.control = r.newLoop(control, kvstore.Sync, nil) // its state is small, and must never be older than the data
 	if r.work != nil {
 		r.work.start(o.Node.Shards, r.reportLoad)
 	}

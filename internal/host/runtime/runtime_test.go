@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
@@ -158,12 +159,12 @@ func name(i int) id.Node { return id.Node(fmt.Sprintf("n%d", i+1)) }
 
 func (c *cluster) put(n int, key, value string) core.Result {
 	return c.nodes[n].Do(c.t.Context(), &core.Request{
-		Op: core.OpPut, Key: core.NewKey(key), Value: []byte(value), Options: core.Options{Overwrite: true},
+		Op: core.OpPut, Key: kvstore.NewKey(key), Value: []byte(value), Options: core.Options{Overwrite: true},
 	}, 2*time.Second)
 }
 
 func (c *cluster) get(n int, key string) core.Result {
-	return c.nodes[n].Do(c.t.Context(), &core.Request{Op: core.OpGet, Key: core.NewKey(key)}, 2*time.Second)
+	return c.nodes[n].Do(c.t.Context(), &core.Request{Op: core.OpGet, Key: kvstore.NewKey(key)}, 2*time.Second)
 }
 
 func TestClusterFormsGrowsAndServes(t *testing.T) {
@@ -250,7 +251,7 @@ func TestDeadlineOfTheContextLimitsTheTimeout(t *testing.T) {
 		for _, within := range []time.Duration{short, time.Minute} {
 			ctx, cancel := context.WithTimeout(t.Context(), within)
 			defer cancel()
-			q := &core.Request{Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true}}
+			q := &core.Request{Op: core.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true}}
 			if r := c.nodes[0].Do(ctx, q, timeout); r.Outcome != core.Written {
 				t.Fatalf("%v", r.Code)
 			}
@@ -288,7 +289,7 @@ type failing struct {
 
 var errDisk = errors.New("disk failed")
 
-func (f failing) Commit(batch []core.Write, d core.Durability, done func(error)) {
+func (f failing) Commit(batch []kvstore.Write, d kvstore.Durability, done func(error)) {
 	select {
 	case <-f.now:
 		done(errDisk)
@@ -327,7 +328,7 @@ func TestIdempotencyKeyIsExecutedOnce(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		q := func() *core.Request {
-			return &core.Request{Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{7}}}
+			return &core.Request{Op: core.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{7}}}
 		}
 		for range 3 {
 			if r := c.nodes[0].Do(t.Context(), q(), time.Second); r.Outcome != core.Written {

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -25,7 +26,7 @@ type delayedEngine struct {
 	slow bool
 }
 
-func (e *delayedEngine) Commit(batch []core.Write, d core.Durability, done func(error)) {
+func (e *delayedEngine) Commit(batch []kvstore.Write, d kvstore.Durability, done func(error)) {
 	e.mu.Lock()
 	slow := e.slow
 	e.mu.Unlock()

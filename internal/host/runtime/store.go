@@ -7,7 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -49,7 +49,7 @@ type shardStore struct {
 // record is the prefetched record of a key.
 type record struct {
 	value   []byte
-	err     error  // nil or core.ErrNotFound
+	err     error  // nil or kvstore.ErrNotFound
 	durable uint64 // shardStore.durable before the read
 }
 
@@ -64,7 +64,7 @@ type records struct {
 
 // put keeps a record, unless it is large or its read has failed.
 func (rs *records) put(key []byte, r record) {
-	if len(r.value) > maxRecordBytes || r.err != nil && !errors.Is(r.err, core.ErrNotFound) {
+	if len(r.value) > maxRecordBytes || r.err != nil && !errors.Is(r.err, kvstore.ErrNotFound) {
 		return
 	}
 	rs.mu.Lock()
@@ -91,7 +91,7 @@ func (rs *records) take(key []byte) (r record, found bool) {
 
 func slotOf(key []byte) uint64 { return xxhash.Sum64(key) % writeSlots }
 
-// Get implements core.Store.
+// Get implements kvstore.Store.
 func (s *shardStore) Get(key []byte) ([]byte, error) {
 	if r, found := s.records.take(key); found && s.written[slotOf(key)] <= r.durable {
 		return r.value, r.err
@@ -102,15 +102,15 @@ func (s *shardStore) Get(key []byte) ([]byte, error) {
 }
 
 // committing records the keys of a batch, whose prefetched records are outdated.
-func (s *shardStore) committing(batch uint64, writes []core.Write) {
+func (s *shardStore) committing(batch uint64, writes []kvstore.Write) {
 	for i := range writes {
 		s.written[slotOf(writes[i].Key)] = batch
 		s.pages.noteWrite(batch, writes[i].Key)
 	}
 }
 
-// Scan implements core.Store.
-func (s *shardStore) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+// Scan implements kvstore.Store.
+func (s *shardStore) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	if p := s.pages.take(from, to, limit); p != nil && s.pages.isCurrent(p) {
 		return p.replay(f), nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -64,12 +65,12 @@ func TestMessageFromBeforeASuspension(t *testing.T) {
 				n := c.nodes[0]
 				disk.hold() // this also blocks the loop of the key
 				put := make(resultChannel, 1)
-				n.Enqueue(&core.Request{Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true}}, time.Minute, put)
+				n.Enqueue(&core.Request{Op: core.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true}}, time.Minute, put)
 				go n.Process()
 				synctest.Wait()
 				answered := make(chan contract.Code)
 				go func() {
-					_, code := n.Ask(t.Context(), name(1), core.NewKey("k"), &core.Read{Key: core.NewKey("k")}, id.MaxMessageAge-time.Second)
+					_, code := n.Ask(t.Context(), name(1), kvstore.NewKey("k"), &core.Read{Key: kvstore.NewKey("k")}, id.MaxMessageAge-time.Second)
 					answered <- code
 				}()
 				synctest.Wait()
@@ -95,7 +96,7 @@ func TestRequestExpiresAfterASuspension(t *testing.T) {
 		c.network.Isolate("n1")
 		began := time.Now()
 		result := make(resultChannel, 1)
-		c.nodes[0].Enqueue(&core.Request{Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true, W: 3}}, 50*time.Second, result)
+		c.nodes[0].Enqueue(&core.Request{Op: core.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true, W: 3}}, 50*time.Second, result)
 		c.nodes[0].Process()
 		synctest.Wait()
 		machine.suspended.Add(int64(time.Hour))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // busyEngine is an engine whose gets compute for some CPU time.
@@ -22,7 +23,7 @@ func (e busyEngine) Get([]byte) ([]byte, error) {
 	for end := threadTime() + e.cpu; threadTime() < end; {
 		runtime.Gosched()
 	}
-	return nil, core.ErrNotFound
+	return nil, kvstore.ErrNotFound
 }
 
 func TestOnlyBackgroundPrefetchesCountTheirCPUTime(t *testing.T) {

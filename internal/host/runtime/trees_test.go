@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -83,8 +84,8 @@ func (m *member) start(t *testing.T, network *testNetwork, i int) {
 // data returns the number of client keys in a store, and their records as one byte slice.
 func (m *member) data(t *testing.T) (keys int, all []byte) {
 	t.Helper()
-	from, to := core.AllData()
-	_, err := m.store.Scan(from, to, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(k, v []byte) bool {
+	from, to := kvstore.AllData()
+	_, err := m.store.Scan(from, to, kvstore.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(k, v []byte) bool {
 		keys++
 		all = append(append(all, k...), v[len(v)-20:]...) // only the end of the set, because its start has local fields
 		return true
@@ -97,8 +98,8 @@ func (m *member) data(t *testing.T) (keys int, all []byte) {
 
 func (m *member) savedTrees(t *testing.T) (n int) {
 	t.Helper()
-	from, to := core.SavedTrees()
-	if _, err := m.store.Scan(from, to, core.Limit{Keys: 1000, Bytes: 1 << 30}, func(_, _ []byte) bool {
+	from, to := kvstore.SavedTrees()
+	if _, err := m.store.Scan(from, to, kvstore.Limit{Keys: 1000, Bytes: 1 << 30}, func(_, _ []byte) bool {
 		n++
 		return true
 	}); err != nil {
@@ -113,18 +114,18 @@ func (m *member) loseKeys(t *testing.T) {
 	if err := m.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	var batch []core.Write
-	for _, area := range []func() (from, to []byte){core.AllData, core.SavedTrees} {
+	var batch []kvstore.Write
+	for _, area := range []func() (from, to []byte){kvstore.AllData, kvstore.SavedTrees} {
 		from, to := area()
-		if _, err := m.store.Scan(from, to, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(key, _ []byte) bool {
-			batch = append(batch, core.Write{Key: key, Delete: true})
+		if _, err := m.store.Scan(from, to, kvstore.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(key, _ []byte) bool {
+			batch = append(batch, kvstore.Write{Key: key, Delete: true})
 			return true
 		}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	done := make(chan error, 1)
-	m.store.Commit(batch, core.Sync, func(err error) { done <- err })
+	m.store.Commit(batch, kvstore.Sync, func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +134,7 @@ func (m *member) loseKeys(t *testing.T) {
 func (m *member) put(t *testing.T, i int) {
 	t.Helper()
 	key := fmt.Appendf(nil, "key-%d", i)
-	q := &core.Request{Op: core.OpPut, Key: core.NewKey(key), Value: bytes.Repeat(key, 5), Options: core.Options{Overwrite: true}}
+	q := &core.Request{Op: core.OpPut, Key: kvstore.NewKey(key), Value: bytes.Repeat(key, 5), Options: core.Options{Overwrite: true}}
 	if r := m.Do(t.Context(), q, 2*time.Second); r.Outcome != core.Written {
 		t.Fatalf("put %s: %v", key, r.Code)
 	}

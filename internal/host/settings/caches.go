@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/space"
 )
 
@@ -15,7 +16,7 @@ const minCacheLimit = 1_000_000
 // cacheLimits is for a text that ParseCacheLimits reads.
 func cacheLimits() *Limits {
 	return &Limits{
-		text: fmt.Sprintf("databases between %d and %d, each with one size of at least 1MB, such as 2=10GiB,3=500MiB", core.FirstCacheDatabase, core.MaxDatabase),
+		text: fmt.Sprintf("databases between %d and %d, each with one size of at least 1MB, such as 2=10GiB,3=500MiB", core.FirstCacheDatabase, kvstore.MaxDatabase),
 		allow: func(v any) bool {
 			_, ok := ParseCacheLimits(v.(string))
 			return ok
@@ -31,7 +32,7 @@ func ParseCacheLimits(text string) (limits core.CacheLimits, ok bool) {
 	for part := range strings.SplitSeq(text, ",") {
 		name, size, _ := strings.Cut(part, "=")
 		database, err := strconv.Atoi(strings.TrimSpace(name))
-		if err != nil || database < core.FirstCacheDatabase || database > core.MaxDatabase || limits[database] != 0 {
+		if err != nil || database < core.FirstCacheDatabase || database > kvstore.MaxDatabase || limits[database] != 0 {
 			return core.CacheLimits{}, false
 		}
 		if limits[database], ok = space.ParseSize(size); !ok || limits[database] < minCacheLimit {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
@@ -51,7 +51,7 @@ func (s *Service) keepWrites(folder string, start uint64, layouts []*ring.Layout
 		return err
 	}
 	defer func() { err = errors.Join(err, to.Close()) }()
-	return replica.CarryOver(from, s.id, start, layouts, func(batch []core.Write) error {
-		return storage.Commit(to, core.Sync, batch...)
+	return replica.CarryOver(from, s.id, start, layouts, func(batch []kvstore.Write) error {
+		return storage.Commit(to, kvstore.Sync, batch...)
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -44,12 +44,12 @@ func (s *Service) startPartsDespiteDamage(addr string, forRedis redisAddrs, seed
 }
 
 // discard implements storage.Options.Discard.
-func (s *Service) discard(e storage.Engine, damaged core.Discarded) (core.Lost, error) {
+func (s *Service) discard(e storage.Engine, damaged kvstore.Discarded) (kvstore.Lost, error) {
 	d, err := node.PlanDiscard(e, s.id, damaged.Lost, random())
 	if err != nil {
 		return nil, err
 	}
 	s.logger.Warn("the node discards the records around the damage, and keeps their tables until it has copied them from the other owners",
 		"partitions", d.Data, "partitions_of_hints", d.Hints, "guarded_keys", d.Vote)
-	return d.Lost, storage.Commit(e, core.Sync, d.Writes...)
+	return d.Lost, storage.Commit(e, kvstore.Sync, d.Writes...)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -26,7 +27,7 @@ const (
 
 // noteKept implements storage.Options.OnKept.
 func (p *Parts) noteKept(k *storage.Kept) error {
-	if k.Lost.Overlaps(core.AllControl()) { // only a salvage discards these
+	if k.Lost.Overlaps(kvstore.AllControl()) { // only a salvage discards these
 		return errors.New("dynamo salvage was interrupted; run it again")
 	}
 	p.kept = k
@@ -66,7 +67,7 @@ func (k *keeper) compare(ctx context.Context) error {
 	}
 	var examples []string
 	missing := 0
-	result, err := node.CompareKept(p.Engine, paced(ctx, p.kept.Discarded), &status, time.Duration(time.Now().UnixNano()), func(key core.Key) {
+	result, err := node.CompareKept(p.Engine, paced(ctx, p.kept.Discarded), &status, time.Duration(time.Now().UnixNano()), func(key kvstore.Key) {
 		if missing++; missing <= maxLoggedKeys {
 			examples = append(examples, key.String())
 		}
@@ -75,7 +76,7 @@ func (k *keeper) compare(ctx context.Context) error {
 	if err != nil || unchanged {
 		return err
 	}
-	if err := storage.Commit(p.Engine, core.Sync); err != nil { // the comparison may have read records that are not durable
+	if err := storage.Commit(p.Engine, kvstore.Sync); err != nil { // the comparison may have read records that are not durable
 		return err
 	}
 	switch result.State() {
@@ -95,7 +96,7 @@ func (k *keeper) compare(ctx context.Context) error {
 }
 
 // paced returns discarded records that are read at the default rate of background work, until ctx ends.
-func paced(ctx context.Context, d core.Discarded) core.Discarded {
+func paced(ctx context.Context, d kvstore.Discarded) kvstore.Discarded {
 	bytes := 0
 	return d.Through(func(key, value []byte) ([]byte, []byte, error) {
 		if bytes += len(key) + len(value); bytes >= keptStepBytes {

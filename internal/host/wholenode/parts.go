@@ -18,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/host/tracing"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
@@ -119,7 +120,7 @@ func (s *Service) startParts(addr string, forRedis redisAddrs, seeds []string) (
 	if len(seeds) > 0 {
 		p.routines.Go(func() { s.watchSeeds(ctx, p, seeds) })
 	}
-	if s.options.Runtime.Durability == core.NoSync {
+	if s.options.Runtime.Durability == kvstore.NoSync {
 		p.routines.Go(func() { p.sync(ctx) })
 	}
 	return p, nil
@@ -210,7 +211,7 @@ func (s *Service) isLowOnSpace() bool {
 // spaceMeter returns a function that measures the space of the storage, or nil if that is off or
 // not possible.
 func (s *Service) spaceMeter(engine storage.Engine) runtime.Meter {
-	measure := func() (core.SpaceReport, error) { return engines.Room(s.options.Storage, engine) }
+	measure := func() (kvstore.SpaceReport, error) { return engines.Room(s.options.Storage, engine) }
 	if !s.options.MeasureSpace {
 		return nil
 	}

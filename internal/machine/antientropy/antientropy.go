@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -45,8 +46,8 @@ const (
 
 // Local is this node's replicas. Package replica implements it.
 type Local interface {
-	Read(key core.Key, out *core.Out) (set version.Siblings, batch uint64)
-	Apply(key core.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal)
+	Read(key kvstore.Key, out *core.Out) (set version.Siblings, batch uint64)
+	Apply(key kvstore.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal)
 	// HasSpace reports whether this node stores new data.
 	HasSpace() bool
 	// Conflict counts two versions with the same dot and different data.
@@ -57,12 +58,12 @@ type Local interface {
 	IsFilled(p ring.Partition) bool
 	// Bucket lists the keys of a span that follow after, and subtracts what it reads from the
 	// limit.
-	Bucket(p ring.Partition, span merkle.Span, after core.Key, limit *core.Limit, out *core.Out) (keys []core.KeyHash, more bool)
+	Bucket(p ring.Partition, span merkle.Span, after kvstore.Key, limit *kvstore.Limit, out *core.Out) (keys []core.KeyHash, more bool)
 	// BuildTrees does the next step of building trees. It returns how many trees are not ready.
-	BuildTrees(limit core.Limit, out *core.Out) (left int)
+	BuildTrees(limit kvstore.Limit, out *core.Out) (left int)
 	// PrefetchBuckets and PrefetchTrees return what Bucket and BuildTrees would read.
-	PrefetchBuckets(p ring.Partition, spans []merkle.Span, after core.Key, limit core.Limit) core.Prefetch
-	PrefetchTrees(limit core.Limit) core.Prefetch
+	PrefetchBuckets(p ring.Partition, spans []merkle.Span, after kvstore.Key, limit kvstore.Limit) core.Prefetch
+	PrefetchTrees(limit kvstore.Limit) core.Prefetch
 	// Scrub lets BuildTrees compare the tree of a partition with its records.
 	Scrub(p ring.Partition)
 	Trees() core.TreeReport
@@ -231,7 +232,7 @@ func (a *AntiEntropy) build(now core.Now, out *core.Out) {
 		a.pool.Release(now.Mono, &a.buildSlot)
 		return
 	}
-	limit := core.Limit{Keys: buildKeys, Bytes: buildBytes}
+	limit := kvstore.Limit{Keys: buildKeys, Bytes: buildBytes}
 	if !a.buildGate.Ready(out, func() core.Prefetch { return a.local.PrefetchTrees(limit) }) || !a.pool.MayStep(now.Mono, &a.buildSlot) {
 		return
 	}

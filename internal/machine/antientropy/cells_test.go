@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -32,7 +33,7 @@ func newPair(tb testing.TB, smallTreeKeys ...int) *measurement {
 func (c *cluster) build() {
 	for _, h := range c.nodes {
 		for _, s := range h.shards {
-			for s.replica.BuildTrees(core.Limit{Keys: buildKeys, Bytes: buildBytes}, &s.out) > 0 {
+			for s.replica.BuildTrees(kvstore.Limit{Keys: buildKeys, Bytes: buildBytes}, &s.out) > 0 {
 				c.commit(h, s)
 			}
 		}

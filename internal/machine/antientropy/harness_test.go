@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
@@ -52,7 +53,7 @@ type host struct {
 
 func (h *host) Get(key []byte) ([]byte, error) { return h.store.Get(key) }
 
-func (h *host) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+func (h *host) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	return h.store.Scan(from, to, limit, func(key, value []byte) bool {
 		h.scanned++
 		return f(key, value)
@@ -160,7 +161,7 @@ func (c *cluster) commit(h *host, s *shard) {
 		}
 	}
 	n := s.replica.EndBatch()
-	h.store.Commit(s.out.Writes, core.NoSync, func(error) {})
+	h.store.Commit(s.out.Writes, kvstore.NoSync, func(error) {})
 	s.replica.Durable(n)
 	for _, e := range slices.Concat(s.out.Sends, s.out.SendsHeld) {
 		c.send(h, s, e)
@@ -294,7 +295,7 @@ func (c *cluster) requireEqual(keys int) {
 		for i, owner := range c.layout.Owners(p) {
 			h := c.host(owner)
 			s := h.shards[int(p)%len(h.shards)]
-			items, done, _ := s.replica.Chunk(first, last, core.Key{}, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, &s.out)
+			items, done, _ := s.replica.Chunk(first, last, kvstore.Key{}, kvstore.Limit{Keys: 1 << 20, Bytes: 1 << 30}, &s.out)
 			if !done {
 				c.tb.Fatal("too many keys")
 			}

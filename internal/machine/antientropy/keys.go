@@ -6,11 +6,12 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // difference is a key whose sibling sets differ.
 type difference struct {
-	key     core.Key
+	key     kvstore.Key
 	push    bool // send this node's set; otherwise read the peer's set first
 	missing bool // this node does not have the key
 }
@@ -18,7 +19,7 @@ type difference struct {
 // keyExchange is the exchange of one key's sibling sets.
 type keyExchange struct {
 	request
-	key      core.Key
+	key      kvstore.Key
 	pushing  bool // the request sends this node's set; otherwise it reads the peer's
 	repaired bool // the set has changed at one of the nodes
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
@@ -153,7 +154,7 @@ func (f *measurement) rebuild(table *strings.Builder) {
 	f.start(h, measuredShards)
 	began, steps := self.CPU(), 0
 	for _, s := range h.shards {
-		for s.replica.BuildTrees(core.Limit{Keys: buildKeys, Bytes: buildBytes}, &s.out) > 0 {
+		for s.replica.BuildTrees(kvstore.Limit{Keys: buildKeys, Bytes: buildBytes}, &s.out) > 0 {
 			steps++
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -33,7 +34,7 @@ type walk struct {
 // parts.
 type listing struct {
 	keys  []core.KeyHash // not compared yet
-	after core.Key       // the last key that was read
+	after kvstore.Key    // the last key that was read
 	more  bool           // more keys follow
 }
 
@@ -171,7 +172,7 @@ func (a *AntiEntropy) queueKey(d difference) {
 }
 
 // offset returns the offset of a key in its partition.
-func (a *AntiEntropy) offset(key core.Key) uint32 {
+func (a *AntiEntropy) offset(key kvstore.Key) uint32 {
 	return merkle.Offset(uint64(key.Position()), uint8(bits.Len(uint(a.view.ReadLayout().Partitions()))-1))
 }
 
@@ -208,14 +209,14 @@ func (a *AntiEntropy) receiveKeys(asked *core.BucketAsk, m *core.BucketReply) bo
 const scanBytes = 1 << 20
 
 // prefetchSpans returns what listSpans would read.
-func (a *AntiEntropy) prefetchSpans(p ring.Partition, spans []merkle.Span, after core.Key) core.Prefetch {
-	return a.local.PrefetchBuckets(p, spans, after, core.Limit{Keys: core.MaxBucketKeys, Bytes: scanBytes})
+func (a *AntiEntropy) prefetchSpans(p ring.Partition, spans []merkle.Span, after kvstore.Key) core.Prefetch {
+	return a.local.PrefetchBuckets(p, spans, after, kvstore.Limit{Keys: core.MaxBucketKeys, Bytes: scanBytes})
 }
 
 // listSpans lists the keys of some spans that follow after, up to the limits of one message. It also returns the bytes that
 // it has read.
-func listSpans(local Local, p ring.Partition, spans []merkle.Span, after core.Key, out *core.Out) (keys []core.KeyHash, more bool, bytes int) {
-	limit := core.Limit{Keys: core.MaxBucketKeys, Bytes: scanBytes}
+func listSpans(local Local, p ring.Partition, spans []merkle.Span, after kvstore.Key, out *core.Out) (keys []core.KeyHash, more bool, bytes int) {
+	limit := kvstore.Limit{Keys: core.MaxBucketKeys, Bytes: scanBytes}
 	for i, span := range spans {
 		found, more := local.Bucket(p, span, after, &limit, out)
 		keys = append(keys, found...)

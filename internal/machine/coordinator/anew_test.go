@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -63,7 +64,7 @@ func without(t *testing.T, l *ring.Layout, n id.Node) *ring.Layout {
 
 // gained returns a key that n comes to own when another owner leaves, that owner, and the next
 // layout. This node does not own the key in the old layout.
-func (b *bench) gained(n id.Node) (key core.Key, replaced id.Node, next *ring.Layout) {
+func (b *bench) gained(n id.Node) (key kvstore.Key, replaced id.Node, next *ring.Layout) {
 	b.t.Helper()
 	old := b.Coordinator.view.ReadLayout()
 	for i := range 1000 {
@@ -76,7 +77,7 @@ func (b *bench) gained(n id.Node) (key core.Key, replaced id.Node, next *ring.La
 		}
 	}
 	b.t.Fatal("no such key")
-	return core.Key{}, "", nil
+	return kvstore.Key{}, "", nil
 }
 
 // strictPut returns a strict put of a key that n gains, see gained.

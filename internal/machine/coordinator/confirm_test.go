@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -88,7 +89,7 @@ func listUnconfirmed(t *testing.T) string {
 	b := newBench(t, "a", 3)
 	p, keys := b.keysOf(b.key(true), 3)
 	b.hold(keys[0], keys[1])
-	b.list(p, core.Key{}, core.Options{R: 1, ForWrite: true}, core.ListOptions{}) // it reads W owners all the same
+	b.list(p, kvstore.Key{}, core.Options{R: 1, ForWrite: true}, core.ListOptions{}) // it reads W owners all the same
 	b.answer(b.take(b.sent[0].To), listed(true, keys[1], keys[2]))
 	if got := b.result().UnconfirmedItems; len(got) != 2 || !got[0].Key.Equal(keys[0]) || !got[1].Key.Equal(keys[2]) {
 		return fmt.Sprintf("the unconfirmed items are %v; want the first and the last one", got)

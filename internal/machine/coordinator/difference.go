@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -73,7 +74,7 @@ func (r *request) hasOtherWriters(now core.Now, set version.Siblings) bool {
 }
 
 // forOwner returns the message for an owner, and the size by which its timeout grows.
-func (s *replication) forOwner(key core.Key, p *peer) (m core.Apply, bytes int) {
+func (s *replication) forOwner(key kvstore.Key, p *peer) (m core.Apply, bytes int) {
 	switch {
 	case p.needsWhole:
 	case s.summary != nil:

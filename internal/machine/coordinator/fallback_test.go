@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -45,7 +46,7 @@ func (b *bench) hintOwners(key []byte) []core.HintOwner {
 	b.t.Helper()
 	l := b.Coordinator.view.ReadLayout()
 	first, last := l.Range(l.Partition(key))
-	items, _ := b.replica.HintChunk(first, last, core.Key{}, core.Limit{Keys: 100, Bytes: 1 << 20}, &b.out)
+	items, _ := b.replica.HintChunk(first, last, kvstore.Key{}, kvstore.Limit{Keys: 100, Bytes: 1 << 20}, &b.out)
 	for _, item := range items {
 		if item.Key.Equal(newKey(key)) {
 			return item.Owners

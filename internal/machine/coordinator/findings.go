@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -113,7 +114,7 @@ func (c *Coordinator) merge(to *version.Siblings, answer version.Siblings) bool 
 }
 
 // readLocal reads this node's replica of a key, or its hint.
-func (c *Coordinator) readLocal(key core.Key, hint bool, out *core.Out) (set version.Siblings, batch uint64) {
+func (c *Coordinator) readLocal(key kvstore.Key, hint bool, out *core.Out) (set version.Siblings, batch uint64) {
 	if hint {
 		return c.local.ReadHint(key, out)
 	}

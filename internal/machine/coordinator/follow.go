@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -136,7 +137,7 @@ func (t *following) answered(now core.Now, p *peer, m core.Message, out *core.Ou
 	if !ok || p.Node != t.asked {
 		return then(wait)
 	}
-	rows := core.RowRange{Collection: t.r.Watch.Collection}
+	rows := kvstore.RowRange{Collection: t.r.Watch.Collection}
 	if p.State = quorum.Failed; !slices.ContainsFunc(reply.Items, func(it core.Item) bool { return !rows.Has(it.Key) }) {
 		p.State, t.latest = quorum.Done, reply
 		t.r.c.caller.Answered(now.Mono, &p.call, 0, out) // a get is faster

@@ -9,11 +9,12 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // values returns the values that this node's replica has.
-func (b *bench) values(key core.Key) string {
+func (b *bench) values(key kvstore.Key) string {
 	set, _ := b.replica.Read(key, &b.out)
 	var all []string
 	for _, v := range set.Live() {

@@ -13,13 +13,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // list lists the partition of a key.
-func (b *bench) list(p ring.Partition, after core.Key, o core.Options, l core.ListOptions) {
+func (b *bench) list(p ring.Partition, after kvstore.Key, o core.Options, l core.ListOptions) {
 	b.t.Helper()
 	first, last := b.Coordinator.view.ReadLayout().Range(p)
 	b.SubmitBulk(&core.Request{
@@ -31,7 +32,7 @@ func (b *bench) list(p ring.Partition, after core.Key, o core.Options, l core.Li
 }
 
 // keysOf returns n keys of the partition of a key, in the order of the store.
-func (b *bench) keysOf(like []byte, n int) (p ring.Partition, keys []core.Key) {
+func (b *bench) keysOf(like []byte, n int) (p ring.Partition, keys []kvstore.Key) {
 	l := b.Coordinator.view.ReadLayout()
 	p = l.Partition(like)
 	for i := 0; len(keys) < n; i++ {
@@ -39,7 +40,7 @@ func (b *bench) keysOf(like []byte, n int) (p ring.Partition, keys []core.Key) {
 			keys = append(keys, newKey(key))
 		}
 	}
-	slices.SortFunc(keys, core.Key.Compare)
+	slices.SortFunc(keys, kvstore.Key.Compare)
 	return p, keys
 }
 
@@ -51,7 +52,7 @@ func value(text string) version.Siblings {
 }
 
 // hold stores a value of some keys on this node.
-func (b *bench) hold(keys ...core.Key) {
+func (b *bench) hold(keys ...kvstore.Key) {
 	for _, key := range keys {
 		b.replica.Apply(key, value(key.String()), &b.out)
 	}
@@ -59,7 +60,7 @@ func (b *bench) hold(keys ...core.Key) {
 }
 
 // listed returns an answer with these keys. It covers the keys through the last one, or all if done.
-func listed(done bool, keys ...core.Key) *core.Listed {
+func listed(done bool, keys ...kvstore.Key) *core.Listed {
 	page := core.Page{Done: done, Through: keys[len(keys)-1]}
 	for _, key := range keys {
 		page.Items = append(page.Items, core.Item{Key: key, Set: value(key.String()).Shape()})
@@ -68,17 +69,17 @@ func listed(done bool, keys ...core.Key) *core.Listed {
 }
 
 // wantPage checks the only reply, which is a page with these keys.
-func (b *bench) wantPage(done bool, through core.Key, want ...core.Key) core.Result {
+func (b *bench) wantPage(done bool, through kvstore.Key, want ...kvstore.Key) core.Result {
 	b.t.Helper()
 	r := b.result()
 	if r.Code != contract.CodeOK {
 		b.t.Fatalf("%+v", r)
 	}
-	var got []core.Key
+	var got []kvstore.Key
 	for _, it := range r.Page.Items {
 		got = append(got, it.Key)
 	}
-	if !slices.EqualFunc(got, want, core.Key.Equal) || r.Page.Done != done || !done && !r.Page.Through.Equal(through) {
+	if !slices.EqualFunc(got, want, kvstore.Key.Equal) || r.Page.Done != done || !done && !r.Page.Through.Equal(through) {
 		b.t.Errorf("the page has %v through %v, done %v; want %v through %v", got, r.Page.Through, r.Page.Done, want, through)
 	}
 	return r
@@ -89,7 +90,7 @@ func TestListMergesWhatBothAnswersCover(t *testing.T) {
 	b := newBench(t, "a", 3)
 	p, k := b.keysOf(b.key(true), 7)
 	b.hold(k[0], k[2], k[3], k[5])
-	b.list(p, core.Key{}, core.Options{}, core.ListOptions{Limit: core.Limit{Keys: 3}}) // this node covers k[3]
+	b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{Limit: kvstore.Limit{Keys: 3}}) // this node covers k[3]
 	e := b.take(b.sent[0].To)
 	if m := e.Msg.(*core.List); m.Limit.Keys != 3 || m.Hints || e.Partition != p {
 		t.Fatalf("asked for %+v", m)
@@ -103,7 +104,7 @@ func TestListMergesWhatBothAnswersCover(t *testing.T) {
 	b.wantPage(false, k[4], k[4])
 	b.list(p, k[4], core.Options{}, core.ListOptions{})
 	b.answer(b.take(b.sent[0].To), listed(true, k[6]))
-	if r := b.wantPage(true, core.Key{}, k[5], k[6]); len(r.Page.Items[0].Set.Versions[0].Data) > 0 {
+	if r := b.wantPage(true, kvstore.Key{}, k[5], k[6]); len(r.Page.Items[0].Set.Versions[0].Data) > 0 {
 		t.Error("the page has values")
 	}
 	if b.Active() != 0 || b.Answered() {
@@ -119,13 +120,13 @@ func TestListShowsHintsForADeadOwner(t *testing.T) {
 	b.believe(core.Dead, owners...)
 	p, k := b.keysOf(like, 2)
 	b.hold(k[0])
-	b.list(p, core.Key{}, core.Options{}, core.ListOptions{Prefix: []byte("k")})
+	b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{Prefix: []byte("k")})
 	e := b.take(fallbacks[0])
 	if m := e.Msg.(*core.List); !m.Hints || string(m.Prefix) != "k" {
 		t.Fatalf("the fallback is asked for %+v", m)
 	}
 	b.answer(e, listed(true, k[1]))
-	if r := b.wantPage(true, core.Key{}, k...); r.Fallbacks != 1 || r.Acknowledged != 2 {
+	if r := b.wantPage(true, kvstore.Key{}, k...); r.Fallbacks != 1 || r.Acknowledged != 2 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -137,12 +138,12 @@ func TestListNeedsFilledOwners(t *testing.T) {
 			b := newBench(t, "a", 3)
 			p, k := b.keysOf(b.key(true), 2)
 			b.hold(k[0])
-			b.list(p, core.Key{}, core.Options{Quorum: quorum}, core.ListOptions{})
+			b.list(p, kvstore.Key{}, core.Options{Quorum: quorum}, core.ListOptions{})
 			b.answer(b.take(b.sent[0].To), &core.Listed{Unfilled: true, Page: core.Page{Done: true}})
 			third := b.take(b.sent[0].To)
 			if answers {
 				b.answer(third, listed(true, k[1]))
-				if r := b.wantPage(true, core.Key{}, k...); r.Unfilled != 0 {
+				if r := b.wantPage(true, kvstore.Key{}, k...); r.Unfilled != 0 {
 					t.Errorf("%v, with two filled owners: %+v", quorum, r)
 				}
 				continue
@@ -166,11 +167,11 @@ func TestListShowsOwnHints(t *testing.T) {
 		b.replica.Hint(b.now, &core.Hint{Key: key, Set: value("hinted"), Owner: owners[0]}, false, &b.out)
 	}
 	b.believe(core.Dead, owners[:2]...)
-	b.list(p, core.Key{}, core.Options{}, core.ListOptions{})
+	b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{})
 	b.answer(b.take(owners[2]), listed(true, k[2]))
 	b.silent() // the hints are not durable yet
 	b.commit()
-	b.wantPage(true, core.Key{}, k...)
+	b.wantPage(true, kvstore.Key{}, k...)
 }
 
 // An owner with an equal hash tree need not send its keys, unless this node's replicas change meanwhile.
@@ -179,10 +180,10 @@ func TestListOfEqualOwners(t *testing.T) {
 	p, k := b.keysOf(b.key(true), 4)
 	b.replica.SetView(b.Coordinator.view)
 	b.hold(k[:3]...)
-	for b.replica.BuildTrees(core.Limit{Keys: 100, Bytes: 1 << 20}, &b.out) > 0 {
+	for b.replica.BuildTrees(kvstore.Limit{Keys: 100, Bytes: 1 << 20}, &b.out) > 0 {
 		continue
 	}
-	b.list(p, core.Key{}, core.Options{}, core.ListOptions{Limit: core.Limit{Keys: 2}})
+	b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{Limit: kvstore.Limit{Keys: 2}})
 	e := b.take(b.sent[0].To)
 	if root, _ := b.replica.Content(p); e.Msg.(*core.List).Root != root || root == (core.TreeHash{}) {
 		t.Fatalf("asked for %+v; the root is %v", e.Msg, root)
@@ -202,25 +203,25 @@ func TestListOfEqualOwners(t *testing.T) {
 	b.answer(again, &core.Listed{Same: true}) // a copy of the first answer
 	b.silent()
 	b.answer(again, listed(true, k[2:]...))
-	b.wantPage(true, core.Key{}, k[2:]...)
+	b.wantPage(true, kvstore.Key{}, k[2:]...)
 
-	for b.replica.BuildTrees(core.Limit{Keys: 100, Bytes: 1 << 20}, &b.out) > 0 {
+	for b.replica.BuildTrees(kvstore.Limit{Keys: 100, Bytes: 1 << 20}, &b.out) > 0 {
 		continue
 	}
-	b.list(p, core.Key{}, core.Options{}, core.ListOptions{})
+	b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{})
 	e = b.take(b.sent[0].To)
 	b.replica.Damaged(core.Damage{More: true}, &b.out) // the list may lack a key that the tree still has
 	b.answer(e, &core.Listed{Same: true})
 	b.silent()
 	b.answer(b.take(e.To), listed(true, k...))
-	b.wantPage(true, core.Key{}, k...)
+	b.wantPage(true, kvstore.Key{}, k...)
 }
 
 func TestListWithoutAQuorumFails(t *testing.T) {
 	b := newBench(t, "a", 3)
 	p, k := b.keysOf(b.key(true), 1)
 	b.hold(k...)
-	b.list(p, core.Key{}, core.Options{Quorum: core.QuorumStrict}, core.ListOptions{})
+	b.list(p, kvstore.Key{}, core.Options{Quorum: core.QuorumStrict}, core.ListOptions{})
 	for b.pass(0); len(b.replies) == 0; b.pass(600 * ms) {
 		for len(b.sent) > 0 {
 			b.refuse(b.take(b.sent[0].To))
@@ -229,11 +230,11 @@ func TestListWithoutAQuorumFails(t *testing.T) {
 	if r := b.result(); r.Code != contract.CodeQuorum || r.Page != nil || r.Acknowledged != 1 || r.Required != 2 {
 		t.Errorf("%+v", r)
 	}
-	b.list(p, core.Key{}, core.Options{R: 4}, core.ListOptions{})
+	b.list(p, kvstore.Key{}, core.Options{R: 4}, core.ListOptions{})
 	if r := b.result(); r.Code != contract.CodeQuorum || r.Required != 4 {
 		t.Errorf("with R=4: %+v", r)
 	}
-	b.list(p, core.Key{}, core.Options{}, core.ListOptions{})
+	b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{})
 	b.pass(2 * time.Second)
 	if r := b.result(); r.Code != contract.CodeTimeout || r.Acknowledged != 1 {
 		t.Errorf("without an answer: %+v", r)
@@ -260,7 +261,7 @@ func TestInvalidAnswerToAListDoesNotCount(t *testing.T) {
 			t.Fatalf("%s: %+v", what, b.replies[0].Result)
 		}
 		b.answer(b.take(b.sent[0].To), listed(true, k[1:]...))
-		b.wantPage(true, core.Key{}, k[1:]...)
+		b.wantPage(true, kvstore.Key{}, k[1:]...)
 	}
 }
 
@@ -268,7 +269,7 @@ func TestInvalidAnswerToAListDoesNotCount(t *testing.T) {
 func TestListStartsOverWithANewLayout(t *testing.T) {
 	b := newBench(t, "a", 3)
 	p, k := b.keysOf(b.key(true), 2)
-	b.list(p, core.Key{}, core.Options{}, core.ListOptions{})
+	b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{})
 	before := b.take(b.sent[0].To)
 	old := b.Coordinator.view.ReadLayout()
 	next, err := old.Plan(2, layout(t, 6).Members(), 3)
@@ -289,7 +290,7 @@ func TestListStartsOverWithANewLayout(t *testing.T) {
 		}
 		b.answer(e, listed(true, k[1]))
 	}
-	b.wantPage(true, core.Key{}, k[1])
+	b.wantPage(true, kvstore.Key{}, k[1])
 }
 
 func TestListNeedsALayout(t *testing.T) {
@@ -310,7 +311,7 @@ func TestListWaitsForASlot(t *testing.T) {
 	b.bulk = bulk{pool: pool}
 	p, k := b.keysOf(b.key(true), 1)
 	for range 3 {
-		b.list(p, core.Key{}, core.Options{}, core.ListOptions{})
+		b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{})
 	}
 	if len(b.sent) != 1 || pool.InUse() != 1 {
 		t.Fatalf("asked %v with one slot", b.targets())
@@ -333,7 +334,7 @@ func TestListWaitsForASlot(t *testing.T) {
 	b.replies = nil
 	b.pass(100 * ms)
 	for range maxWaitingBulk + 2 {
-		b.list(p, core.Key{}, core.Options{}, core.ListOptions{})
+		b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{})
 	}
 	if r := b.result(); r.Code != contract.CodeOverloaded {
 		t.Errorf("above the limit: %+v", r)
@@ -376,9 +377,9 @@ func TestListsHaveEachKeyOnce(t *testing.T) {
 	}
 	b.commit()
 	for range 20 {
-		var found []core.Key
-		for after, done := (core.Key{}), false; !done; {
-			b.list(p, after, core.Options{}, core.ListOptions{Limit: core.Limit{Keys: 1 + rng.IntN(40)}})
+		var found []kvstore.Key
+		for after, done := (kvstore.Key{}), false; !done; {
+			b.list(p, after, core.Options{}, core.ListOptions{Limit: kvstore.Limit{Keys: 1 + rng.IntN(40)}})
 			e := b.take(b.sent[0].To)
 			first, last := b.Coordinator.view.ReadLayout().Range(p)
 			page, _ := peers[e.To].List(first, last, e.Msg.(*core.List), &out)
@@ -389,7 +390,7 @@ func TestListsHaveEachKeyOnce(t *testing.T) {
 			}
 			after, done = r.Page.Through, r.Page.Done
 		}
-		if !slices.EqualFunc(found, keys, core.Key.Equal) {
+		if !slices.EqualFunc(found, keys, kvstore.Key.Equal) {
 			t.Fatalf("%d keys are listed; want each of %d once", len(found), len(keys))
 		}
 	}

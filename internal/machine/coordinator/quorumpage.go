@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // quorumPage is what a strict range has of the next rows in a watcher's list. The source merges it before it lists these rows.
@@ -38,7 +39,7 @@ func (r *request) watchTask() task {
 	if q == nil || q.result.Page != nil {
 		return &following{r: r}
 	}
-	rows := core.RowRange{Collection: r.Watch.Collection}.WithPrefix(r.Watch.Prefix)
+	rows := kvstore.RowRange{Collection: r.Watch.Collection}.WithPrefix(r.Watch.Prefix)
 	if len(q.behind) > 0 {
 		rows = rows.Behind(q.behind)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -19,7 +20,7 @@ type pendingCopy struct {
 	set version.Siblings
 }
 
-func (p pendingCopy) Read(core.Key, *core.Out) (version.Siblings, uint64) { return p.set, 1 }
+func (p pendingCopy) Read(kvstore.Key, *core.Out) (version.Siblings, uint64) { return p.set, 1 }
 
 func (pendingCopy) IsFilled(ring.Partition) bool { return true }
 

@@ -7,11 +7,12 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // restoreSlice submits a slice with three keys in a cluster of five nodes. edit, if not nil, changes the view first.
-func restoreSlice(t *testing.T, owned bool, edit func(*core.View)) (*bench, []core.Key) {
+func restoreSlice(t *testing.T, owned bool, edit func(*core.View)) (*bench, []kvstore.Key) {
 	t.Helper()
 	b := newBench(t, "a", 5)
 	b.clockView(core.ClockRight)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -20,7 +21,7 @@ const (
 
 // mayHint reports whether this node may write into its hints for owners that cannot be reached. A node
 // that leaves may be stopped at any time, and the hints with it.
-func (c *Coordinator) mayHint(key core.Key, size int) bool {
+func (c *Coordinator) mayHint(key kvstore.Key, size int) bool {
 	return !c.view.Leaving && c.local.HasHintSpace(key.Len()+size+hintOverhead)
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -51,7 +52,7 @@ func (u *unfinished) due() time.Duration {
 }
 
 // IsComparing reports whether an overwrite of the key may still get a second version from this node.
-func (c *Coordinator) IsComparing(key core.Key) bool { return c.comparing[key.Position()] > 0 }
+func (c *Coordinator) IsComparing(key kvstore.Key) bool { return c.comparing[key.Position()] > 0 }
 
 // awaits reports whether a read that has its quorum must go on, and asks the next question if that is due.
 func (u *unfinished) awaits(now core.Now, r *request, votes quorum.Tally, out *core.Out) bool {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -20,7 +21,7 @@ type Record struct {
 
 // Scan returns the records in [from, to), up to about the limit, with all changes for which Update was called. next is the key at
 // which to continue, or nil at the end. If the store fails, it sets out.Failed.
-type Scan func(from, to []byte, limit core.Limit, out *core.Out) (records []Record, next []byte)
+type Scan func(from, to []byte, limit kvstore.Limit, out *core.Out) (records []Record, next []byte)
 
 // maxTreesPerCall limits the trees that one call of Build begins. Even an empty
 // partition costs a scan.
@@ -28,7 +29,7 @@ const maxTreesPerCall = 16
 
 // Build continues to build trees, up to the limit, and returns how many are left.
 // The old tree of a partition is used until the new one is complete.
-func (f *Forest) Build(limit core.Limit, out *core.Out) (left int) {
+func (f *Forest) Build(limit kvstore.Limit, out *core.Out) (left int) {
 	if !f.Load(out) {
 		return len(f.buildQueue)
 	}
@@ -51,7 +52,7 @@ func (f *Forest) beginTree(p ring.Partition, pt *partitionTree, depth uint8) {
 // buildTree scans the next records of a partition and reports whether its tree is
 // complete. Writes to keys before the cursor update the unfinished tree, and the scan
 // will include the keys after it. So each key is counted once.
-func (f *Forest) buildTree(p ring.Partition, pt *partitionTree, limit *core.Limit, out *core.Out) (done bool) {
+func (f *Forest) buildTree(p ring.Partition, pt *partitionTree, limit *kvstore.Limit, out *core.Out) (done bool) {
 	from, to := f.config.Kind.Range(f.Span(p))
 	if pt.unfinished == nil {
 		f.beginTree(p, pt, 0)
@@ -139,7 +140,7 @@ func (f *Forest) HandleLostJournal(storeKey []byte, out *core.Out) bool {
 		return false
 	}
 	f.DistrustAll(out)
-	out.Writes = append(out.Writes, core.Write{Key: storeKey, Delete: true}) // or the engine would report it again
+	out.Writes = append(out.Writes, kvstore.Write{Key: storeKey, Delete: true}) // or the engine would report it again
 	return true
 }
 
@@ -154,27 +155,27 @@ func (f *Forest) Scrub(p ring.Partition) {
 const maxPrefetchedJournal = 4 << 20
 
 // Prefetch returns what the next call of Build needs.
-func (f *Forest) Prefetch(limit core.Limit) core.Prefetch {
+func (f *Forest) Prefetch(limit kvstore.Limit) core.Prefetch {
 	var saved [][]byte
 	for i := f.nextLoad; i < min(f.nextLoad+maxLookups, len(f.partitions)); i++ {
 		if p, pt := f.at(i); pt.saved == savedUnknown {
 			saved = append(saved, f.config.Kind.TreeKey(p))
 		}
 	}
-	var ranges []core.KeyRange
+	var ranges []kvstore.KeyRange
 	for _, p := range f.buildQueue[:min(len(f.buildQueue), maxTreesPerCall)] {
 		from, to := f.config.Kind.Range(f.Span(p))
 		switch pt := f.find(p); {
 		case pt.unfinished != nil:
-			ranges = append(ranges, core.KeyRange{From: pt.cursor, To: to})
+			ranges = append(ranges, kvstore.KeyRange{From: pt.cursor, To: to})
 		case pt.owned && pt.tree == nil:
-			ranges = append(ranges, core.KeyRange{From: from, To: to})
+			ranges = append(ranges, kvstore.KeyRange{From: from, To: to})
 		}
 	}
 	var journal core.Prefetch
 	if len(saved) > 0 && f.nextLoad == 0 && f.previous == nil {
 		from, to := f.config.Kind.JournalRange(f.config.Shards, f.config.Shard)
-		journal = core.PrefetchScan(from, to, core.Limit{Keys: math.MaxInt32, Bytes: maxPrefetchedJournal})
+		journal = core.PrefetchScan(from, to, kvstore.Limit{Keys: math.MaxInt32, Bytes: maxPrefetchedJournal})
 	}
 	return journal.Then(core.PrefetchKeys(saved...)).Then(core.PrefetchRanges(ranges, limit))
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -83,7 +84,7 @@ func (f *Forest) replaceTree(p ring.Partition, pt *partitionTree, depth uint8) {
 // The first ones show how many keys
 // will come. The partition is nearly empty then, so a tree of the right depth is complete at once, and grows with the copy.
 // Otherwise it would have to read all keys again, and so would the copy from the second owner.
-func (f *Forest) BuildBefore(copies int, last core.Key, out *core.Out) {
+func (f *Forest) BuildBefore(copies int, last kvstore.Key, out *core.Out) {
 	p := f.PartitionAt(last.Position())
 	pt := f.find(p)
 	if pt == nil || !pt.owned {
@@ -102,5 +103,5 @@ func (f *Forest) BuildBefore(copies int, last core.Key, out *core.Out) {
 	default:
 		return
 	}
-	f.buildTree(p, pt, &core.Limit{Keys: 256, Bytes: 256 << 10}, out)
+	f.buildTree(p, pt, &kvstore.Limit{Keys: 256, Bytes: 256 << 10}, out)
 }

@@ -10,13 +10,14 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // Config configures a Forest.
 type Config struct {
-	Kind          core.TreeKind
+	Kind          kvstore.TreeKind
 	Start         uint64 // the random number of this start of the process
 	Shard, Shards int
 	// JournalBytes is the smallest size of a lap in the journal. With 0 there is no journal, and a crash loses the trees of
@@ -35,7 +36,7 @@ type Config struct {
 // include writes that are not durable. A crash loses these writes and the tree together.
 type Forest struct {
 	config  Config
-	store   core.Store
+	store   kvstore.Store
 	journal journal
 
 	partitionsKnown bool             // SetPartitions has set partitionBits
@@ -50,7 +51,7 @@ type Forest struct {
 }
 
 // New returns a Forest that keeps its trees in a store.
-func New(c Config, store core.Store) *Forest {
+func New(c Config, store kvstore.Store) *Forest {
 	return &Forest{config: c, store: store, journal: journal{lap: 1}}
 }
 
@@ -143,7 +144,7 @@ func (f *Forest) Span(p ring.Partition) (first, last ring.Position) {
 
 // Offset returns the offset of a store key in its partition.
 func (f *Forest) Offset(storeKey []byte) uint32 {
-	return merkle.Offset(uint64(core.DataPosition(storeKey)), f.partitionBits)
+	return merkle.Offset(uint64(kvstore.DataPosition(storeKey)), f.partitionBits)
 }
 
 // InShard reports whether a partition belongs to this shard.
@@ -155,7 +156,7 @@ func (f *Forest) Update(storeKey []byte, out *core.Out, hashes func() (before, a
 	if !f.partitionsKnown {
 		return // nothing was written before, so there is no saved tree
 	}
-	p := f.PartitionAt(core.DataPosition(storeKey))
+	p := f.PartitionAt(kvstore.DataPosition(storeKey))
 	pt := f.find(p)
 	if pt == nil {
 		return
@@ -192,7 +193,7 @@ func (f *Forest) Update(storeKey []byte, out *core.Out, hashes func() (before, a
 }
 
 // EndBatch must be called at the end of each batch.
-func (f *Forest) EndBatch() { f.journal.write = core.Write{} }
+func (f *Forest) EndBatch() { f.journal.write = kvstore.Write{} }
 
 // BeginIngest must be called before the updates for records that are not part of the batch.
 func (f *Forest) BeginIngest(p ring.Partition) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -31,8 +32,8 @@ type journal struct {
 	bytes, checkpointBytes int
 	refreshed              int // the trees before this index need no change of the previous lap
 
-	write core.Write // the record of the current batch; zero: it has none yet
-	index int        // of write in the batch
+	write kvstore.Write // the record of the current batch; zero: it has none yet
+	index int           // of write in the batch
 }
 
 const (
@@ -75,7 +76,7 @@ func (f *Forest) logChange(p ring.Partition, pt *partitionTree, c merkle.Change,
 	j.bytes += changeBytes
 	if j.index >= len(out.Writes) || !bytes.Equal(out.Writes[j.index].Key, j.write.Key) {
 		j.index = len(out.Writes)
-		out.Writes = append(out.Writes, core.Write{})
+		out.Writes = append(out.Writes, kvstore.Write{})
 	}
 	out.Writes[j.index] = j.write
 }
@@ -91,8 +92,8 @@ func (f *Forest) beginRecord(out *core.Out) {
 	if refreshed && isFull {
 		*j = journal{lap: j.lap + 1}
 	}
-	key := core.JournalKey{Shards: f.config.Shards, Shard: f.config.Shard, Half: int(j.lap % 2), Record: j.records}
-	j.write = core.Write{Key: f.config.Kind.JournalKey(key), Value: f.appendLap(append(make([]byte, 0, 1+lapBytes+4*changeBytes), journalFormat))}
+	key := kvstore.JournalKey{Shards: f.config.Shards, Shard: f.config.Shard, Half: int(j.lap % 2), Record: j.records}
+	j.write = kvstore.Write{Key: f.config.Kind.JournalKey(key), Value: f.appendLap(append(make([]byte, 0, 1+lapBytes+4*changeBytes), journalFormat))}
 	j.records++
 	j.bytes += recordBytes
 	f.refreshNext(out)
@@ -119,7 +120,7 @@ func (f *Forest) writeCheckpoint(p ring.Partition, pt *partitionTree, out *core.
 	invariant.Check(f.mayJournal(pt), "only a complete tree has a checkpoint")
 	b := binary.BigEndian.AppendUint16([]byte{checkpointFormat, f.partitionBits}, uint16(f.config.Shards))
 	b = pt.tree.AppendBinary(binary.BigEndian.AppendUint32(f.appendLap(b), f.journal.changes))
-	out.Writes = append(out.Writes, core.Write{Key: f.config.Kind.TreeKey(p), Value: b})
+	out.Writes = append(out.Writes, kvstore.Write{Key: f.config.Kind.TreeKey(p), Value: b})
 	pt.saved, pt.changedIn = savedCheckpoint, 0
 	f.journal.checkpointBytes += len(b)
 }

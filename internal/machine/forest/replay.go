@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -31,7 +31,7 @@ type Journals struct {
 type journalName struct{ shards, shard int }
 
 type journalRecord struct {
-	key     core.JournalKey
+	key     kvstore.JournalKey
 	at      journalPlace // of its first change; index sets the number
 	changes []byte
 }
@@ -66,7 +66,7 @@ func (j *Journals) change(ref changeRef) (merkle.Change, journalPlace) {
 }
 
 // Add adds a record of a journal, and keeps its value.
-func (j *Journals) Add(key core.JournalKey, value []byte) error {
+func (j *Journals) Add(key kvstore.JournalKey, value []byte) error {
 	if len(value) > 0 && value[0] == obsoleteJournalFormat {
 		return nil
 	}
@@ -83,7 +83,7 @@ func (j *Journals) index() {
 	j.changes, j.gaps = map[journalName]map[ring.Partition][]changeRef{}, map[journalName]bool{}
 	slices.SortFunc(j.records, func(a, b journalRecord) int { return a.key.Compare(b.key) })
 	var (
-		next core.JournalKey
+		next kvstore.JournalKey
 		at   journalPlace
 	)
 	for i, r := range j.records {

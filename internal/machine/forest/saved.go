@@ -6,10 +6,11 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// savedTree is the state of the tree that the store has for a partition, at core.TreeKey.
+// savedTree is the state of the tree that the store has for a partition, at kvstore.TreeKey.
 //
 // A saved tree always matches the stored data records, also after a crash. It is either exact, or a checkpoint whose later
 // changes are in the journal. A write that does not go to the journal removes it in the same batch. Batches are atomic,
@@ -38,7 +39,7 @@ const (
 // removeSaved removes the saved tree, if there may be one.
 func (f *Forest) removeSaved(p ring.Partition, pt *partitionTree, out *core.Out) {
 	if pt.saved != savedNone {
-		out.Writes = append(out.Writes, core.Write{Key: f.config.Kind.TreeKey(p), Delete: true})
+		out.Writes = append(out.Writes, kvstore.Write{Key: f.config.Kind.TreeKey(p), Delete: true})
 	}
 	pt.saved, pt.changedIn = savedNone, 0
 }
@@ -47,7 +48,7 @@ func (f *Forest) removeSaved(p ring.Partition, pt *partitionTree, out *core.Out)
 func (f *Forest) saveExact(p ring.Partition, pt *partitionTree, out *core.Out) int {
 	invariant.Check(pt.owned, "only the trees of owned partitions are saved")
 	b := pt.tree.AppendBinary([]byte{exactFormat, f.partitionBits})
-	out.Writes = append(out.Writes, core.Write{Key: f.config.Kind.TreeKey(p), Value: b})
+	out.Writes = append(out.Writes, kvstore.Write{Key: f.config.Kind.TreeKey(p), Value: b})
 	pt.saved, pt.changedIn = savedExact, 0
 	return len(b)
 }
@@ -80,10 +81,10 @@ func (f *Forest) Load(out *core.Out) (done bool) {
 func (f *Forest) loadTree(p ring.Partition, pt *partitionTree, out *core.Out) int {
 	b, err := f.store.Get(f.config.Kind.TreeKey(p))
 	switch {
-	case errors.Is(err, core.ErrNotFound):
+	case errors.Is(err, kvstore.ErrNotFound):
 		pt.saved = savedNone
 		return 0
-	case err != nil && !errors.Is(err, core.ErrDamaged):
+	case err != nil && !errors.Is(err, kvstore.ErrDamaged):
 		fail(err, out)
 		return 0
 	}
@@ -114,7 +115,7 @@ func (f *Forest) previousJournal(out *core.Out) *Journals {
 	f.previous = new(Journals)
 	from, to := f.config.Kind.JournalRange(f.config.Shards, f.config.Shard)
 	for err := error(nil); from != nil && err == nil; {
-		from, err = f.store.Scan(from, to, core.Limit{Keys: 4096, Bytes: 1 << 20}, func(k, v []byte) bool {
+		from, err = f.store.Scan(from, to, kvstore.Limit{Keys: 4096, Bytes: 1 << 20}, func(k, v []byte) bool {
 			key, _ := f.config.Kind.ParseJournalKey(k)
 			_ = f.previous.Add(key, v) // after an error the trees are built again
 			return true

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -62,7 +63,7 @@ type vote struct {
 }
 
 // load returns what this node knows of a key, unless it has no vote on it.
-func (m *Machine) load(key core.GuardedKey, out *core.Out) (v vote, votes bool) {
+func (m *Machine) load(key kvstore.GuardedKey, out *core.Out) (v vote, votes bool) {
 	if v.tenure, votes = m.tenure(m.view.Guard.At(key.Position()), out); !votes {
 		return v, false
 	}
@@ -91,7 +92,7 @@ func (v *vote) mayPromise(q *core.Prepare) bool {
 }
 
 // loadFor is load for a peer's request. It refuses the request if this node does not vote on it.
-func (m *Machine) loadFor(now core.Now, e *core.Envelope, name ring.Name, key core.GuardedKey, out *core.Out) (v vote, votes bool) {
+func (m *Machine) loadFor(now core.Now, e *core.Envelope, name ring.Name, key kvstore.GuardedKey, out *core.Out) (v vote, votes bool) {
 	why := m.compareGuard(e, name, out)
 	if why == 0 && m.view.Guard.At(key.Position()) != e.Partition { // it may belong to another shard
 		why = core.RefusedInvalid
@@ -311,7 +312,7 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 		answer.Cells, answer.Depth = m.sums(e.Partition, q.Spans, int(q.Parts))
 	}
 	ranges, limit := m.planScan(e.Partition, q)
-	answer.Through = m.records.scanRanges(ranges, limit, out, func(key core.GuardedKey, r record) {
+	answer.Through = m.records.scanRanges(ranges, limit, out, func(key kvstore.GuardedKey, r record) {
 		pending := r.promised > r.accepted
 		isBlank := r.accepted == 0 && !pending
 		if isBlank || r.since != t.since && !salvages {
@@ -327,7 +328,7 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 }
 
 // planScan returns the records that the answer to a Scan needs.
-func (m *Machine) planScan(p ring.Partition, q *core.Scan) (ranges []core.KeyRange, limit core.Limit) {
+func (m *Machine) planScan(p ring.Partition, q *core.Scan) (ranges []kvstore.KeyRange, limit kvstore.Limit) {
 	if q.Parts != 0 {
 		return nil, limit
 	}

@@ -9,13 +9,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // proposeInBackground begins a round for the present key, as catch-up and the sweeper do.
 func (c *cluster) proposeInBackground(name id.Node) {
 	c.step(name, func(now core.Now, out *core.Out) {
 		p := &proposal{
-			Propose:  &core.Propose{Key: core.NewGuardedKey(c.database, core.NewKey(c.key))},
+			Propose:  &core.Propose{Key: kvstore.NewGuardedKey(c.database, kvstore.NewKey(c.key))},
 			deadline: now.Mono + peercall.AnswerTime,
 			done:     func(core.Now, *core.GuardedValue) {},
 		}
@@ -26,7 +27,7 @@ func (c *cluster) proposeInBackground(name id.Node) {
 // loseRound lets the other owners promise a higher ballot to node e before a proposer's question arrives. It returns the pause that
 // the proposer then makes, after it has let that pass.
 func (c *cluster) loseRound(proposer id.Node) (pause time.Duration) {
-	m, key := c.nodes[proposer], core.NewGuardedKey(c.database, core.NewKey(c.key))
+	m, key := c.nodes[proposer], kvstore.NewGuardedKey(c.database, kvstore.NewKey(c.key))
 	r := m.rounds[string(key.Data())]
 	if r == nil {
 		c.run(string(proposer), time.Second) // only the request's own timer is left

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -30,7 +31,7 @@ const (
 type blockedKey struct {
 	ticket
 	m       *Machine
-	key     core.GuardedKey
+	key     kvstore.GuardedKey
 	waiting []*proposal
 
 	holder    uint64        // the attempt whose hold a round has found last
@@ -43,7 +44,7 @@ type blockedKey struct {
 }
 
 // block returns the blockedKey of a key, and creates it if necessary.
-func (m *Machine) block(now core.Now, key core.GuardedKey) *blockedKey {
+func (m *Machine) block(now core.Now, key kvstore.GuardedKey) *blockedKey {
 	b := m.blocked[string(key.Data())]
 	if b == nil {
 		b = &blockedKey{m: m, key: key}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -158,7 +159,7 @@ func (m *Machine) keepFor(now core.Now, p *proposal) time.Duration {
 }
 
 // refusesCacheKey reports whether this node refuses a round that would add a record to a cache with too many tombstones.
-func (m *Machine) refusesCacheKey(key core.GuardedKey, own *record) bool {
+func (m *Machine) refusesCacheKey(key kvstore.GuardedKey, own *record) bool {
 	e := m.evictorOf(key.Database())
 	return e != nil && e.target.RefusesKeys && own.promised == 0
 }
@@ -169,20 +170,20 @@ func (m *Machine) sweepsOften() bool {
 }
 
 // noteCacheRead records the read of a value.
-func (m *Machine) noteCacheRead(now core.Now, key core.GuardedKey, encodedState []byte) {
+func (m *Machine) noteCacheRead(now core.Now, key kvstore.GuardedKey, encodedState []byte) {
 	if headOf(encodedState).value.Version != 0 {
 		m.noteCacheUse(now, key)
 	}
 }
 
-func (m *Machine) noteCacheUse(now core.Now, key core.GuardedKey) {
+func (m *Machine) noteCacheUse(now core.Now, key kvstore.GuardedKey) {
 	if e := m.evictorOf(key.Database()); e != nil {
 		e.noteUse(now, key)
 	}
 }
 
 // noteCacheWrite follows the change of a record whose state was old.
-func (m *Machine) noteCacheWrite(now core.Now, key core.GuardedKey, old []byte, r *record, out *core.Out) {
+func (m *Machine) noteCacheWrite(now core.Now, key kvstore.GuardedKey, old []byte, r *record, out *core.Out) {
 	m.cacheIndex.update(now, key, old, r, out)
 	if e := m.evictorOf(key.Database()); e != nil {
 		e.noteWrite(key)

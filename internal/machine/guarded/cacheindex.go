@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -16,18 +17,18 @@ import (
 // Safety does not depend on the index. A wrong entry can only cause an eviction whose condition fails.
 type cacheIndex struct {
 	m       *Machine
-	limited core.Databases
+	limited kvstore.Databases
 	tallies map[ring.Partition]*tally // nil until they are loaded
 	indexed []ring.Partition          // those whose tallies count for usage
-	usage   [core.MaxDatabase + 1]core.CacheUsage
+	usage   [kvstore.MaxDatabase + 1]core.CacheUsage
 	changed bool // since the latest report
 }
 
 // tally has the sizes of the caches in one partition.
 type tally struct {
-	since     uint64         // the tenure whose records it counts
-	databases core.Databases // that it counts
-	sizes     [core.MaxDatabase + 1]core.CacheSize
+	since     uint64            // the tenure whose records it counts
+	databases kvstore.Databases // that it counts
+	sizes     [kvstore.MaxDatabase + 1]core.CacheSize
 	counts    bool // it is part of cacheIndex.usage; not stored
 }
 
@@ -44,7 +45,7 @@ func (t *tally) encode() []byte {
 // decodeTally returns a tally that counts nothing if b is malformed, so the partition is indexed again.
 func decodeTally(b []byte) (*tally, error) {
 	d := newDecoder(b)
-	t := &tally{since: d.Uvarint(math.MaxUint64), databases: core.Databases(d.Uvarint(uint64(core.AllDatabases)))}
+	t := &tally{since: d.Uvarint(math.MaxUint64), databases: kvstore.Databases(d.Uvarint(uint64(kvstore.AllDatabases)))}
 	for database := range t.databases.All() {
 		t.sizes[database] = core.CacheSize{Bytes: d.Uvarint(math.MaxInt64), Keys: d.Uvarint(math.MaxInt64), Tombstones: d.Uvarint(math.MaxInt64)}
 	}
@@ -73,7 +74,7 @@ func decodeCacheEntry(b []byte) (cacheEntry, error) {
 
 // CheckCacheIndex returns an error if a tally or an entry of the cache index cannot be read.
 func CheckCacheIndex(storeKey, value []byte) (err error) {
-	if _, key, _ := core.ParseCacheIndexKey(storeKey); key.IsZero() {
+	if _, key, _ := kvstore.ParseCacheIndexKey(storeKey); key.IsZero() {
 		_, err = decodeTally(value)
 	} else {
 		_, err = decodeCacheEntry(value)
@@ -82,7 +83,7 @@ func CheckCacheIndex(storeKey, value []byte) (err error) {
 }
 
 // sizeOf returns what an encoded state adds to the size of its cache.
-func sizeOf(key core.GuardedKey, encoded []byte) core.CacheSize {
+func sizeOf(key kvstore.GuardedKey, encoded []byte) core.CacheSize {
 	if len(encoded) == 0 {
 		return core.CacheSize{}
 	}
@@ -97,10 +98,10 @@ func sizeOf(key core.GuardedKey, encoded []byte) core.CacheSize {
 func (x *cacheIndex) load(out *core.Out) {
 	c := &x.m.config
 	x.tallies = map[ring.Partition]*tally{}
-	for from, to := core.AllCacheTallies(); from != nil && out.Failed == nil; {
+	for from, to := kvstore.AllCacheTallies(); from != nil && out.Failed == nil; {
 		var err error
-		from, err = x.m.records.base.Scan(from, to, core.Limit{Keys: 1024, Bytes: 1 << 20}, func(key, value []byte) bool {
-			if p, _, ok := core.ParseCacheIndexKey(key); ok && int(p)%c.Shards == c.Shard {
+		from, err = x.m.records.base.Scan(from, to, kvstore.Limit{Keys: 1024, Bytes: 1 << 20}, func(key, value []byte) bool {
+			if p, _, ok := kvstore.ParseCacheIndexKey(key); ok && int(p)%c.Shards == c.Shard {
 				x.tallies[p], _ = decodeTally(value)
 			}
 			return true
@@ -110,7 +111,7 @@ func (x *cacheIndex) load(out *core.Out) {
 }
 
 // update follows the change of a record whose state was old. An erased record has no state.
-func (x *cacheIndex) update(now core.Now, key core.GuardedKey, old []byte, r *record, out *core.Out) {
+func (x *cacheIndex) update(now core.Now, key kvstore.GuardedKey, old []byte, r *record, out *core.Out) {
 	if len(x.tallies) == 0 {
 		return
 	}
@@ -127,14 +128,14 @@ func (x *cacheIndex) update(now core.Now, key core.GuardedKey, old []byte, r *re
 	case after.Keys > 0:
 		putCacheEntry(p, key, r, x.m.clockAt(now).Run, out)
 	case before.Keys > 0:
-		putCacheIndex(core.CacheEntryKey(p, key), nil, out)
+		putCacheIndex(kvstore.CacheEntryKey(p, key), nil, out)
 	}
 	if before == after {
 		return
 	}
 	t.sizes[database] = t.sizes[database].Plus(after).Minus(before)
 	if t == stored {
-		putCacheIndex(core.CacheTallyKey(p), t.encode(), out)
+		putCacheIndex(kvstore.CacheTallyKey(p), t.encode(), out)
 	}
 	if t.counts {
 		u := &x.usage[database]
@@ -171,23 +172,23 @@ func (x *cacheIndex) replace(p ring.Partition, t *tally, out *core.Out) {
 	x.setCounted(p, false)
 	if t == nil {
 		delete(x.tallies, p)
-		putCacheIndex(core.CacheTallyKey(p), nil, out)
+		putCacheIndex(kvstore.CacheTallyKey(p), nil, out)
 		return
 	}
 	x.tallies[p] = t
-	putCacheIndex(core.CacheTallyKey(p), t.encode(), out)
+	putCacheIndex(kvstore.CacheTallyKey(p), t.encode(), out)
 }
 
-func putCacheEntry(p ring.Partition, key core.GuardedKey, r *record, written time.Duration, out *core.Out) {
+func putCacheEntry(p ring.Partition, key kvstore.GuardedKey, r *record, written time.Duration, out *core.Out) {
 	e := cacheEntry{written: max(0, written)}
 	if r.ages {
 		e.expires = max(time.Millisecond, r.born+headOf(r.state).value.TTL)
 	}
-	putCacheIndex(core.CacheEntryKey(p, key), e.encode(), out)
+	putCacheIndex(kvstore.CacheEntryKey(p, key), e.encode(), out)
 }
 
 // putCacheIndex writes a tally or an entry, or removes it if value is nil.
 func putCacheIndex(key, value []byte, out *core.Out) {
-	out.Writes = append(out.Writes, core.Write{Key: key, Value: value, Delete: value == nil})
+	out.Writes = append(out.Writes, kvstore.Write{Key: key, Value: value, Delete: value == nil})
 	out.Sync = true
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -83,11 +84,11 @@ func (b *cacheIndexer) damaged(now core.Now, d core.Damage, out *core.Out) {
 		return
 	}
 	for _, key := range d.Keys {
-		p, _, ok := core.ParseCacheIndexKey(key)
+		p, _, ok := kvstore.ParseCacheIndexKey(key)
 		if !ok || int(p)%m.config.Shards != m.config.Shard {
 			continue
 		}
-		if _, err := m.records.base.Get(key); errors.Is(err, core.ErrDamaged) { // otherwise it was written again
+		if _, err := m.records.base.Get(key); errors.Is(err, kvstore.ErrDamaged) { // otherwise it was written again
 			putCacheIndex(key, nil, out) // scans skip it, so the engine would report it again and again
 			x.replace(p, new(tally), out)
 			b.plan(now, out)
@@ -96,7 +97,7 @@ func (b *cacheIndexer) damaged(now core.Now, d core.Damage, out *core.Out) {
 }
 
 // tallyFor returns the tally that is being built, if it has counted a key already. Otherwise it returns nil.
-func (b *cacheIndexer) tallyFor(p ring.Partition, key core.GuardedKey) *tally {
+func (b *cacheIndexer) tallyFor(p ring.Partition, key kvstore.GuardedKey) *tally {
 	if b.partial == nil || p != b.left[0] || bytes.Compare(key.Data(), b.from) >= 0 {
 		return nil
 	}
@@ -130,7 +131,7 @@ func (b *cacheIndexer) tick(now core.Now, out *core.Out) {
 	p := b.left[0]
 	if b.from == nil {
 		m.cacheIndex.replace(p, new(tally), out) // tells the next start that the partition may have entries
-		b.from, b.to = core.CacheEntryRange(p, 0, core.MaxDatabase)
+		b.from, b.to = kvstore.CacheEntryRange(p, 0, kvstore.MaxDatabase)
 	}
 	page, cost := b.readPage(out), admission.ItemCost
 	for _, key := range slices.Sorted(maps.Keys(page)) {
@@ -138,7 +139,7 @@ func (b *cacheIndexer) tick(now core.Now, out *core.Out) {
 		if b.partial == nil {
 			putCacheIndex([]byte(key), nil, out)
 		} else {
-			b.add(core.GuardedKeyAt([]byte(key)), page[key], out)
+			b.add(kvstore.GuardedKeyAt([]byte(key)), page[key], out)
 		}
 	}
 	m.pool.Charge(now.Mono, &b.slot, cost)
@@ -151,15 +152,15 @@ func (b *cacheIndexer) tick(now core.Now, out *core.Out) {
 func (b *cacheIndexer) prefetch() core.Prefetch {
 	from, to := b.from, b.to
 	if from == nil {
-		from, to = core.CacheEntryRange(b.left[0], 0, core.MaxDatabase)
+		from, to = kvstore.CacheEntryRange(b.left[0], 0, kvstore.MaxDatabase)
 	}
-	return core.PrefetchScan(from, to, core.Limit{Keys: cachePageKeys, Bytes: cachePageBytes})
+	return core.PrefetchScan(from, to, kvstore.Limit{Keys: cachePageKeys, Bytes: cachePageBytes})
 }
 
 // readPage returns the next values by their store keys, and advances b.from.
 func (b *cacheIndexer) readPage(out *core.Out) map[string][]byte {
 	page := map[string][]byte{}
-	next, err := b.m.records.base.Scan(b.from, b.to, core.Limit{Keys: cachePageKeys, Bytes: cachePageBytes}, func(key, value []byte) bool {
+	next, err := b.m.records.base.Scan(b.from, b.to, kvstore.Limit{Keys: cachePageKeys, Bytes: cachePageBytes}, func(key, value []byte) bool {
 		page[string(key)] = value
 		return true
 	})
@@ -184,7 +185,7 @@ func (b *cacheIndexer) readPage(out *core.Out) map[string][]byte {
 }
 
 // add indexes a record.
-func (b *cacheIndexer) add(key core.GuardedKey, encoded []byte, out *core.Out) {
+func (b *cacheIndexer) add(key kvstore.GuardedKey, encoded []byte, out *core.Out) {
 	t := b.partial
 	r, err := decodeRecord(encoded)
 	if fail(err, out) || r.since != t.since || !t.databases.Has(key.Database()) {
@@ -203,7 +204,7 @@ func (b *cacheIndexer) endPhase(out *core.Out) {
 	m, p := b.m, b.left[0]
 	if b.partial == nil {
 		if b.partial = b.wantedTally(p, out); b.partial != nil {
-			b.from, b.to = core.GuardedRange(m.view.Guard.Range(p))
+			b.from, b.to = kvstore.GuardedRange(m.view.Guard.Range(p))
 			return
 		}
 	}

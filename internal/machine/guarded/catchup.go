@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -268,7 +269,7 @@ func (c *catchUp) compare(now core.Now, out *core.Out) {
 }
 
 // missed returns the keys of the page of which another owner has a newer value, and the bytes that were read to find them.
-func (c *catchUp) missed(out *core.Out) (keys []core.GuardedKey, cost int) {
+func (c *catchUp) missed(out *core.Out) (keys []kvstore.GuardedKey, cost int) {
 	cost = admission.MessageCost
 	for _, s := range c.merged() {
 		own, votes := c.m.load(s.Key, out)
@@ -285,7 +286,7 @@ func (c *catchUp) missed(out *core.Out) (keys []core.GuardedKey, cost int) {
 }
 
 // repair starts a round for each key.
-func (c *catchUp) repair(now core.Now, keys []core.GuardedKey, out *core.Out) {
+func (c *catchUp) repair(now core.Now, keys []kvstore.GuardedKey, out *core.Out) {
 	for _, key := range keys {
 		c.running++
 		c.m.propose(now, &proposal{Propose: &core.Propose{Key: key}, deadline: now.Mono + peercall.AnswerTime, done: c.repaired}, out)

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // longAgo is a limit that is over on every clock, so the receiver answers at once and executes nothing.
@@ -21,7 +22,7 @@ type contact struct {
 	ticket // of the ping
 	m      *Machine
 	node   id.Node
-	key    core.GuardedKey // for pings
+	key    kvstore.GuardedKey // for pings
 
 	silent     bool          // it has missed a ping, and has not answered since
 	heard      bool          // it has answered something since the latest ping was sent
@@ -66,7 +67,7 @@ func (c *contact) awaitsPing() bool { return c.id != 0 }
 func (c *contact) knowsClock(now core.Now) bool { return now.Mono-c.clock.At <= remoteclock.MaxAge }
 
 // ping sends a read whose time is over, unless one is under way.
-func (c *contact) ping(now core.Now, key core.GuardedKey, out *core.Out) {
+func (c *contact) ping(now core.Now, key kvstore.GuardedKey, out *core.Out) {
 	m := c.m
 	peer, member := m.view.Peer(c.node)
 	l := m.view.ReadLayout()

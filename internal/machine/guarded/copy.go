@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -29,7 +30,7 @@ type copier struct {
 // position is a partition with the last key that was handled in it.
 type position struct {
 	partition ring.Partition
-	after     core.GuardedKey
+	after     kvstore.GuardedKey
 }
 
 // restart begins to copy for another guard or disk.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -93,14 +94,14 @@ func (s *dueSweeper) sweepEntries(now core.Now, out *core.Out) (read int) {
 
 // handleEntry handles the record of an entry, and returns its size.
 func (s *dueSweeper) handleEntry(now core.Now, entry []byte, out *core.Out) int {
-	_, key, ok := core.ParseGuardedDueKey(entry)
+	_, key, ok := kvstore.ParseGuardedDueKey(entry)
 	if !ok {
 		return 0
 	}
 	r, _, ok := s.m.records.record(key, out)
 	if ok && !bytes.Equal(entry, r.indexed.due.entry(s.partition, key)) {
 		// The record has changed since the scan, or the disk has lost it.
-		out.Writes = append(out.Writes, core.Write{Key: entry, Delete: true})
+		out.Writes = append(out.Writes, kvstore.Write{Key: entry, Delete: true})
 	} else if ok {
 		s.handleRecord(now, key, &r, out)
 	}
@@ -108,30 +109,30 @@ func (s *dueSweeper) handleEntry(now core.Now, entry []byte, out *core.Out) int 
 }
 
 // dueRanges returns the rest of the entries of the present partition for which it is this node's turn.
-func (s *dueSweeper) dueRanges(now core.Now) (ranges []core.KeyRange) {
-	add := func(kind core.GuardedDueKind, clock time.Duration) {
-		from := core.GuardedDueKey(s.partition, kind, 0, core.GuardedKey{})
-		to := core.GuardedDueKey(s.partition, kind, int64(clock-s.turn()-dueStep), core.GuardedKey{})
+func (s *dueSweeper) dueRanges(now core.Now) (ranges []kvstore.KeyRange) {
+	add := func(kind kvstore.GuardedDueKind, clock time.Duration) {
+		from := kvstore.GuardedDueKey(s.partition, kind, 0, kvstore.GuardedKey{})
+		to := kvstore.GuardedDueKey(s.partition, kind, int64(clock-s.turn()-dueStep), kvstore.GuardedKey{})
 		if bytes.Compare(s.cursor, from) > 0 {
 			from = s.cursor
 		}
 		if bytes.Compare(from, to) < 0 {
-			ranges = append(ranges, core.KeyRange{From: from, To: to})
+			ranges = append(ranges, kvstore.KeyRange{From: from, To: to})
 		}
 	}
 	run := s.m.clockAt(now).Run
-	add(core.GuardedDueTTL, run-core.MaxClockError)
+	add(kvstore.GuardedDueTTL, run-core.MaxClockError)
 	if s.m.clockCode(now) == contract.CodeOK {
-		add(core.GuardedDueExpiry, now.Wall-core.MaxClockError)
+		add(kvstore.GuardedDueExpiry, now.Wall-core.MaxClockError)
 	}
 	if s.m.reachesAllOwners(s.partition) { // otherwise each pass would read all keys that were deleted during the outage
-		add(core.GuardedDueDeleted, run)
+		add(kvstore.GuardedDueDeleted, run)
 	}
 	return ranges
 }
 
 // scanEntries returns the first entries in some ranges. next is where to continue, or nil at the end.
-func scanEntries(store core.Store, ranges []core.KeyRange) (entries [][]byte, next []byte, err error) {
+func scanEntries(store kvstore.Store, ranges []kvstore.KeyRange) (entries [][]byte, next []byte, err error) {
 	for _, r := range ranges {
 		if len(entries) > 0 {
 			return entries, r.From, nil
@@ -159,7 +160,7 @@ func (s *dueSweeper) prefetch(now core.Now) core.Prefetch {
 		entries, _, _ := scanEntries(r, ranges)
 		var keys [][]byte
 		for _, entry := range entries {
-			if _, key, ok := core.ParseGuardedDueKey(entry); ok {
+			if _, key, ok := kvstore.ParseGuardedDueKey(entry); ok {
 				keys = append(keys, key.Data())
 			}
 		}

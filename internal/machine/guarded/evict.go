@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -172,7 +173,7 @@ func (e *evictor) begin(now core.Now, v victim, out *core.Out) (cost int) {
 	}
 	size := sizeOf(v.key, own.state)
 	if size.Keys == 0 { // usually another owner was faster; but an entry without a value must not be sampled for ever
-		putCacheIndex(core.CacheEntryKey(m.partitionOf(v.key), v.key), nil, out)
+		putCacheIndex(kvstore.CacheEntryKey(m.partitionOf(v.key), v.key), nil, out)
 		return 0
 	}
 	if e.isUsedSinceSample(v) {
@@ -245,7 +246,7 @@ func (e *evictor) adjustWindow(now core.Now, p *proposal) {
 }
 
 // Evicting returns the version of a key that this shard is trying to evict, or 0. The simulator judges it as a conditional delete.
-func (m *Machine) Evicting(key core.GuardedKey) uint64 {
+func (m *Machine) Evicting(key kvstore.GuardedKey) uint64 {
 	if e := m.evictorOf(key.Database()); e != nil && e.running[string(key.Data())] != nil {
 		return e.running[string(key.Data())].version
 	}

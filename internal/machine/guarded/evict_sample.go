@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/recency"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -42,7 +43,7 @@ type sampler struct {
 
 // victim is a sampled key.
 type victim struct {
-	key  core.GuardedKey
+	key  kvstore.GuardedKey
 	used time.Duration // its latest read or write; negative if it has expired, or must go whatever its use
 	read time.Duration // what the sketch had for it
 }
@@ -55,12 +56,12 @@ func newSampler(m *Machine, database uint8, caches int) sampler {
 	return sampler{m: m, database: database, uses: recency.New(int(keys) / m.config.Shards)}
 }
 
-func (s *sampler) noteUse(now core.Now, key core.GuardedKey) {
+func (s *sampler) noteUse(now core.Now, key kvstore.GuardedKey) {
 	s.uses.Use(uint64(key.Position()), s.m.clockAt(now).Run)
 }
 
 // noteWrite spares a victim that has got another value since the sample.
-func (s *sampler) noteWrite(key core.GuardedKey) {
+func (s *sampler) noteWrite(key kvstore.GuardedKey) {
 	s.victims = slices.DeleteFunc(s.victims, func(v victim) bool { return v.key.Compare(key) == 0 })
 }
 
@@ -69,7 +70,7 @@ func (s *sampler) isUsedSinceSample(v victim) bool {
 	return s.uses.LastUse(uint64(v.key.Position())) > v.read || s.hasRound(v.key)
 }
 
-func (s *sampler) hasRound(key core.GuardedKey) bool { return s.m.rounds[string(key.Data())] != nil }
+func (s *sampler) hasRound(key kvstore.GuardedKey) bool { return s.m.rounds[string(key.Data())] != nil }
 
 // sample chooses the next victims, and returns about the bytes that it has read.
 func (s *sampler) sample(now core.Now, out *core.Out) (cost int) {
@@ -81,7 +82,7 @@ func (s *sampler) sample(now core.Now, out *core.Out) (cost int) {
 	for _, page := range s.pages {
 		err := page.read(s.m.records.base, func(storeKey, value []byte) {
 			cost += len(storeKey) + len(value)
-			_, key, _ := core.ParseCacheIndexKey(storeKey)
+			_, key, _ := kvstore.ParseCacheIndexKey(storeKey)
 			isValid := key.Database() == s.database && s.m.partitionOf(key) == page.partition
 			if isValid && !s.hasRound(key) {
 				sampled = append(sampled, s.victimOf(key, value, run))
@@ -100,7 +101,7 @@ func (s *sampler) sample(now core.Now, out *core.Out) (cost int) {
 
 	// The store does not have the entries of this batch yet.
 	for _, w := range out.Writes {
-		if _, key, _ := core.ParseCacheIndexKey(w.Key); !key.IsZero() {
+		if _, key, _ := kvstore.ParseCacheIndexKey(w.Key); !key.IsZero() {
 			s.noteWrite(key)
 		}
 	}
@@ -112,7 +113,7 @@ func (s *sampler) sampleUnindexed(_ core.Now, out *core.Out) (cost int) {
 	at := s.unindexedPosition()
 	first, last := s.m.view.Guard.Range(at.partition)
 	s.victims = nil
-	at.after = s.m.records.scan(first, last, at.after, s.unindexedLimit(), out, func(key core.GuardedKey, r record) {
+	at.after = s.m.records.scan(first, last, at.after, s.unindexedLimit(), out, func(key kvstore.GuardedKey, r record) {
 		cost += len(key.Data()) + len(r.state)
 		if sizeOf(key, r.state).Keys > 0 {
 			s.victims = append(s.victims, victim{key: key, used: -1, read: s.uses.LastUse(uint64(key.Position()))})
@@ -141,8 +142,8 @@ func (s *sampler) unindexedPosition() position {
 	return position{partition: left[i%len(left)]}
 }
 
-func (s *sampler) unindexedLimit() core.Limit {
-	limit := core.Limit{Keys: cachePageKeys, Bytes: cachePageBytes}
+func (s *sampler) unindexedLimit() kvstore.Limit {
+	limit := kvstore.Limit{Keys: cachePageKeys, Bytes: cachePageBytes}
 	limit.Only.Database = s.database
 	return limit
 }
@@ -167,11 +168,11 @@ func (s *sampler) planSample() {
 			continue
 		}
 		page := samplePage{partition: p}
-		page.first, page.end = core.CacheEntryRange(p, s.database, s.database)
+		page.first, page.end = kvstore.CacheEntryRange(p, s.database, s.database)
 		page.start = page.first
 		if keys > pageEntries {
 			first, last := m.view.Guard.Range(p)
-			random, _ := core.GuardedRange(first+ring.Position(m.rng.Uint64N(uint64(last-first))), last)
+			random, _ := kvstore.GuardedRange(first+ring.Position(m.rng.Uint64N(uint64(last-first))), last)
 			page.start = slices.Concat(page.first, random)
 		}
 		s.pages = append(s.pages, page)
@@ -185,16 +186,16 @@ type samplePage struct {
 	first, start, end []byte
 }
 
-func (p *samplePage) read(store core.Store, f func(storeKey, value []byte)) error {
+func (p *samplePage) read(store kvstore.Store, f func(storeKey, value []byte)) error {
 	left := pageEntries
 	each := func(storeKey, value []byte) bool {
 		left--
 		f(storeKey, value)
 		return true
 	}
-	_, err := store.Scan(p.start, p.end, core.Limit{Keys: left, Bytes: cachePageBytes}, each)
+	_, err := store.Scan(p.start, p.end, kvstore.Limit{Keys: left, Bytes: cachePageBytes}, each)
 	if err == nil && left > 0 && !bytes.Equal(p.first, p.start) {
-		_, err = store.Scan(p.first, p.start, core.Limit{Keys: left, Bytes: cachePageBytes}, each)
+		_, err = store.Scan(p.first, p.start, kvstore.Limit{Keys: left, Bytes: cachePageBytes}, each)
 	}
 	return err
 }
@@ -219,7 +220,7 @@ func (s *sampler) prefetchVictims() core.Prefetch {
 	return core.PrefetchKeys(keys...)
 }
 
-func (s *sampler) victimOf(key core.GuardedKey, encodedEntry []byte, run time.Duration) victim {
+func (s *sampler) victimOf(key kvstore.GuardedKey, encodedEntry []byte, run time.Duration) victim {
 	entry, _ := decodeCacheEntry(encodedEntry) // a malformed entry only makes its key look old
 	v := victim{key: key, read: s.uses.LastUse(uint64(key.Position()))}
 	v.used = max(v.read, entry.written)

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -120,7 +121,7 @@ func cacheForgetsOutcome(t *testing.T) string {
 	c.sweepOften()
 	c.judge("d", "abc", core.Alive)
 	create := &core.Request{
-		Op: core.OpGuardedWrite, To: new(reply), Key: core.NewKey(c.key), Arrived: c.Now, Deadline: c.Now + id.MaxMessageAge,
+		Op: core.OpGuardedWrite, To: new(reply), Key: kvstore.NewKey(c.key), Arrived: c.Now, Deadline: c.Now + id.MaxMessageAge,
 		Guarded: &core.Guarded{Database: testCache, Write: core.GuardedWrite{If: core.IfMissing, Value: value("x")}},
 	}
 	c.step("d", func(now core.Now, out *core.Out) { c.nodes["d"].Submit(now, create, out) })

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -32,8 +33,8 @@ func (c *cluster) putItems(n int) {
 func (c *cluster) wantItems(n uint64) {
 	c.t.Helper()
 	entries := uint64(0)
-	from, to := core.CacheEntryRange(0, 0, core.MaxDatabase)
-	_, err := c.nodes["a"].store.Scan(from, to, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(key, value []byte) bool {
+	from, to := kvstore.CacheEntryRange(0, 0, kvstore.MaxDatabase)
+	_, err := c.nodes["a"].store.Scan(from, to, kvstore.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(key, value []byte) bool {
 		entries++
 		return CheckCacheIndex(key, value) == nil
 	})
@@ -124,7 +125,7 @@ func TestIndexFollowsTheSetting(t *testing.T) {
 				added++
 				s := state{value: value("value")}
 				s.value.Version = 1
-				key := core.NewGuardedKey(testCache, core.NewKey(fmt.Sprintf("n%04d", added)))
+				key := kvstore.NewGuardedKey(testCache, kvstore.NewKey(fmt.Sprintf("n%04d", added)))
 				a.Machine.store(now, new(record), &core.AcceptedState{Key: key, Ballot: 1, State: s.encode()}, out)
 			}
 			a.Tick(now, out)
@@ -146,13 +147,13 @@ func TestIndexFollowsThePartition(t *testing.T) {
 
 // damagedStore has lost one record.
 type damagedStore struct {
-	core.Store
+	kvstore.Store
 	lost []byte
 }
 
 func (s damagedStore) Get(key []byte) ([]byte, error) {
 	if slices.Equal(key, s.lost) {
-		return nil, core.ErrDamaged
+		return nil, kvstore.ErrDamaged
 	}
 	return s.Store.Get(key)
 }
@@ -160,8 +161,8 @@ func (s damagedStore) Get(key []byte) ([]byte, error) {
 func TestDamagedEntryIsWrittenAgain(t *testing.T) {
 	c := newCache(t)
 	c.putItems(3)
-	a, lost := c.nodes["a"], core.CacheEntryKey(0, core.NewGuardedKey(testCache, core.NewKey(c.key)))
-	a.store.Commit([]core.Write{{Key: lost, Delete: true}})
+	a, lost := c.nodes["a"], kvstore.CacheEntryKey(0, kvstore.NewGuardedKey(testCache, kvstore.NewKey(c.key)))
+	a.store.Commit([]kvstore.Write{{Key: lost, Delete: true}})
 	a.records.base = damagedStore{a.records.base, lost}
 	c.step("a", func(now core.Now, out *core.Out) { a.Damaged(now, core.Damage{Keys: [][]byte{lost}}, out) })
 	c.run("abc", time.Second)
@@ -178,7 +179,7 @@ func TestFullDisksEvictWithoutAnIndex(t *testing.T) {
 	}
 	c.restartWithLimit("abc", 1<<20)
 	c.run("abc", keepOutcomes+time.Minute) // the tombstones of small values do not fit until their outcomes have expired
-	if records := c.countRecords("a", core.IsGuardedKey); records != 1 {
+	if records := c.countRecords("a", kvstore.IsGuardedKey); records != 1 {
 		t.Errorf("%d records are left; want only the one of the other database", records)
 	}
 	for _, n := range c.nodes {

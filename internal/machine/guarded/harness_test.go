@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -72,12 +73,14 @@ type node struct {
 	keepsHeadroom  bool
 }
 
-func (n *node) Reserve(_ core.GuardedKey, _ int, needed func() bool) bool { return !n.full || needed() }
-func (n *node) HasSpace() bool                                            { return !n.full }
-func (n *node) IsFull() bool                                              { return n.full }
-func (n *node) FitsReserve(bytes int) bool                                { return bytes <= 0 || !n.reserveUsed }
-func (n *node) MayRewrite(int, bool) bool                                 { return !n.rewritesUsed }
-func (n *node) KeepsHeadroom() bool                                       { return n.keepsHeadroom }
+func (n *node) Reserve(_ kvstore.GuardedKey, _ int, needed func() bool) bool {
+	return !n.full || needed()
+}
+func (n *node) HasSpace() bool             { return !n.full }
+func (n *node) IsFull() bool               { return n.full }
+func (n *node) FitsReserve(bytes int) bool { return bytes <= 0 || !n.reserveUsed }
+func (n *node) MayRewrite(int, bool) bool  { return !n.rewritesUsed }
+func (n *node) KeepsHeadroom() bool        { return n.keepsHeadroom }
 
 func (n *node) CanSpare(bytes int) bool { return bytes <= 0 || !n.reserveUsed && !n.onlyForDeletes }
 
@@ -199,13 +202,13 @@ func (c *cluster) step(name id.Node, input func(core.Now, *core.Out)) {
 	now := core.Now{Mono: c.Now, Wall: c.Now + n.skew}
 	input(now, out)
 	for {
-		hasVotes := slices.ContainsFunc(out.Writes, func(w core.Write) bool { return !core.IsGuardedIndexKey(w.Key) })
+		hasVotes := slices.ContainsFunc(out.Writes, func(w kvstore.Write) bool { return !kvstore.IsGuardedIndexKey(w.Key) })
 		if out.Failed != nil || hasVotes && !out.Sync {
 			c.t.Fatalf("%v has failed with %v, or writes without a sync", name, out.Failed)
 		}
 		for _, w := range out.Writes {
 			c.written += len(w.Value)
-			if !core.IsGuardedIndexKey(w.Key) {
+			if !kvstore.IsGuardedIndexKey(w.Key) {
 				n.freed += w.Frees - len(w.Value)
 			}
 		}
@@ -272,7 +275,7 @@ func (r *reply) won() bool                   { return r.Code == contract.CodeOK 
 
 func (c *cluster) submit(at id.Node, q *core.Request) *reply {
 	r := new(reply)
-	q.To, q.Key, q.Arrived, q.Deadline, q.Guarded.Database = r, core.NewKey(c.key), c.Now, c.Now+3*time.Second, c.database
+	q.To, q.Key, q.Arrived, q.Deadline, q.Guarded.Database = r, kvstore.NewKey(c.key), c.Now, c.Now+3*time.Second, c.database
 	c.step(at, func(now core.Now, out *core.Out) { c.nodes[at].Submit(now, q, out) })
 	return r
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // repeatedHold is a hold that this owner has accepted more than once since its start. The age of its record begins again with each
@@ -14,7 +15,7 @@ type repeatedHold struct {
 }
 
 // noteHold is called before the state of a record is replaced by one with the hold next, which may be nil.
-func (m *Machine) noteHold(now core.Now, key core.GuardedKey, r *record, next *hold) {
+func (m *Machine) noteHold(now core.Now, key kvstore.GuardedKey, r *record, next *hold) {
 	if next != nil && hasHold(r.state, next.id) {
 		m.repeatedHolds[string(key.Data())] = repeatedHold{id: next.id, since: now.Steady() - m.holdAge(now, key, next.id, m.ageOf(now, r))}
 	} else {
@@ -23,7 +24,7 @@ func (m *Machine) noteHold(now core.Now, key core.GuardedKey, r *record, next *h
 }
 
 // holdAge returns for how long the hold of an attempt has existed, at least. stateAge is the age of a state with that hold.
-func (m *Machine) holdAge(now core.Now, key core.GuardedKey, attempt uint64, stateAge time.Duration) time.Duration {
+func (m *Machine) holdAge(now core.Now, key kvstore.GuardedKey, attempt uint64, stateAge time.Duration) time.Duration {
 	if repeated, ok := m.repeatedHolds[string(key.Data())]; ok && repeated.id == attempt {
 		return max(stateAge, now.Steady()-repeated.since)
 	}

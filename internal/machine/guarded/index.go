@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/forest"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -39,7 +40,7 @@ type indexed struct {
 
 // dueTime is when a record can be removed, rounded down. The zero value means never.
 type dueTime struct {
-	kind core.GuardedDueKind
+	kind kvstore.GuardedDueKind
 	at   time.Duration
 }
 
@@ -50,13 +51,13 @@ func (r *record) index() indexed {
 	switch {
 	case r.accepted == 0:
 	case !v.Exists() && !r.ages: // release 0.7 or older has stored the delete
-		due = dueTime{core.GuardedDueDeleted, 0}
+		due = dueTime{kvstore.GuardedDueDeleted, 0}
 	case !v.Exists():
-		due = dueTime{core.GuardedDueDeleted, r.born + keepOutcomes}
+		due = dueTime{kvstore.GuardedDueDeleted, r.born + keepOutcomes}
 	case v.TTL != 0:
-		due = dueTime{core.GuardedDueTTL, r.born + v.TTL + v.TTL/remoteclock.Drift}
+		due = dueTime{kvstore.GuardedDueTTL, r.born + v.TTL + v.TTL/remoteclock.Drift}
 	case v.Expires != 0:
-		due = dueTime{core.GuardedDueExpiry, time.Duration(v.Expires)}
+		due = dueTime{kvstore.GuardedDueExpiry, time.Duration(v.Expires)}
 	}
 	due.at = max(0, due.at).Truncate(dueStep)
 	return indexed{v.Version, due}
@@ -65,7 +66,7 @@ func (r *record) index() indexed {
 func (r *record) hasDueEntry() bool { return r.index().due.kind != 0 }
 
 // hash returns the hash of a key in the tree. A deleted key has none, because some owners may have erased it already.
-func (x indexed) hash(key core.GuardedKey) merkle.Hash {
+func (x indexed) hash(key kvstore.GuardedKey) merkle.Hash {
 	if x.version == 0 {
 		return merkle.Hash{}
 	}
@@ -74,24 +75,24 @@ func (x indexed) hash(key core.GuardedKey) merkle.Hash {
 }
 
 // entry returns the store key of a key's entry in the due index, or nil if it has none.
-func (d dueTime) entry(p ring.Partition, key core.GuardedKey) []byte {
+func (d dueTime) entry(p ring.Partition, key kvstore.GuardedKey) []byte {
 	if d.kind == 0 {
 		return nil
 	}
-	return core.GuardedDueKey(p, d.kind, int64(d.at), key)
+	return kvstore.GuardedDueKey(p, d.kind, int64(d.at), key)
 }
 
 // IndexOf returns the hash of a stored record and its entry in the due index or nil, for the simulator.
-func IndexOf(p ring.Partition, key core.GuardedKey, value []byte) (hash merkle.Hash, entry []byte) {
+func IndexOf(p ring.Partition, key kvstore.GuardedKey, value []byte) (hash merkle.Hash, entry []byte) {
 	r, _ := decodeRecord(value)
 	x := r.index()
 	return x.hash(key), x.due.entry(p, key)
 }
 
-func (m *Machine) newForest(store core.Store) *forest.Forest {
+func (m *Machine) newForest(store kvstore.Store) *forest.Forest {
 	c := &m.config
 	return forest.New(forest.Config{
-		Kind: core.GuardedTrees, Start: c.Start, Shard: c.Shard, Shards: c.Shards, JournalBytes: c.JournalBytes, SmallTreeKeys: c.SmallTreeKeys,
+		Kind: kvstore.GuardedTrees, Start: c.Start, Shard: c.Shard, Shards: c.Shards, JournalBytes: c.JournalBytes, SmallTreeKeys: c.SmallTreeKeys,
 		MinDepth: 1, Scan: m.indexRecords,
 	}, store)
 }
@@ -105,7 +106,7 @@ func (m *Machine) planTrees() {
 }
 
 // putRecord stores a record that was loaded with the state old, and returns the batch that makes this durable.
-func (m *Machine) putRecord(key core.GuardedKey, old []byte, r *record, out *core.Out) uint64 {
+func (m *Machine) putRecord(key kvstore.GuardedKey, old []byte, r *record, out *core.Out) uint64 {
 	after := r.index()
 	m.updateIndexes(key, r.indexed, after, out)
 	r.indexed = after
@@ -116,13 +117,13 @@ func (m *Machine) putRecord(key core.GuardedKey, old []byte, r *record, out *cor
 }
 
 // removeRecord removes a record that was loaded.
-func (m *Machine) removeRecord(key core.GuardedKey, r *record, out *core.Out) {
+func (m *Machine) removeRecord(key kvstore.GuardedKey, r *record, out *core.Out) {
 	m.updateIndexes(key, r.indexed, indexed{}, out)
 	m.records.replace(key, r.state, nil, out)
 	delete(m.repeatedHolds, string(key.Data()))
 }
 
-func (m *Machine) updateIndexes(key core.GuardedKey, before, after indexed, out *core.Out) {
+func (m *Machine) updateIndexes(key kvstore.GuardedKey, before, after indexed, out *core.Out) {
 	if before.version != after.version {
 		m.trees.Update(key.Data(), out, func() (_, _ merkle.Hash) { return before.hash(key), after.hash(key) })
 	}
@@ -132,20 +133,20 @@ func (m *Machine) updateIndexes(key core.GuardedKey, before, after indexed, out 
 }
 
 // moveEntry replaces the entry of a key in the due index.
-func (m *Machine) moveEntry(key core.GuardedKey, from, to dueTime, out *core.Out) {
+func (m *Machine) moveEntry(key kvstore.GuardedKey, from, to dueTime, out *core.Out) {
 	p := m.partitionOf(key)
 	if entry := from.entry(p, key); entry != nil {
-		out.Writes = append(out.Writes, core.Write{Key: entry, Delete: true})
+		out.Writes = append(out.Writes, kvstore.Write{Key: entry, Delete: true})
 	}
 	if entry := to.entry(p, key); entry != nil {
-		out.Writes = append(out.Writes, core.Write{Key: entry})
+		out.Writes = append(out.Writes, kvstore.Write{Key: entry})
 	}
 }
 
 // indexRecords is the forest.Scan of guarded keys. It also adds the records to the due index.
-func (m *Machine) indexRecords(from, to []byte, limit core.Limit, out *core.Out) (found []forest.Record, next []byte) {
-	hasEntries := m.trees.TrustedTree(m.trees.PartitionAt(core.DataPosition(from))) != nil
-	next = m.records.scanLatest(from, to, limit, out, func(key core.GuardedKey, r record) {
+func (m *Machine) indexRecords(from, to []byte, limit kvstore.Limit, out *core.Out) (found []forest.Record, next []byte) {
+	hasEntries := m.trees.TrustedTree(m.trees.PartitionAt(kvstore.DataPosition(from))) != nil
+	next = m.records.scanLatest(from, to, limit, out, func(key kvstore.GuardedKey, r record) {
 		x := r.index()
 		found = append(found, forest.Record{Key: key.Data(), Hash: x.hash(key), Bytes: len(r.state)})
 		m.indexer.bytes += len(key.Data()) + len(r.state)
@@ -162,11 +163,11 @@ func (m *Machine) repairIndexes(d core.Damage, out *core.Out) {
 		m.trees.DistrustAll(out)
 	}
 	for _, key := range d.Keys {
-		switch p, _, isEntry := core.ParseGuardedDueKey(key); {
+		switch p, _, isEntry := kvstore.ParseGuardedDueKey(key); {
 		case isEntry && m.trees.InShard(p): // if its record has changed, the sweeper removes it again
-			out.Writes = append(out.Writes, core.Write{Key: key})
-		case core.IsGuardedKey(key):
-			m.trees.Distrust(m.trees.PartitionAt(core.DataPosition(key)), out)
+			out.Writes = append(out.Writes, kvstore.Write{Key: key})
+		case kvstore.IsGuardedKey(key):
+			m.trees.Distrust(m.trees.PartitionAt(kvstore.DataPosition(key)), out)
 		default:
 			m.trees.HandleLostJournal(key, out)
 		}
@@ -213,7 +214,7 @@ func (x *indexer) tick(now core.Now, out *core.Out) {
 		m.pool.Release(now.Mono, &x.slot)
 		return
 	}
-	limit := core.Limit{Keys: buildKeys, Bytes: buildBytes}
+	limit := kvstore.Limit{Keys: buildKeys, Bytes: buildBytes}
 	if !x.gate.Ready(out, func() core.Prefetch { return m.trees.Prefetch(limit) }) || !m.pool.MayStep(now.Mono, &x.slot) {
 		return
 	}

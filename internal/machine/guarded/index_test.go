@@ -8,17 +8,18 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // countingStore counts the records of guarded keys that are read.
 type countingStore struct {
-	core.Store
+	kvstore.Store
 	reads *int
 }
 
 func (s countingStore) count(key []byte) {
-	if core.IsGuardedKey(key) {
+	if kvstore.IsGuardedKey(key) {
 		*s.reads++
 	}
 }
@@ -28,7 +29,7 @@ func (s countingStore) Get(key []byte) ([]byte, error) {
 	return s.Store.Get(key)
 }
 
-func (s countingStore) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+func (s countingStore) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	return s.Store.Scan(from, to, limit, func(key, value []byte) bool {
 		s.count(key)
 		return f(key, value)
@@ -36,7 +37,7 @@ func (s countingStore) Scan(from, to []byte, limit core.Limit, f func(key, value
 }
 
 func (c *cluster) countRecords(name id.Node, counts func(key []byte) bool) (n int) {
-	_, err := c.nodes[name].store.Scan([]byte{0}, []byte{0xff}, core.Limit{Keys: math.MaxInt, Bytes: math.MaxInt}, func(key, _ []byte) bool {
+	_, err := c.nodes[name].store.Scan([]byte{0}, []byte{0xff}, kvstore.Limit{Keys: math.MaxInt, Bytes: math.MaxInt}, func(key, _ []byte) bool {
 		if counts(key) {
 			n++
 		}
@@ -49,11 +50,11 @@ func (c *cluster) countRecords(name id.Node, counts func(key []byte) bool) (n in
 }
 
 func isDueEntry(key []byte) bool {
-	_, _, ok := core.ParseGuardedDueKey(key)
+	_, _, ok := kvstore.ParseGuardedDueKey(key)
 	return ok
 }
 
-func isNoTree(key []byte) bool { return !core.IsGuardedIndexKey(key) || isDueEntry(key) }
+func isNoTree(key []byte) bool { return !kvstore.IsGuardedIndexKey(key) || isDueEntry(key) }
 
 // setMany writes keys through the first of some nodes. The others never hear of them.
 func (c *cluster) setMany(nodes, prefix string, n int, v core.GuardedValue) {
@@ -135,8 +136,8 @@ func TestCatchUpFromOwnersWithoutTrees(t *testing.T) {
 	c.nodes["a"].full, c.nodes["b"].full = true, true // so they load no trees
 	c.compare = time.Minute
 	c.crashOwners()
-	if c.run("abc", 10*time.Second); c.countRecords("c", core.IsGuardedKey) != 110 {
-		t.Errorf("c has %d records; want 110", c.countRecords("c", core.IsGuardedKey))
+	if c.run("abc", 10*time.Second); c.countRecords("c", kvstore.IsGuardedKey) != 110 {
+		t.Errorf("c has %d records; want 110", c.countRecords("c", kvstore.IsGuardedKey))
 	}
 }
 
@@ -155,7 +156,7 @@ func (c *cluster) requireCleanedUp(keys int) {
 	c.t.Helper()
 	c.run("abc", 6*time.Minute)
 	for _, name := range each("abc") {
-		if records, entries := c.countRecords(name, core.IsGuardedKey), c.countRecords(name, isDueEntry); records != keys || entries != 0 {
+		if records, entries := c.countRecords(name, kvstore.IsGuardedKey), c.countRecords(name, isDueEntry); records != keys || entries != 0 {
 			c.t.Errorf("%v has %d records and %d due entries; want %d and 0", name, records, entries, keys)
 		}
 	}
@@ -163,7 +164,7 @@ func (c *cluster) requireCleanedUp(keys int) {
 
 func TestExpiryReadsWhatIsDue(t *testing.T) {
 	requireSameCost(t, func(c *cluster) {
-		keys := c.countRecords("a", core.IsGuardedKey)
+		keys := c.countRecords("a", kvstore.IsGuardedKey)
 		c.setGarbage()
 		c.crashOwners()
 		c.requireCleanedUp(keys)
@@ -173,12 +174,12 @@ func TestExpiryReadsWhatIsDue(t *testing.T) {
 // removeIndexes makes the disk of a node look like one of release 0.7: it has no indexes, and its deleted keys have no age.
 func (c *cluster) removeIndexes(name id.Node) {
 	disk, out := c.nodes[name].store, &core.Out{Sync: true}
-	_, err := disk.Scan([]byte{0}, []byte{0xff}, core.Limit{Keys: math.MaxInt, Bytes: math.MaxInt}, func(key, stored []byte) bool {
-		if core.IsGuardedIndexKey(key) {
-			out.Writes = append(out.Writes, core.Write{Key: key, Delete: true})
-		} else if r, _ := decodeRecord(stored); core.IsGuardedKey(key) && !valueIn(r.state).Exists() {
+	_, err := disk.Scan([]byte{0}, []byte{0xff}, kvstore.Limit{Keys: math.MaxInt, Bytes: math.MaxInt}, func(key, stored []byte) bool {
+		if kvstore.IsGuardedIndexKey(key) {
+			out.Writes = append(out.Writes, kvstore.Write{Key: key, Delete: true})
+		} else if r, _ := decodeRecord(stored); kvstore.IsGuardedKey(key) && !valueIn(r.state).Exists() {
 			head := appendNumbers(nil, formatVersion, 0, r.since, uint64(r.promised), uint64(r.accepted), r.start, uint64(r.stored))
-			out.Writes = append(out.Writes, core.Write{Key: key, Value: append(head, r.state...)})
+			out.Writes = append(out.Writes, kvstore.Write{Key: key, Value: append(head, r.state...)})
 		}
 		return true
 	})

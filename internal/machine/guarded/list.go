@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -123,7 +124,7 @@ func (l *listing) settleFew(now core.Now, out *core.Out) {
 func (m *Machine) askForGuard(now core.Now, out *core.Out) {
 	m.need(now, 1)
 	if l := m.view.ReadLayout(); l != nil && len(m.view.OtherDatacentres) > 0 {
-		read := &core.Propose{Key: core.NewGuardedKey(core.DefaultDatabase, core.NewKey("-"))}
+		read := &core.Propose{Key: kvstore.NewGuardedKey(kvstore.DefaultDatabase, kvstore.NewKey("-"))}
 		p := l.At(read.Key.Position())
 		for _, n := range m.view.OtherDatacentres[0].Layouts.Newest().Owners(p) {
 			m.send(core.NewReqID(m.config.Shard, core.MachineGuarded, 0, 0), n, p, now.Mono+lastPause, read, out)
@@ -207,7 +208,7 @@ func (l *listing) highestAge(s core.AcceptedState) (age time.Duration) {
 }
 
 // read adds an item, and starts to read its value.
-func (l *listing) read(now core.Now, key core.GuardedKey, out *core.Out) {
+func (l *listing) read(now core.Now, key kvstore.GuardedKey, out *core.Out) {
 	if l.request.Guarded.ForDelete {
 		// The delete decides the key too. A read may need space for the value, which full disks get only from the deletes.
 		l.items = append(l.items, core.GuardedItem{Key: key, Value: core.GuardedValue{Type: types.Value}})

@@ -8,16 +8,17 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // beginList begins to list the page behind a key.
-func (c *cluster) beginList(at id.Node, after core.GuardedKey) *reply {
+func (c *cluster) beginList(at id.Node, after kvstore.GuardedKey) *reply {
 	return c.submit(at, &core.Request{Op: core.OpGuardedList, Guarded: &core.Guarded{After: after}, List: &core.ListOptions{Data: true}})
 }
 
 // listed is read with a list, in a cluster with one key.
 func (c *cluster) listed(nodes string) string {
-	r := c.beginList(each(nodes)[0], core.GuardedKey{})
+	r := c.beginList(each(nodes)[0], kvstore.GuardedKey{})
 	c.run(nodes, time.Second)
 	c.Queue = nil
 	switch {
@@ -66,7 +67,7 @@ func listVolatile(t *testing.T) string {
 	b.store.Slow = true
 	earlier := b.records.batch
 	c.at("other").raise("b")
-	list := c.at("k").beginList("e", core.GuardedKey{})
+	list := c.at("k").beginList("e", kvstore.GuardedKey{})
 	c.Deliver(among("be"))
 	c.Deliver(among("abd"))
 	c.step("b", func(now core.Now, out *core.Out) { b.Durable(now, earlier, out) })
@@ -181,7 +182,7 @@ func TestListFailsIfItCannotDecideAKey(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.set("abc", value("x"))
 	c.failWrite("abc", "a", core.GuardedWrite{})
-	list := c.beginList("a", core.GuardedKey{})
+	list := c.beginList("a", kvstore.GuardedKey{})
 	c.Deliver(without[*core.Propose]("abc"))
 	c.run("a", 4*time.Second)
 	if list.Code != contract.CodeNoMajority {

@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -46,7 +47,7 @@ type Config struct {
 // Space limits what a node stores. Package replica implements it.
 type Space interface {
 	// Reserve reports whether a record of about so many bytes may be written. On a full disk it asks needed.
-	Reserve(key core.GuardedKey, bytes int, needed func() bool) bool
+	Reserve(key kvstore.GuardedKey, bytes int, needed func() bool) bool
 	// HasSpace reports whether the disk is not full.
 	HasSpace() bool
 	// IsFull reports whether the node's state is core.SpaceFull. HasSpace can also be false until the next measurement.
@@ -121,7 +122,7 @@ type Machine struct {
 }
 
 // New returns a Machine for the content of store. It does nothing until it has a view with a guard, or gets a request.
-func New(c Config, store core.Store, space Space, cache Cache, pool *admission.SlotPool) *Machine {
+func New(c Config, store kvstore.Store, space Space, cache Cache, pool *admission.SlotPool) *Machine {
 	c.Served = cmp.Or(c.Served, new(core.Served))
 	m := &Machine{
 		config: c, view: &core.View{Self: c.Self}, space: space, pool: pool, rng: core.Stream(c.Seed, "guarded/"+strconv.Itoa(c.Shard)),
@@ -249,7 +250,7 @@ func (m *Machine) Durable(now core.Now, n uint64, out *core.Out) {
 func (m *Machine) Damaged(now core.Now, d core.Damage, out *core.Out) {
 	m.records.evict(0) // memory must not hide the damage, because scans read the disk
 	for _, key := range d.Keys {
-		if core.IsGuardedKey(key) || core.IsTenureKey(key) {
+		if kvstore.IsGuardedKey(key) || kvstore.IsTenureKey(key) {
 			m.records.cache.CacheRecord(string(key), nil)
 			m.records.get(key, out) // it may have been written again
 		}
@@ -371,7 +372,7 @@ func (m *Machine) reach(n id.Node) (core.Peer, bool) {
 }
 
 // partitionOf returns the partition of a key, or 0 while this node has no guard.
-func (m *Machine) partitionOf(key core.GuardedKey) ring.Partition {
+func (m *Machine) partitionOf(key kvstore.GuardedKey) ring.Partition {
 	if m.view.Guard == nil {
 		return 0
 	}

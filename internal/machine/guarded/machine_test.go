@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 func TestWaitingWritesShareARound(t *testing.T) {
@@ -73,7 +74,7 @@ func TestSilentOwnerCostsOnePause(t *testing.T) {
 func TestLateAnswersKeepTheMajority(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.set("abc", value("x"))
-	first := c.guard.Live[0].Owners(c.guard.At(core.NewKey(c.key).Position()))[0].Node
+	first := c.guard.Live[0].Owners(c.guard.At(kvstore.NewKey(c.key).Position()))[0].Node
 	y := c.write(first, core.GuardedWrite{Value: value("y")})
 	c.run(string(first), peerTimeout*3/2)
 	c.Deliver(func(e *core.Envelope) bool {
@@ -244,8 +245,8 @@ func TestOwnerCatchesUp(t *testing.T) {
 		t.Errorf("without space c reports %+v; want %d keys", lag(), keys)
 	}
 	c.nodes["c"].full = false
-	if c.run("abc", time.Minute); lag() != (core.Lag{}) || c.countRecords("c", core.IsGuardedKey) != keys {
-		t.Errorf("c reports %+v, and has %d records", lag(), c.countRecords("c", core.IsGuardedKey))
+	if c.run("abc", time.Minute); lag() != (core.Lag{}) || c.countRecords("c", kvstore.IsGuardedKey) != keys {
+		t.Errorf("c reports %+v, and has %d records", lag(), c.countRecords("c", kvstore.IsGuardedKey))
 	}
 }
 
@@ -283,7 +284,7 @@ func TestWriteKeepsTheAge(t *testing.T) {
 func TestDamagedRecordTakesTheVote(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.set("ab", value("x"))
-	c.nodes["b"].store.Damage(core.NewGuardedKey(1, core.NewKey(c.key)).Data())
+	c.nodes["b"].store.Damage(kvstore.NewGuardedKey(1, kvstore.NewKey(c.key)).Data())
 	c.restart("b") // it has the record in memory
 	if got := c.read("cb"); got == missing || c.nodes["b"].Report(core.Now{}).Damaged != 1 {
 		t.Fatalf("b and c read %s, and b reports %+v", got, c.nodes["b"].Report(core.Now{}))
@@ -298,7 +299,7 @@ func TestDamagedRecordTakesTheVote(t *testing.T) {
 func TestMemoryDoesNotHideReportedDamage(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.set("ab", value("x"))
-	b, key := c.nodes["b"], core.NewGuardedKey(1, core.NewKey(c.key)).Data()
+	b, key := c.nodes["b"], kvstore.NewGuardedKey(1, kvstore.NewKey(c.key)).Data()
 	b.store.Damage(key)
 	c.step("b", func(now core.Now, out *core.Out) { b.Damaged(now, core.Damage{Keys: [][]byte{key}}, out) })
 	if report := b.Report(core.Now{}); report.Damaged != 1 {
@@ -349,8 +350,8 @@ func FuzzRecord(f *testing.F) {
 	f.Add((&record{since: 1, promised: 9, accepted: 9, start: 7, stored: time.Second, state: s.encode()}).encode())
 	s.began, s.value.TTL = 9, time.Minute
 	f.Add((&record{promised: 9, accepted: 9, ages: true, born: -time.Second, state: s.encode()}).encode())
-	s.stamp, s.aborted, s.receipts = 11, time.Minute, []receipt{{id: 1, held: []core.Key{core.NewKey("held")}}}
-	s.hold = &hold{id: 2, last: core.NewKey("last"), lastStamp: 3, value: new(value("y"))}
+	s.stamp, s.aborted, s.receipts = 11, time.Minute, []receipt{{id: 1, held: []kvstore.Key{kvstore.NewKey("held")}}}
+	s.hold = &hold{id: 2, last: kvstore.NewKey("last"), lastStamp: 3, value: new(value("y"))}
 	f.Add((&record{promised: 11, accepted: 11, state: s.encode()}).encode())
 	f.Add((&tenure{since: 1, floor: 2, copied: 3}).encode())
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // loadOwn returns this node's record for the beginning of a round, and whether it is loaded and counts as a vote. If ready is false,
@@ -39,7 +40,7 @@ func (r *rounds) loadOwn(onlyReads bool, out *core.Out) (own vote, votes, ready 
 }
 
 // guess returns what a key probably has, by this node's own record. ok is false if that record is no help.
-func (m *Machine) guess(now core.Now, key core.GuardedKey, out *core.Out) (v core.GuardedValue, ok bool) {
+func (m *Machine) guess(now core.Now, key kvstore.GuardedKey, out *core.Out) (v core.GuardedValue, ok bool) {
 	waitsForDisk := out.PrefetchMode == core.PrefetchAll && !m.records.isInMemory(key.Data())
 	if waitsForDisk || !m.hasStableVote() || !m.reachesMajority(m.partitionOf(key)) {
 		return v, false

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // page is a Scan of several owners, with their merged answers.
@@ -16,17 +17,17 @@ type page struct {
 	poll
 	m        *Machine
 	onAnswer func(core.Now, *core.Out) // is called after each answer, and after each message that was not sent
-	after    core.GuardedKey
+	after    kvstore.GuardedKey
 	states   map[id.Node][]core.AcceptedState // of each answer, in the order of their keys
 	sums     []treeSums                       // of each answer of another node
-	through  core.GuardedKey                  // the last key that all answers cover; zero: the rest of the partition
+	through  kvstore.GuardedKey               // the last key that all answers cover; zero: the rest of the partition
 }
 
 // reset prepares the page that follows a key.
-func (p *page) reset(after core.GuardedKey) {
+func (p *page) reset(after kvstore.GuardedKey) {
 	p.after = after
 	p.states = map[id.Node][]core.AcceptedState{}
-	p.through = core.GuardedKey{}
+	p.through = kvstore.GuardedKey{}
 	p.sums = nil
 }
 
@@ -68,7 +69,7 @@ func (p *page) take(e *core.Envelope, out *core.Out) {
 
 // isValid reports whether an answer continues the partition, and its states can be read.
 func (p *page) isValid(a *core.Scanned) bool {
-	follows := func(key core.GuardedKey) bool {
+	follows := func(key kvstore.GuardedKey) bool {
 		return key.Compare(p.after) > 0 && p.guard.At(key.Position()) == p.partition
 	}
 	return (a.Done || follows(a.Through)) && !slices.ContainsFunc(a.States, func(s core.AcceptedState) bool {
@@ -98,9 +99,9 @@ func (p *page) merged() []core.AcceptedState {
 }
 
 // stateAt returns the state of a key in an owner's answer. It is zero if there is none.
-func (p *page) stateAt(owner id.Node, key core.GuardedKey) core.AcceptedState {
+func (p *page) stateAt(owner id.Node, key kvstore.GuardedKey) core.AcceptedState {
 	states := p.states[owner]
-	i, found := slices.BinarySearchFunc(states, key, func(s core.AcceptedState, key core.GuardedKey) int { return s.Key.Compare(key) })
+	i, found := slices.BinarySearchFunc(states, key, func(s core.AcceptedState, key kvstore.GuardedKey) int { return s.Key.Compare(key) })
 	if !found {
 		return core.AcceptedState{}
 	}

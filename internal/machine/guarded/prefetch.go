@@ -2,6 +2,7 @@ package guarded
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -23,7 +24,7 @@ func (m *Machine) PrefetchFor(e *core.Envelope) core.Prefetch {
 		return m.prefetchRecords(e.Partition).Then(core.PrefetchRanges(m.planScan(e.Partition, q)))
 	case *core.Scanned:
 		if t := m.tasks[e.Req]; t == &m.copier || t == &m.catchUp { // they compare each state with this node's record
-			keys := make([]core.GuardedKey, len(q.States))
+			keys := make([]kvstore.GuardedKey, len(q.States))
 			for i := range q.States {
 				keys[i] = q.States[i].Key
 			}
@@ -34,10 +35,10 @@ func (m *Machine) PrefetchFor(e *core.Envelope) core.Prefetch {
 }
 
 // prefetchRecords returns what load needs for some keys of a partition.
-func (m *Machine) prefetchRecords(p ring.Partition, keys ...core.GuardedKey) core.Prefetch {
+func (m *Machine) prefetchRecords(p ring.Partition, keys ...kvstore.GuardedKey) core.Prefetch {
 	var missing [][]byte
 	if _, found := m.records.tenures[p]; !found {
-		missing = append(missing, core.TenureKey(p))
+		missing = append(missing, kvstore.TenureKey(p))
 	}
 	for _, key := range keys {
 		if !key.IsZero() && !m.records.isInMemory(key.Data()) {
@@ -48,7 +49,7 @@ func (m *Machine) prefetchRecords(p ring.Partition, keys ...core.GuardedKey) cor
 }
 
 // prefetchScan returns what records.scan needs for a partition.
-func (m *Machine) prefetchScan(p ring.Partition, after core.GuardedKey, limit core.Limit) core.Prefetch {
+func (m *Machine) prefetchScan(p ring.Partition, after kvstore.GuardedKey, limit kvstore.Limit) core.Prefetch {
 	first, last := m.view.Guard.Range(p)
 	r := rangeAfter(first, last, after)
 	return m.prefetchRecords(p).Then(core.PrefetchScan(r.From, r.To, limit))

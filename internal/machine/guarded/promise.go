@@ -1,6 +1,9 @@
 package guarded
 
-import "github.com/dynamo-kv/dynamo/internal/model/core"
+import (
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+)
 
 // A promise in a record writes its value again, even if the round only evicts the key. So an owner keeps the promise for a large
 // record in memory, and stores only a ceiling for the partition, as the proposer of a short round does.
@@ -9,7 +12,7 @@ import "github.com/dynamo-kv/dynamo/internal/model/core"
 const maxLargePromises = 1024
 
 // promisesInMemory reports whether this node keeps its next promise for a key out of the record own.
-func (m *Machine) promisesInMemory(key core.GuardedKey, own *record) bool {
+func (m *Machine) promisesInMemory(key kvstore.GuardedKey, own *record) bool {
 	if !isLarge(len(own.state)) || len(m.largePromises) >= maxLargePromises {
 		return false
 	}
@@ -20,7 +23,7 @@ func (m *Machine) promisesInMemory(key core.GuardedKey, own *record) bool {
 }
 
 // promiseInMemory promises a ballot for a key, and returns the batch that makes this durable. t is the tenure of its partition.
-func (m *Machine) promiseInMemory(key core.GuardedKey, t tenure, ballot core.Ballot, out *core.Out) uint64 {
+func (m *Machine) promiseInMemory(key kvstore.GuardedKey, t tenure, ballot core.Ballot, out *core.Out) uint64 {
 	m.largePromises[string(key.Data())] = ballot
 	if ballot > t.ceiling {
 		// After a restart, the ceiling is a promise for all keys. Without it, this owner would accept a lower ballot.
@@ -31,7 +34,7 @@ func (m *Machine) promiseInMemory(key core.GuardedKey, t tenure, ballot core.Bal
 }
 
 // dropLargePromise removes the promise in memory for a key, if its record has a ballot that is at least as high.
-func (m *Machine) dropLargePromise(key core.GuardedKey, stored core.Ballot) {
+func (m *Machine) dropLargePromise(key kvstore.GuardedKey, stored core.Ballot) {
 	if promised, ok := m.largePromises[string(key.Data())]; ok && promised <= stored {
 		delete(m.largePromises, string(key.Data()))
 	}

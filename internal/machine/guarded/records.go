@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -130,7 +131,7 @@ func Wins(encoded []byte, f func(start, serial, version uint64)) {
 	}
 }
 
-// CheckTenure returns an error if the record at a core.TenureKey cannot be read.
+// CheckTenure returns an error if the record at a kvstore.TenureKey cannot be read.
 func CheckTenure(value []byte) error {
 	_, err := decodeTenure(value)
 	return err
@@ -158,7 +159,7 @@ type Cache interface {
 
 // records shows the store with the recent writes, also those that are not durable yet.
 type records struct {
-	base    core.Store
+	base    kvstore.Store
 	cache   Cache                  // it may have an old record of a key that is in recent
 	batch   uint64                 // which will contain the next write
 	synced  uint64                 // the latest batch that is known to be durable
@@ -182,7 +183,7 @@ type recentKey struct {
 	bytes int
 }
 
-func newRecords(base core.Store, cache Cache, shards int) records {
+func newRecords(base kvstore.Store, cache Cache, shards int) records {
 	limit := max(minRecentBytes, share.Of(recentBytes, shards))
 	return records{
 		base: base, cache: cache, batch: 1, limit: limit,
@@ -206,9 +207,9 @@ func (s *records) get(key []byte, out *core.Out) (value []byte, batch uint64, ok
 	case err == nil:
 		s.cache.CacheRecord(string(key), value)
 		return value, 0, true
-	case errors.Is(err, core.ErrNotFound):
+	case errors.Is(err, kvstore.ErrNotFound):
 		return nil, 0, true
-	case errors.Is(err, core.ErrDamaged):
+	case errors.Is(err, kvstore.ErrDamaged):
 		s.noteDamaged(key)
 	default:
 		fail(err, out)
@@ -238,7 +239,7 @@ func fail(err error, out *core.Out) bool {
 
 // put writes a value, or removes the key if it is nil. It returns the batch that makes this durable.
 func (s *records) put(key, value []byte, out *core.Out) uint64 {
-	out.Writes, out.Sync = append(out.Writes, core.Write{Key: key, Value: value, Delete: value == nil}), true
+	out.Writes, out.Sync = append(out.Writes, kvstore.Write{Key: key, Value: value, Delete: value == nil}), true
 	name, bytes := string(key), len(key)+len(value)+writeOverhead
 	s.recent[name] = recentWrite{value, s.batch}
 	delete(s.pinned, name)
@@ -247,7 +248,7 @@ func (s *records) put(key, value []byte, out *core.Out) uint64 {
 }
 
 // replace is put for the record of a key. It tells the engine how much space the old state leaves behind.
-func (s *records) replace(key core.GuardedKey, old, value []byte, out *core.Out) uint64 {
+func (s *records) replace(key kvstore.GuardedKey, old, value []byte, out *core.Out) uint64 {
 	batch := s.put(key.Data(), value, out)
 	out.Writes[len(out.Writes)-1].Frees = len(old)
 	return batch
@@ -282,7 +283,7 @@ func (s *records) evict(keep int) {
 }
 
 // record returns the record of a key, whatever its tenure is.
-func (s *records) record(key core.GuardedKey, out *core.Out) (r record, batch uint64, ok bool) {
+func (s *records) record(key kvstore.GuardedKey, out *core.Out) (r record, batch uint64, ok bool) {
 	if r, ok = s.pinned[string(key.Data())]; ok {
 		return r, 0, true
 	}
@@ -299,7 +300,7 @@ func (s *records) tenure(p ring.Partition, out *core.Out) (t tenure, ok bool) {
 	if t, ok = s.tenures[p]; ok {
 		return t, true
 	}
-	value, _, ok := s.get(core.TenureKey(p), out)
+	value, _, ok := s.get(kvstore.TenureKey(p), out)
 	if value != nil {
 		var err error
 		t, err = decodeTenure(value)
@@ -319,29 +320,29 @@ func (s *records) putTenure(p ring.Partition, t tenure, out *core.Out) {
 	old := s.tenures[p]
 	invariant.Require(t.since != old.since || t.floor >= old.floor && t.ceiling >= old.ceiling, "the promise for a partition never falls within a tenure")
 	s.tenures[p] = t
-	s.put(core.TenureKey(p), t.encode(), out)
+	s.put(kvstore.TenureKey(p), t.encode(), out)
 }
 
 // scan calls f with the records at the positions first to last that follow a key, up to the limit. It may miss writes that
 // are not durable. through is the last key that it has read, or zero if no more follow.
-func (s *records) scan(first, last ring.Position, after core.GuardedKey, limit core.Limit, out *core.Out, f func(core.GuardedKey, record)) (through core.GuardedKey) {
+func (s *records) scan(first, last ring.Position, after kvstore.GuardedKey, limit kvstore.Limit, out *core.Out, f func(kvstore.GuardedKey, record)) (through kvstore.GuardedKey) {
 	return s.scanRange(rangeAfter(first, last, after), limit, out, f)
 }
 
 // rangeAfter returns the range of the records at the positions first to last that follow a key. From may be behind To.
-func rangeAfter(first, last ring.Position, after core.GuardedKey) core.KeyRange {
-	from, to := core.GuardedRange(first, last)
-	return core.KeyRange{From: core.StartAfter(from, after.Data()), To: to}
+func rangeAfter(first, last ring.Position, after kvstore.GuardedKey) kvstore.KeyRange {
+	from, to := kvstore.GuardedRange(first, last)
+	return kvstore.KeyRange{From: kvstore.StartAfter(from, after.Data()), To: to}
 }
 
 // scanRanges is scan for ascending ranges of store keys, which share the limit.
-func (s *records) scanRanges(ranges []core.KeyRange, limit core.Limit, out *core.Out, f func(core.GuardedKey, record)) (through core.GuardedKey) {
-	var last core.GuardedKey
+func (s *records) scanRanges(ranges []kvstore.KeyRange, limit kvstore.Limit, out *core.Out, f func(kvstore.GuardedKey, record)) (through kvstore.GuardedKey) {
+	var last kvstore.GuardedKey
 	for i := 0; i < len(ranges) && through.IsZero(); i++ {
 		if limit.Keys <= 0 || limit.Bytes <= 0 {
 			return last
 		}
-		through = s.scanRange(ranges[i], limit, out, func(key core.GuardedKey, r record) {
+		through = s.scanRange(ranges[i], limit, out, func(key kvstore.GuardedKey, r record) {
 			last = key
 			limit.Keys--
 			limit.Bytes -= len(key.Data()) + len(r.state)
@@ -351,12 +352,12 @@ func (s *records) scanRanges(ranges []core.KeyRange, limit core.Limit, out *core
 	return through
 }
 
-func (s *records) scanRange(keys core.KeyRange, limit core.Limit, out *core.Out, f func(core.GuardedKey, record)) (through core.GuardedKey) {
+func (s *records) scanRange(keys kvstore.KeyRange, limit kvstore.Limit, out *core.Out, f func(kvstore.GuardedKey, record)) (through kvstore.GuardedKey) {
 	from, to := keys.From, keys.To
 	for from != nil && through.IsZero() && out.Failed == nil { // a scan may find only damaged records
 		var err error
 		from, err = s.base.Scan(from, to, limit, func(key, value []byte) bool {
-			through = core.GuardedKeyAt(key)
+			through = kvstore.GuardedKeyAt(key)
 			if !limit.Only.Matches(key) {
 				return true
 			}
@@ -370,13 +371,13 @@ func (s *records) scanRange(keys core.KeyRange, limit core.Limit, out *core.Out,
 		fail(err, out)
 	}
 	if from == nil {
-		return core.GuardedKey{}
+		return kvstore.GuardedKey{}
 	}
 	return through
 }
 
 // scanLatest calls f with the records in [from, next), including the writes that are not durable. next is nil if it has reached to.
-func (s *records) scanLatest(from, to []byte, limit core.Limit, out *core.Out, f func(core.GuardedKey, record)) (next []byte) {
+func (s *records) scanLatest(from, to []byte, limit kvstore.Limit, out *core.Out, f func(kvstore.GuardedKey, record)) (next []byte) {
 	values := map[string][]byte{}
 	next, err := s.base.Scan(from, to, limit, func(key, value []byte) bool {
 		values[string(key)] = value
@@ -401,7 +402,7 @@ func (s *records) scanLatest(from, to []byte, limit core.Limit, out *core.Out, f
 		if fail(err, out) {
 			return nil
 		}
-		f(core.GuardedKeyAt([]byte(key)), r)
+		f(kvstore.GuardedKeyAt([]byte(key)), r)
 	}
 	return next
 }

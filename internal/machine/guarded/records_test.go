@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // emptyStore has no keys, so each value comes from memory.
-type emptyStore struct{ core.Store }
+type emptyStore struct{ kvstore.Store }
 
-func (emptyStore) Get([]byte) ([]byte, error) { return nil, core.ErrNotFound }
+func (emptyStore) Get([]byte) ([]byte, error) { return nil, kvstore.ErrNotFound }
 
 func TestRecentWritesAreLimited(t *testing.T) {
 	s, out := newRecords(emptyStore{}, mapCache(nil), 1), new(core.Out)

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -19,9 +20,9 @@ const noStamp = math.MaxInt64
 type onAnswer func(core.Now, *core.Proposed, *core.Out)
 
 // endHold asks the last key of a transaction to decide it, and ends one of its holds accordingly.
-func (m *Machine) endHold(now core.Now, key core.GuardedKey, h *hold, out *core.Out, done onAnswer) {
+func (m *Machine) endHold(now core.Now, key kvstore.GuardedKey, h *hold, out *core.Out, done onAnswer) {
 	decide := &core.GuardedStep{Kind: core.DecideStep, ID: h.id, Stamp: h.lastStamp}
-	m.request(now, core.NewGuardedKey(key.Database(), h.last), decide, out, func(now core.Now, a *core.Proposed, out *core.Out) {
+	m.request(now, kvstore.NewGuardedKey(key.Database(), h.last), decide, out, func(now core.Now, a *core.Proposed, out *core.Out) {
 		switch a.Code {
 		case contract.CodeOK:
 			m.request(now, key, &core.GuardedStep{Kind: core.InstallStep, ID: h.id}, out, done)
@@ -40,7 +41,7 @@ func (m *Machine) endHold(now core.Now, key core.GuardedKey, h *hold, out *core.
 //     accepted it, and then the transaction can still abort.
 //  2. Install the new value in each held key.
 //  3. Drop the receipt.
-func (m *Machine) endReceipt(now core.Now, key core.GuardedKey, r receipt, out *core.Out, done onAnswer) {
+func (m *Machine) endReceipt(now core.Now, key kvstore.GuardedKey, r receipt, out *core.Out, done onAnswer) {
 	confirm := &core.GuardedStep{Kind: core.DecideStep, ID: r.id, Stamp: noStamp}
 	m.request(now, key, confirm, out, onSuccess(done, func(now core.Now, out *core.Out) {
 		m.installHolds(now, key, r, out, done)
@@ -48,14 +49,14 @@ func (m *Machine) endReceipt(now core.Now, key core.GuardedKey, r receipt, out *
 }
 
 // installHolds installs the values of r.held in turn, and then drops the receipt.
-func (m *Machine) installHolds(now core.Now, key core.GuardedKey, r receipt, out *core.Out, done onAnswer) {
+func (m *Machine) installHolds(now core.Now, key kvstore.GuardedKey, r receipt, out *core.Out, done onAnswer) {
 	if len(r.held) == 0 {
 		// The receipt is the only proof of the commit, so it must go last. A
 		// hold that outlived it would be rolled back, leaving half a transaction.
 		m.request(now, key, &core.GuardedStep{Kind: core.DropReceiptStep, ID: r.id}, out, done)
 		return
 	}
-	first := core.NewGuardedKey(key.Database(), r.held[0])
+	first := kvstore.NewGuardedKey(key.Database(), r.held[0])
 	install := &core.GuardedStep{Kind: core.InstallStep, ID: r.id}
 	m.request(now, first, install, out, onSuccess(done, func(now core.Now, out *core.Out) {
 		m.installHolds(now, key, receipt{id: r.id, held: r.held[1:]}, out, done)
@@ -87,7 +88,7 @@ type ownRequest struct {
 }
 
 // request starts an ownRequest. It is a read if step is nil.
-func (m *Machine) request(now core.Now, key core.GuardedKey, step *core.GuardedStep, out *core.Out, done onAnswer) {
+func (m *Machine) request(now core.Now, key kvstore.GuardedKey, step *core.GuardedStep, out *core.Out, done onAnswer) {
 	r := &ownRequest{
 		m: m, message: &core.Propose{Key: key, Step: step}, partition: m.partitionOf(key), deadline: now.Mono + peercall.AnswerTime, done: done,
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -29,7 +30,7 @@ type request struct {
 	ticket
 	*core.Request
 	m         *Machine
-	key       core.GuardedKey
+	key       kvstore.GuardedKey
 	partition ring.Partition
 	serial    uint64        // of a write that must not be executed twice; of its first try if it only sets the expiry
 	try       uint64        // how often a write that only sets the expiry has lost
@@ -89,7 +90,7 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 	case q.Guarded.MayGuess && m.answerWithGuess(now, q, out):
 	default:
 		r := &request{
-			Request: q, m: m, key: core.NewGuardedKey(q.Guarded.Database, q.Key), partition: m.view.ReadLayout().At(q.Key.Position()),
+			Request: q, m: m, key: kvstore.NewGuardedKey(q.Guarded.Database, q.Key), partition: m.view.ReadLayout().At(q.Key.Position()),
 			clock: now.Wall - now.Mono,
 		}
 		r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge, cmp.Or(q.Guarded.Until, core.Never))
@@ -109,7 +110,7 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 
 // answerWithGuess answers a read from this node's record, and reports whether it did.
 func (m *Machine) answerWithGuess(now core.Now, q *core.Request, out *core.Out) bool {
-	v, ok := m.guess(now, core.NewGuardedKey(q.Guarded.Database, q.Key), out)
+	v, ok := m.guess(now, kvstore.NewGuardedKey(q.Guarded.Database, q.Key), out)
 	if ok {
 		result := core.Result{Code: contract.CodeOK, Outcome: core.NotWritten, Guarded: &v, Unconfirmed: true}
 		out.Replies = append(out.Replies, core.Reply{Request: q, Result: result})

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -61,7 +62,7 @@ type rounds struct {
 	ticket
 	poll
 	m       *Machine
-	key     core.GuardedKey
+	key     kvstore.GuardedKey
 	waiting []*proposal
 	running []*proposal // their answers depend on the present question
 	step    step

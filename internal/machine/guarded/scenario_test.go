@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -116,7 +117,7 @@ func (c *cluster) oneWinner(x, y *reply) string {
 func (c *cluster) raise(name id.Node) {
 	high := c.nodes[name].firstBallot() + 1000
 	c.step(name, func(now core.Now, out *core.Out) {
-		q := &core.Prepare{Guard: c.guard.Name, Key: core.NewGuardedKey(1, core.NewKey(c.key)), First: high, Last: high}
+		q := &core.Prepare{Guard: c.guard.Name, Key: kvstore.NewGuardedKey(1, kvstore.NewKey(c.key)), First: high, Last: high}
 		c.nodes[name].Serve(now, &core.Envelope{From: "e", Msg: q}, out)
 	})
 }
@@ -265,7 +266,7 @@ func forgetPromise(t *testing.T) string {
 		for _, data := range []string{"x", "y"} {
 			c.set("dabc", value(data))
 		}
-		v, _ := c.nodes[ahead].load(core.NewGuardedKey(1, core.NewKey(c.key)), new(core.Out))
+		v, _ := c.nodes[ahead].load(kvstore.NewGuardedKey(1, kvstore.NewKey(c.key)), new(core.Out))
 		if string(valueIn(v.state).Data) != "y" {
 			return string(ahead) + " misses each write, although it answers"
 		}
@@ -279,7 +280,7 @@ func (c *cluster) forward() (x *reply, first, second, third string) {
 	owners := c.guard.Live[0].Owners(0)
 	for _, owner := range owners {
 		c.step("d", func(now core.Now, out *core.Out) {
-			c.nodes["d"].contact(owner.Node).ping(now, core.NewGuardedKey(1, core.NewKey(c.key)), out)
+			c.nodes["d"].contact(owner.Node).ping(now, kvstore.NewGuardedKey(1, kvstore.NewKey(c.key)), out)
 		})
 	}
 	c.Deliver(among("abcd"))

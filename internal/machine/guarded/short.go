@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // A short round asks both questions at once. The first of three owners promises the ballots in memory, and applies the writes to
@@ -34,7 +35,7 @@ type shortRound struct {
 }
 
 // promisedInMemory returns the promise for a key's running short rounds, or 0.
-func (m *Machine) promisedInMemory(key core.GuardedKey) core.Ballot {
+func (m *Machine) promisedInMemory(key kvstore.GuardedKey) core.Ballot {
 	if r := m.rounds[string(key.Data())]; r != nil {
 		return r.short.promised
 	}
@@ -72,7 +73,7 @@ func (r *rounds) leadsHealthyOwners() bool {
 }
 
 // hasSpaceForShortRound reports whether this node would give any promise for a key, and accept any state.
-func (m *Machine) hasSpaceForShortRound(key core.GuardedKey, own *record) bool {
+func (m *Machine) hasSpaceForShortRound(key kvstore.GuardedKey, own *record) bool {
 	return m.space.HasSpace() && !m.refusesCacheKey(key, own)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
@@ -227,7 +228,7 @@ func (c *cluster) runCommands(at string, commands ...string) (replies []onekey.R
 		one, _ := onekey.NewTable()[string(args[0])].Parse(args)
 		parsed = append(parsed, one)
 	}
-	queue := batch.NewQueue(batch.Limits{Timeout: time.Second, MaxBytes: 100}, c.database, core.NewKey(c.key), rand.New(rand.NewPCG(1, 0)))
+	queue := batch.NewQueue(batch.Limits{Timeout: time.Second, MaxBytes: 100}, c.database, kvstore.NewKey(c.key), rand.New(rand.NewPCG(1, 0)))
 	queue.Add(&batch.Job{Command: onekey.Transaction(parsed, nil), Done: func(r batch.Result) { replies = r.Reply.Items }})
 	clock := func() core.Now { return core.Now{Wall: c.Now} }
 	for q, _ := queue.Next(clock); q != nil; q, _ = queue.Next(clock) {

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // exchange delivers the waiting messages, then those that they have caused, and so on until a request has its reply. It returns the
@@ -136,7 +137,7 @@ func TestEachOwnerHearsOfTheReadOfACache(t *testing.T) {
 	c.set(first+"abc", value("x"))
 	c.exchange(c.getAt(first, core.Guarded{}))
 	for _, owner := range each("abc") {
-		if c.nodes[owner].evictorOf(testCache).uses.LastUse(uint64(core.NewKey(c.key).Position())) == 0 {
+		if c.nodes[owner].evictorOf(testCache).uses.LastUse(uint64(kvstore.NewKey(c.key).Position())) == 0 {
 			t.Errorf("%v does not know that the key was read", owner)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // A key can be read only when a majority stores its newest state. Two rules keep it readable if each majority has a full disk:
@@ -80,23 +81,23 @@ func (m *Machine) growth(q *core.Accept, own *record) int {
 }
 
 // spaceOf returns the space that a record takes, with its due entry and its headroom.
-func (m *Machine) spaceOf(key core.GuardedKey, r *record) int {
+func (m *Machine) spaceOf(key kvstore.GuardedKey, r *record) int {
 	if r.promised == 0 {
 		return 0
 	}
 	bytes := recordBytes(key) + len(r.state) + m.headroom(key, r)
 	if r.hasDueEntry() {
-		bytes += core.DueEntryBytes(key.Data())
+		bytes += kvstore.DueEntryBytes(key.Data())
 	}
 	return bytes
 }
 
 // recordBytes returns about the size of a record without its state.
-func recordBytes(key core.GuardedKey) int { return core.PairBytes + len(key.Data()) + 48 }
+func recordBytes(key kvstore.GuardedKey) int { return kvstore.PairBytes + len(key.Data()) + 48 }
 
-// headroom returns the core.Write.Headroom of a record. It covers a change of the TTL through another node, and then a delete
+// headroom returns the kvstore.Write.Headroom of a record. It covers a change of the TTL through another node, and then a delete
 // through any node.
-func (m *Machine) headroom(key core.GuardedKey, r *record) int {
+func (m *Machine) headroom(key kvstore.GuardedKey, r *record) int {
 	if !m.space.KeepsHeadroom() {
 		return 0
 	}
@@ -105,7 +106,7 @@ func (m *Machine) headroom(key core.GuardedKey, r *record) int {
 		bytes += senderBytes
 	}
 	if !r.hasDueEntry() {
-		bytes += core.DueEntryBytes(key.Data()) + ttlBytes
+		bytes += kvstore.DueEntryBytes(key.Data()) + ttlBytes
 	}
 	return bytes
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // withFullOwner returns a cluster whose key has the value x, and in which the disk of b is full.
@@ -158,10 +159,10 @@ func TestFullOwnerStoresNoTombstoneForKeyThatItHasMissed(t *testing.T) {
 	c.nodes["b"].full, c.nodes["b"].reserveUsed = true, true
 	c.set("abc", value("x"))
 	c.set("abc", core.GuardedValue{})
-	if n := c.countRecords("b", core.IsGuardedKey); n != 0 {
+	if n := c.countRecords("b", kvstore.IsGuardedKey); n != 0 {
 		t.Errorf("the full disk has %d records", n)
 	}
-	if c.run("abc", keepOutcomes+2*duePause); c.countRecords("a", core.IsGuardedKey) != 0 {
+	if c.run("abc", keepOutcomes+2*duePause); c.countRecords("a", kvstore.IsGuardedKey) != 0 {
 		t.Error("the full disk keeps the others from erasing the key")
 	}
 }

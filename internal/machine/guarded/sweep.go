@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -68,15 +69,15 @@ func (s *sweep) endStep(now core.Now, bytes int) {
 	s.m.pool.Release(now.Mono, &s.slot)
 }
 
-func sweepLimit() core.Limit { return core.Limit{Keys: sweepKeys, Bytes: sweepBytes} }
+func sweepLimit() kvstore.Limit { return kvstore.Limit{Keys: sweepKeys, Bytes: sweepBytes} }
 
 // sweepRecords handles the next records of the present partition. It returns how many it has read, how many of them needed work,
 // and their size. After the last ones, s.after is zero.
 func (s *sweep) sweepRecords(now core.Now, out *core.Out) (read, found, bytes int) {
-	var keys []core.GuardedKey
+	var keys []kvstore.GuardedKey
 	turn := s.turn()
 	first, last := s.m.view.Guard.Range(s.partition)
-	s.after = s.m.records.scan(first, last, s.after, sweepLimit(), out, func(key core.GuardedKey, r record) {
+	s.after = s.m.records.scan(first, last, s.after, sweepLimit(), out, func(key kvstore.GuardedKey, r record) {
 		read++
 		bytes += len(key.Data()) + len(r.state)
 		if s.isVoid(&r, out) || s.isDue(now, key, &r, turn) {
@@ -120,7 +121,7 @@ func (s *sweeper) tick(now core.Now, out *core.Out) {
 }
 
 func (s *sweeper) prefetch() core.Prefetch {
-	var ranges []core.KeyRange
+	var ranges []kvstore.KeyRange
 	var tenures core.Prefetch
 	after := s.after
 	for done := s.done; done < min(s.done+sweepPartitions, s.partitions()); done++ {
@@ -128,7 +129,7 @@ func (s *sweeper) prefetch() core.Prefetch {
 		first, last := s.m.view.Guard.Range(p)
 		ranges = append(ranges, rangeAfter(first, last, after))
 		tenures = tenures.Then(s.m.prefetchRecords(p))
-		after = core.GuardedKey{}
+		after = kvstore.GuardedKey{}
 	}
 	return tenures.Then(core.PrefetchRanges(ranges, sweepLimit()))
 }
@@ -180,7 +181,7 @@ func (s *sweep) isVoid(r *record, out *core.Out) bool {
 }
 
 // isDue reports whether this node should start a round for a record, which it leaves to other owners for a turn.
-func (s *sweep) isDue(now core.Now, key core.GuardedKey, r *record, turn time.Duration) bool {
+func (s *sweep) isDue(now core.Now, key kvstore.GuardedKey, r *record, turn time.Duration) bool {
 	found, _ := decodeState(r.state)
 	age := s.m.ageOf(now, r)
 	switch {
@@ -197,7 +198,7 @@ func (s *sweep) isDue(now core.Now, key core.GuardedKey, r *record, turn time.Du
 }
 
 // handleRecord removes a record or starts a round for it, if that is due.
-func (s *sweep) handleRecord(now core.Now, key core.GuardedKey, r *record, out *core.Out) {
+func (s *sweep) handleRecord(now core.Now, key kvstore.GuardedKey, r *record, out *core.Out) {
 	m := s.m
 	found, _ := decodeState(r.state)
 	switch {
@@ -228,7 +229,7 @@ func (m *Machine) reachedOwners(p ring.Partition) int {
 }
 
 // endTransactions ends the receipts in a state, or else its hold.
-func (s *sweep) endTransactions(now core.Now, key core.GuardedKey, found *state, out *core.Out) {
+func (s *sweep) endTransactions(now core.Now, key kvstore.GuardedKey, found *state, out *core.Out) {
 	done := func(core.Now, *core.Proposed, *core.Out) { s.running-- }
 	for _, r := range found.receipts[:min(len(found.receipts), sweepReceipts)] {
 		s.running++

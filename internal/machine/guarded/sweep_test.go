@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // The sweeper stands still while the owners change. This time must not lengthen the pause after its pass.
@@ -17,14 +17,14 @@ func TestLongChangeOfOwnersDoesNotDelayTheNextSweep(t *testing.T) {
 	}
 	c.run(names, time.Second)
 
-	before := c.countRecords("a", core.IsGuardedKey)
+	before := c.countRecords("a", kvstore.IsGuardedKey)
 	c.key = "expires"
 	x := value("x")
 	x.Expires = int64(c.Now + 5*time.Second)
-	if c.set("abc", x); c.countRecords("a", core.IsGuardedKey) != before+1 {
-		t.Fatalf("a has %d records after the write; want %d", c.countRecords("a", core.IsGuardedKey), before+1)
+	if c.set("abc", x); c.countRecords("a", kvstore.IsGuardedKey) != before+1 {
+		t.Fatalf("a has %d records after the write; want %d", c.countRecords("a", kvstore.IsGuardedKey), before+1)
 	}
-	if c.run(names, 6*time.Minute); c.countRecords("a", core.IsGuardedKey) != before {
-		t.Errorf("a has %d records six minutes after the write of a key that expires; want %d", c.countRecords("a", core.IsGuardedKey), before)
+	if c.run(names, 6*time.Minute); c.countRecords("a", kvstore.IsGuardedKey) != before {
+		t.Errorf("a has %d records six minutes after the write of a key that expires; want %d", c.countRecords("a", kvstore.IsGuardedKey), before)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -24,7 +25,7 @@ const (
 // hold keeps all other requests from a key until it is known whether a transaction has committed. It is immutable.
 type hold struct {
 	id        uint64
-	last      core.Key
+	last      kvstore.Key
 	lastStamp uint64
 	value     *core.GuardedValue // that the key gets after a commit; nil: the transaction has only read it
 	large     bool               // see core.GuardedStep.Large
@@ -33,7 +34,7 @@ type hold struct {
 // receipt proves that a transaction has committed. It stays in the state of the last key until all holds have ended.
 type receipt struct {
 	id   uint64
-	held []core.Key
+	held []kvstore.Key
 }
 
 func (s *state) hasTransactions() bool { return s.hold != nil || len(s.receipts) > 0 || s.aborted > 0 }
@@ -198,8 +199,8 @@ func (d *decoder) transactions(s *state) {
 	}
 }
 
-func (d *decoder) key() core.Key {
-	key, err := core.ParseKey(d.Bytes(id.MaxKeyBytes))
+func (d *decoder) key() kvstore.Key {
+	key, err := kvstore.ParseKey(d.Bytes(id.MaxKeyBytes))
 	d.Check(err)
 	return key
 }

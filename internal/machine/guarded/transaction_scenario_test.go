@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
@@ -140,7 +141,7 @@ func (c *cluster) mustHave(x, y string) string {
 
 // stored returns the state of a key at a node.
 func (c *cluster) stored(name id.Node, key string) state {
-	v, _ := c.nodes[name].load(core.NewGuardedKey(1, core.NewKey(key)), new(core.Out))
+	v, _ := c.nodes[name].load(kvstore.NewGuardedKey(1, kvstore.NewKey(key)), new(core.Out))
 	s, _ := decodeState(v.state)
 	return s
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 func (c *cluster) want(x, y string) {
@@ -77,7 +78,7 @@ func TestHoldOutlastsAFailedDecision(t *testing.T) {
 	a := c.nodes["a"]
 	var code contract.Code
 	c.step("a", func(now core.Now, out *core.Out) {
-		key := core.NewGuardedKey(1, core.NewKey("x"))
+		key := kvstore.NewGuardedKey(1, kvstore.NewKey("x"))
 		a.endHold(now, key, c.stored("a", "x").hold, out, func(_ core.Now, answer *core.Proposed, _ *core.Out) { code = answer.Code })
 	})
 	c.Queue = nil
@@ -215,7 +216,7 @@ func TestReceiptsAreLimited(t *testing.T) {
 	c := newCluster(t, "abc")
 	const keys = 127
 	for i, size := range []int{2048, 2048, 8} { // the first two fill the state
-		step := &core.GuardedStep{Kind: core.CommitStep, ID: uint64(i), Held: slices.Repeat([]core.Key{core.NewKey(strings.Repeat("k", size))}, keys)}
+		step := &core.GuardedStep{Kind: core.CommitStep, ID: uint64(i), Held: slices.Repeat([]kvstore.Key{kvstore.NewKey(strings.Repeat("k", size))}, keys)}
 		step.Stamp = c.await(c.at("y").submit("a", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{Step: &core.GuardedStep{}}})).Guarded.Stamp
 		if r := c.await(c.submit("a", &core.Request{Op: core.OpGuardedWrite, Guarded: &core.Guarded{Step: step}})); r.won() != (i < 2) {
 			t.Fatalf("commit %d ends with %v", i, r.Code)

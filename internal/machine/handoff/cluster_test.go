@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/antientropy"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -66,7 +67,7 @@ func (c *cluster) view(phase core.Phase, leaving id.Node, live ...*ring.Layout) 
 		b := c.nodes[n]
 		b.replica.SetView(v)
 		b.replica.OpenHints(live[0].Partitions(), &b.out)
-		for b.replica.BuildTrees(core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, &b.out) > 0 {
+		for b.replica.BuildTrees(kvstore.Limit{Keys: 1 << 20, Bytes: 1 << 30}, &b.out) > 0 {
 		}
 		c.trees[n].SetView(b.now, v, &b.out)
 		b.out.Sends = nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -160,7 +161,7 @@ func TestSourceOmitsKnownKeys(t *testing.T) {
 	if r := ask(); r.Done || len(r.Items) != 0 || !r.Through.Equal(m.Until) {
 		t.Errorf("%d items through %q, done %v; want none through %q", len(r.Items), r.Through, r.Done, m.Until)
 	}
-	m.After, m.Until, m.Known = newKey(sorted[9]), core.Key{}, m.Known[:1]
+	m.After, m.Until, m.Known = newKey(sorted[9]), kvstore.Key{}, m.Known[:1]
 	if r := ask(); r.Done || len(r.Items) != chunkKeys || !r.Through.Equal(newKey(sorted[9+chunkKeys])) {
 		t.Errorf("%d items through %q, done %v; want a full chunk", len(r.Items), r.Through, r.Done)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -26,7 +27,7 @@ type bench struct {
 	out     core.Out
 	sent    []core.Envelope
 	reports []core.ShardReport
-	ingest  []core.Write // is not in the store until endIngest
+	ingest  []kvstore.Write // is not in the store until endIngest
 }
 
 func newBench(t *testing.T, self id.Node) *bench {
@@ -148,7 +149,7 @@ func (b *bench) last() core.ShardReport {
 
 // countKeys returns how many keys of clients the node stores.
 func (b *bench) countKeys() int {
-	items, _, _ := b.replica.Chunk(0, ^ring.Position(0), core.Key{}, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, &b.out)
+	items, _, _ := b.replica.Chunk(0, ^ring.Position(0), kvstore.Key{}, kvstore.Limit{Keys: 1 << 20, Bytes: 1 << 30}, &b.out)
 	return len(items)
 }
 
@@ -452,18 +453,18 @@ func TestServeSendsChunksAfterAdoption(t *testing.T) {
 		b.replica.Apply(newKey(k), setOf("a", "v"), &b.out)
 	}
 	b.view(core.PhaseDone, old)
-	ask := func(after core.Key) core.Message {
+	ask := func(after kvstore.Key) core.Message {
 		b.Serve(b.now, &core.Envelope{From: "d", Partition: p, Msg: &core.Pull{Layout: next.Name(), After: after}}, &b.out)
 		sent := b.out.Sends[len(b.out.Sends)-1]
 		b.out.Reset()
 		return sent.Msg
 	}
-	if m, ok := ask(core.Key{}).(*core.Refused); !ok || m.Why != core.RefusedBehind {
+	if m, ok := ask(kvstore.Key{}).(*core.Refused); !ok || m.Why != core.RefusedBehind {
 		t.Fatal("a chunk is served before the node has adopted the layout")
 	}
 	b.view(core.PhaseCopy, old, next)
 	got, chunks := 0, 0
-	var after core.Key
+	var after kvstore.Key
 	for done := false; !done; chunks++ {
 		m := ask(after).(*core.PullReply)
 		got += len(m.Items)

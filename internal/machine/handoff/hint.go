@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -23,18 +24,18 @@ const MarkerAge = 3 * time.Hour
 type Hints interface {
 	// HintChunk returns the hints of a range of positions from a key on, and the key of the
 	// following one.
-	HintChunk(first, last ring.Position, at core.Key, limit core.Limit, out *core.Out) (items []core.HintItem, next core.Key)
+	HintChunk(first, last ring.Position, at kvstore.Key, limit kvstore.Limit, out *core.Out) (items []core.HintItem, next kvstore.Key)
 	// NextHinted returns the first partition from p on that has hints, and the owners that
 	// they are for.
 	NextHinted(p ring.Partition) (hinted ring.Partition, pending []core.HintsPending, ok bool)
 	// RemoveHint removes the hint for an owner that has exactly set as durable. It returns
 	// false if the hint has changed since.
-	RemoveHint(key core.Key, n id.Node, set version.Siblings, out *core.Out) bool
+	RemoveHint(key kvstore.Key, n id.Node, set version.Siblings, out *core.Out) bool
 	// PassedOn notes that a fallback durably has exactly set as a hint for an owner. It returns
 	// false if the hint has changed since.
-	PassedOn(key core.Key, n id.Node, set version.Siblings, out *core.Out) bool
+	PassedOn(key kvstore.Key, n id.Node, set version.Siblings, out *core.Out) bool
 	// ExpireMarkers removes the markers of a key that are older than age.
-	ExpireMarkers(now core.Now, age time.Duration, key core.Key, out *core.Out)
+	ExpireMarkers(now core.Now, age time.Duration, key kvstore.Key, out *core.Out)
 	// HintRevision returns a number that changes with each new hint.
 	HintRevision() uint64
 	Hints() core.HintReport
@@ -44,7 +45,7 @@ type Hints interface {
 // or nodes that keep the hint for it.
 type delivery struct {
 	peercall.Request
-	key      core.Key
+	key      kvstore.Key
 	owner    id.Node
 	set      version.Siblings
 	toSelf   bool // this node is one of those that have replaced the owner

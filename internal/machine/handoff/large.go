@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -39,7 +40,7 @@ type largeQueue struct {
 type largeKey struct {
 	peercall.Request
 	origin   origin
-	key      core.Key
+	key      kvstore.Key
 	passedOn bool          // see delivery
 	waits    bool          // it stays in the queue while a target cannot be called
 	size     int           // of the set that was sent last; 0 if none was sent

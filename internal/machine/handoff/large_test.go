@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -352,11 +353,11 @@ func TestSmallHintsAcknowledgeNoLargeOne(t *testing.T) {
 	f.answerAll(applied)
 	f.setStatus("a", core.Dead)
 	f.setStatus("b", core.Dead)
-	var keys []core.Key
+	var keys []kvstore.Key
 	for i := range 50 {
 		keys = append(keys, newKey(f.key(i)))
 	}
-	slices.SortFunc(keys, core.Key.Compare)
+	slices.SortFunc(keys, kvstore.Key.Compare)
 	f.storeHint(keys[0].Bytes(), setOf("a", strings.Repeat("x", id.LargeBytes+1)), "a")
 	for _, key := range keys[1:] {
 		f.storeHint(key.Name(), setOf("a", "1"), "a")
@@ -383,7 +384,7 @@ func TestSmallHintsAcknowledgeNoLargeOne(t *testing.T) {
 // largeRow is the scenario large-row: F has a hint for a row that is sent by itself, because it is large.
 func largeRow(t *testing.T) string {
 	f := newFallback(t)
-	row := core.NewCollection(8, "inbox").Row([]byte("video"))
+	row := kvstore.NewCollection(8, "inbox").Row([]byte("video"))
 	if _, why := f.replica.Hint(f.now, &core.Hint{Key: row, Set: largeSet(id.LargeBytes + 1), Owner: "b"}, false, &f.out); why != 0 {
 		t.Fatal(why)
 	}

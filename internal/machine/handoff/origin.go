@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -82,7 +83,7 @@ type largeHints struct {
 
 func (o largeHints) read(now core.Now, k *largeKey, out *core.Out) (version.Siblings, bool) {
 	at := k.key.Position()
-	items, _ := o.local.HintChunk(at, at, k.key, core.Limit{Keys: 1, Bytes: 1}, out)
+	items, _ := o.local.HintChunk(at, at, k.key, kvstore.Limit{Keys: 1, Bytes: 1}, out)
 	for _, item := range items {
 		exists := slices.ContainsFunc(item.Owners, func(h core.HintOwner) bool { return h.Node == o.owner })
 		if exists && item.Key.Equal(k.key) && !item.Set.IsEmpty() {

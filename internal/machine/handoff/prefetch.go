@@ -2,13 +2,14 @@ package handoff
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // Prefetches says what Chunk, HintChunk, List and StoreCopies would read.
 type Prefetches interface {
-	PrefetchChunk(p ring.Partition, after core.Key, limit core.Limit) core.Prefetch
-	PrefetchHints(partitions []ring.Partition, at core.Key, limit core.Limit) core.Prefetch
+	PrefetchChunk(p ring.Partition, after kvstore.Key, limit kvstore.Limit) core.Prefetch
+	PrefetchHints(partitions []ring.Partition, at kvstore.Key, limit kvstore.Limit) core.Prefetch
 	PrefetchList(p ring.Partition, m *core.List) core.Prefetch
 	PrefetchCopies(copies []core.Copy) core.Prefetch
 }
@@ -36,7 +37,7 @@ func (p *pull) prefetchKnown() core.Prefetch {
 	if from.kind == hintsOfMember {
 		return nil
 	}
-	return p.local.PrefetchChunk(p.partition, p.received(from), core.Limit{Keys: chunkKeys << from.equal, Bytes: chunkBytes << from.equal * 9 / 8})
+	return p.local.PrefetchChunk(p.partition, p.received(from), kvstore.Limit{Keys: chunkKeys << from.equal, Bytes: chunkBytes << from.equal * 9 / 8})
 }
 
 // prefetch implements sliceHolder.
@@ -52,7 +53,7 @@ func (s *restored) prefetch() core.Prefetch { return s.local.PrefetchCopies(s.co
 
 // prefetch returns what fillWindow would read.
 func (q *pusher) prefetch() core.Prefetch {
-	return q.local.PrefetchChunk(q.partitions[0], q.scan.after, core.Limit{Keys: pushWindow, Bytes: pushBytes})
+	return q.local.PrefetchChunk(q.partitions[0], q.scan.after, kvstore.Limit{Keys: pushWindow, Bytes: pushBytes})
 }
 
 // prefetch returns what fillWindow would read.
@@ -61,5 +62,5 @@ func (s *sweeper) prefetch(now core.Now) core.Prefetch {
 	for p, ok := s.nextPartition(now, s.partition); ok && len(partitions) < windowPartitions; p, ok = s.nextPartition(now, p+1) {
 		partitions = append(partitions, p)
 	}
-	return s.local.PrefetchHints(partitions, s.nextKey, core.Limit{Keys: hintWindow, Bytes: chunkBytes})
+	return s.local.PrefetchHints(partitions, s.nextKey, kvstore.Limit{Keys: hintWindow, Bytes: chunkBytes})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -18,7 +19,7 @@ const oldVotesTime = 2 * id.MaxMessageAge
 // progressFormat is the version of the stored progress.
 const progressFormat = 1
 
-// progress is the record of a partition at core.PullKey, as JSON. It is written with the chunks that it describes, in the
+// progress is the record of a partition at kvstore.PullKey, as JSON. It is written with the chunks that it describes, in the
 // same batch.
 type progress struct {
 	Format  int
@@ -39,7 +40,7 @@ type cursor struct {
 	Kept           bool `json:",omitempty"`
 }
 
-// CheckProgress returns an error if a value is no valid record at core.PullKey.
+// CheckProgress returns an error if a value is no valid record at kvstore.PullKey.
 func CheckProgress(value []byte) error {
 	_, err := decodeProgress(value)
 	return err
@@ -93,7 +94,7 @@ func (p *pull) resume() {
 		if j := slices.IndexFunc(stored.Cursors, func(c cursor) bool { return c.Node == s.node }); j >= 0 {
 			c := stored.Cursors[j]
 			s.done, s.unfilled, s.kept = c.Done, c.Unfilled, c.Kept
-			s.after, _ = core.ParseKeyOrRow(c.After, c.Row) // none if it is empty
+			s.after, _ = kvstore.ParseKeyOrRow(c.After, c.Row) // none if it is empty
 			p.share = max(p.share, p.shareOf(s))
 		}
 	}
@@ -125,13 +126,13 @@ func (p *pull) saveFilled(out *core.Out) {
 func (p *pull) saveProgress(stored progress, out *core.Out) {
 	stored.Cluster, stored.From, stored.Gain = p.view.Cluster, p.from.Name(), p.gain
 	p.puller.progress[p.partition] = stored
-	out.Writes = append(out.Writes, core.Write{Key: core.PullKey(p.partition), Value: stored.encode()})
+	out.Writes = append(out.Writes, kvstore.Write{Key: kvstore.PullKey(p.partition), Value: stored.encode()})
 }
 
 // removeProgress removes the record of a partition, if there is one.
 func (q *puller) removeProgress(p ring.Partition, out *core.Out) {
 	if _, ok := q.progress[p]; ok {
 		delete(q.progress, p)
-		out.Writes = append(out.Writes, core.Write{Key: core.PullKey(p), Delete: true})
+		out.Writes = append(out.Writes, kvstore.Write{Key: kvstore.PullKey(p), Delete: true})
 	}
 }

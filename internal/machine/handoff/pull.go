@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -226,14 +227,14 @@ func (q *puller) addKnown(p ring.Partition, equal int, m *core.Pull, out *core.O
 		batch = q.local.NextBatch()
 	}
 	for range 1 << equal {
-		items, done, f := q.local.Chunk(first, last, m.Until, core.Limit{Keys: chunkKeys, Bytes: chunkBytes}, out)
+		items, done, f := q.local.Chunk(first, last, m.Until, kvstore.Limit{Keys: chunkKeys, Bytes: chunkBytes}, out)
 		batch = max(batch, f)
 		for _, item := range items {
 			m.Known = append(m.Known, q.local.Hash(item.Key, item.Set)[0])
 			m.Until = item.Key
 		}
 		if done {
-			m.Until = core.Key{}
+			m.Until = kvstore.Key{}
 			break
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -33,15 +34,15 @@ type pusher struct {
 
 // scan says how far a partition has been read.
 type scan struct {
-	after core.Key // the last key that was read
-	done  bool     // there are no keys after it
-	again bool     // a key has changed or come back, so the partition must be read again
+	after kvstore.Key // the last key that was read
+	done  bool        // there are no keys after it
+	again bool        // a key has changed or come back, so the partition must be read again
 }
 
 // push is one key that is sent to all of its owners.
 type push struct {
 	peercall.Request
-	key  core.Key
+	key  kvstore.Key
 	set  version.Siblings
 	hash core.TreeHash // only if the owners list their keys
 }
@@ -117,7 +118,7 @@ func (q *pusher) fillWindow(now core.Now, out *core.Out) {
 	q.gate.Reset()
 	q.pool.NoteStep(admission.Patient) // the owners usually have these keys
 	first, last := q.view.ReadLayout().Range(partition)
-	items, done, batch := q.local.CachedChunk(first, last, q.scan.after, core.Limit{Keys: pushWindow, Bytes: pushBytes}, out)
+	items, done, batch := q.local.CachedChunk(first, last, q.scan.after, kvstore.Limit{Keys: pushWindow, Bytes: pushBytes}, out)
 	if batch != 0 { // a key is pushed only when it is durable here
 		q.waitUntil(now, now.Mono+retryPause)
 		return
@@ -261,7 +262,7 @@ func (q *pusher) removeStored(now core.Now, out *core.Out) bool {
 }
 
 // removeKey removes an unowned key whose set the owners have stored. If the key has changed since, it is pushed again.
-func (q *pusher) removeKey(x *peercall.Request, key core.Key, set version.Siblings, out *core.Out) {
+func (q *pusher) removeKey(x *peercall.Request, key kvstore.Key, set version.Siblings, out *core.Out) {
 	invariant.Require(!q.Owns(x.Partition), "a node removes only keys that it owns in no live layout")
 
 	// This node may have taken the key as an owner in a layout that was given up, so that no present owner had it.

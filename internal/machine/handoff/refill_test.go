@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
@@ -290,7 +291,7 @@ func TestRecordsOfPulls(t *testing.T) {
 		"cut short":       {`{"Format":1,"Cluster":1,"Filled":true`, false},
 	} {
 		c := newCluster(t, "a", "b", "c")
-		c.nodes["a"].store.Commit([]core.Write{{Key: core.PullKey(0), Value: []byte(tt.record)}})
+		c.nodes["a"].store.Commit([]kvstore.Write{{Key: kvstore.PullKey(0), Value: []byte(tt.record)}})
 		c.withNewDisks("a")
 		c.view(core.PhaseDone, "", l)
 		if got := c.nodes["a"].replica.IsFilled(0); got != tt.filled {

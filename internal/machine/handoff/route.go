@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -142,7 +143,7 @@ func (r *router) awaitsLayout(now core.Now) bool {
 }
 
 // request returns the message that gives a set to an owner, or to another node that keeps it for the owner.
-func (r *router) request(key core.Key, set version.Siblings, owner id.Node, passedOn bool) core.Message {
+func (r *router) request(key kvstore.Key, set version.Siblings, owner id.Node, passedOn bool) core.Message {
 	switch {
 	case passedOn:
 		return &core.Hint{Key: key, Set: set, Owner: owner}

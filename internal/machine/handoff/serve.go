@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -58,13 +59,13 @@ func (s server) hintsFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk *
 
 // hintList returns the list that answers a pull of hints.
 func hintList(m *core.Pull) *core.List {
-	options := core.ListOptions{Data: true, Limit: core.Limit{Keys: chunkKeys, Bytes: chunkBytes}}
+	options := core.ListOptions{Data: true, Limit: kvstore.Limit{Keys: chunkKeys, Bytes: chunkBytes}}
 	return &core.List{After: m.After, Hints: true, ListOptions: options}
 }
 
 // chunkLimit returns the size of the next chunk of replicas.
-func (s server) chunkLimit() core.Limit {
-	return core.Limit{Keys: cmp.Or(s.config.ChunkKeys, chunkKeys), Bytes: max(chunkBytes, min(s.pool.BytesIn(chunkRateTime), s.config.pullShare(maxChunkBytes)))}
+func (s server) chunkLimit() kvstore.Limit {
+	return kvstore.Limit{Keys: cmp.Or(s.config.ChunkKeys, chunkKeys), Bytes: max(chunkBytes, min(s.pool.BytesIn(chunkRateTime), s.config.pullShare(maxChunkBytes)))}
 }
 
 // chunkFor returns the next chunk of a partition, without the sets that the new owner has. The

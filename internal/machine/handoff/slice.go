@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // slice has consecutive chunks of one source, which a pull stores together. Until then nothing else sees them.
@@ -14,7 +15,7 @@ type slice struct {
 	source  core.ReqID  // see source.req
 	copies  []core.Copy // sorted; those that are not stored yet
 	bytes   int         // of memory
-	through core.Key    // the slice has all that this node lacked of the source up to this key
+	through kvstore.Key // the slice has all that this node lacked of the source up to this key
 	done    bool        // the source has no keys after that one
 	// expires is the earliest deadline of its chunks. Later their tombstones may be gone (contributing/design.md, "Message age").
 	expires time.Duration
@@ -31,7 +32,7 @@ const (
 func (p *pull) hasSliceOf(s *source) bool { return p.slice != nil && p.slice.source == s.req }
 
 // received returns the key up to which a pull has all that a source had.
-func (p *pull) received(s *source) core.Key {
+func (p *pull) received(s *source) kvstore.Key {
 	if p.hasSliceOf(s) {
 		return p.slice.through
 	}

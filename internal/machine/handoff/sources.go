@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // stage is a part of a pull. The package's documentation says why they have this order.
@@ -21,13 +22,13 @@ const (
 type source struct {
 	node     id.Node
 	kind     sourceKind
-	req      core.ReqID // of all requests to it
-	after    core.Key   // all keys that it has up to this one are stored here
-	done     bool       // it has no keys after that one
-	unfilled bool       // it was not filled when it sent one of its chunks
-	kept     bool       // one of its chunks had core.PullReply.Kept
-	keeps    bool       // its latest chunk had it
-	equal    int        // number of consecutive answers with few keys, at most maxEqual
+	req      core.ReqID  // of all requests to it
+	after    kvstore.Key // all keys that it has up to this one are stored here
+	done     bool        // it has no keys after that one
+	unfilled bool        // it was not filled when it sent one of its chunks
+	kept     bool        // one of its chunks had core.PullReply.Kept
+	keeps    bool        // its latest chunk had it
+	equal    int         // number of consecutive answers with few keys, at most maxEqual
 }
 
 // sourceKind says what a source sends. A pull prefers the earlier kinds.

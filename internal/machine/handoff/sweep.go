@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -48,7 +49,7 @@ type sweeper struct {
 	due          time.Duration  // when the next sweep begins, or the current one continues
 	endedAt      time.Duration  // when the last sweep ended
 	partition    ring.Partition // current partition of the sweep; all earlier ones are done
-	nextKey      core.Key       // first key of the next window; zero: the first one of the partition
+	nextKey      kvstore.Key    // first key of the next window; zero: the first one of the partition
 	revision     uint64         // HintRevision at the beginning of the sweep
 	fullSweep    bool           // the sweep also reads partitions whose owners cannot take hints
 	fullSweepAt  time.Duration  // sweepInterval before the next full sweep; during one, when it began
@@ -117,7 +118,7 @@ func (s *sweeper) tick(now core.Now, out *core.Out) {
 // beginSweep begins a sweep at the first partition.
 func (s *sweeper) beginSweep(now core.Now) {
 	invariant.Check(len(s.hints.open) == 0, "a sweep begins when the last window of the previous one is complete")
-	s.sweeping, s.partition, s.nextKey = true, 0, core.Key{}
+	s.sweeping, s.partition, s.nextKey = true, 0, kvstore.Key{}
 	s.revision, s.route.retryAt = s.local.HintRevision(), core.Never
 	s.copySweep = min(s.due, s.copySweepAt+copyPause) <= now.Mono
 	if s.copySweep {
@@ -159,7 +160,7 @@ func (s *sweeper) continueSweep(now core.Now, out *core.Out) {
 func (s *sweeper) fillWindow(now core.Now, out *core.Out) {
 	invariant.Check(s.sweeping && len(s.hints.open) == 0, "a sweep sends one window at a time")
 	s.due = now.Mono
-	left := core.Limit{Keys: hintWindow, Bytes: chunkBytes}
+	left := kvstore.Limit{Keys: hintWindow, Bytes: chunkBytes}
 	for range windowPartitions {
 		partition, ok := s.nextPartition(now, s.partition)
 		if !ok {
@@ -170,7 +171,7 @@ func (s *sweeper) fillWindow(now core.Now, out *core.Out) {
 		}
 		invariant.Check(partition >= s.partition, "a sweep never returns to an earlier partition")
 		if partition != s.partition {
-			s.partition, s.nextKey = partition, core.Key{}
+			s.partition, s.nextKey = partition, kvstore.Key{}
 		}
 		first, last := s.view.ReadLayout().Range(partition)
 		items, next := s.local.HintChunk(first, last, s.nextKey, left, out)

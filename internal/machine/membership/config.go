@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Limits and defaults that other packages need.
@@ -62,7 +63,7 @@ type Config struct {
 	// AntiEntropy says that the shards compare their partitions with other owners.
 	AntiEntropy bool
 	// Kept has the ranges of the store whose discarded records the node keeps.
-	Kept core.Lost
+	Kept kvstore.Lost
 	// Format is the newest format that this node announces and agrees on. 0 means core.FormatNewest. The simulator sets
 	// core.FormatOldest to upgrade clusters.
 	Format core.Format

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // All nodes must be able to read the names of datacentres in decisions.
@@ -41,7 +42,7 @@ func TestStoredDatacentres(t *testing.T) {
 	for other, n := range map[string]*node{"us": eu[1], "eu": us[1]} {
 		var s stored.State
 		for key, value := range n.store.saved {
-			if name, ok := core.ControlName([]byte(key)); ok {
+			if name, ok := kvstore.ControlName([]byte(key)); ok {
 				if err := s.Take(name, value); err != nil {
 					t.Errorf("%s: %v", n.cfg.Self, err)
 				}

@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -86,7 +87,7 @@ type node struct {
 
 type batch struct {
 	number uint64
-	writes []core.Write
+	writes []kvstore.Write
 	held   []core.Reply
 	sends  []core.Envelope
 }
@@ -550,8 +551,8 @@ type store struct {
 
 func newStore() *store { return &store{current: map[string][]byte{}, saved: map[string][]byte{}} }
 
-func (s *store) apply(writes []core.Write) { write(s.current, writes) }
-func (s *store) save(writes []core.Write)  { write(s.saved, writes) }
+func (s *store) apply(writes []kvstore.Write) { write(s.current, writes) }
+func (s *store) save(writes []kvstore.Write)  { write(s.saved, writes) }
 
 func (s *store) crash() {
 	s.current = maps.Clone(s.saved)
@@ -560,7 +561,7 @@ func (s *store) crash() {
 // durable returns a store with the durable state only.
 func (s *store) durable() *store { return &store{current: s.saved} }
 
-func write(to map[string][]byte, writes []core.Write) {
+func write(to map[string][]byte, writes []kvstore.Write) {
 	for _, w := range writes {
 		if w.Delete {
 			delete(to, string(w.Key))
@@ -574,10 +575,10 @@ func (s *store) Get(key []byte) ([]byte, error) {
 	if v, ok := s.current[string(key)]; ok {
 		return v, nil
 	}
-	return nil, core.ErrNotFound
+	return nil, kvstore.ErrNotFound
 }
 
-func (s *store) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+func (s *store) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	if s.fails != nil {
 		return nil, s.fails
 	}

@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // TestIndexed checks since which start all programs have kept the index of records.
 func TestIndexed(t *testing.T) {
 	w, n := formCluster(t)
-	identity, indexed := string(core.ControlKey("identity")), string(core.ControlKey("indexed"))
+	identity, indexed := string(kvstore.ControlKey("identity")), string(kvstore.ControlKey("indexed"))
 	incarnation := func() uint64 { return n.machine.Status().Members[0].Incarnation }
 	expect := func(when string, want uint64) {
 		t.Helper()

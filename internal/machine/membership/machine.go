@@ -20,12 +20,13 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/voting"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Machine is the membership state machine of one node. One event loop owns it.
 type Machine struct {
 	cfg      Config
-	store    core.Store
+	store    kvstore.Store
 	rng      *rand.Rand          // shared by all parts
 	counters core.GossipCounters // likewise
 
@@ -58,7 +59,7 @@ type Machine struct {
 
 // New returns a Machine with the state that the store has from earlier starts. It returns
 // an error if a record is damaged or the Config is invalid.
-func New(cfg Config, store core.Store) (*Machine, error) {
+func New(cfg Config, store kvstore.Store) (*Machine, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}

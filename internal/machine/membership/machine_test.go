@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -268,17 +269,17 @@ func TestNewRefusesDamagedStore(t *testing.T) {
 	_, n := formCluster(t)
 	truncated := func(record string) *store {
 		s := &store{current: maps.Clone(n.store.saved)}
-		key := string(core.ControlKey(record))
+		key := string(kvstore.ControlKey(record))
 		s.current[key] = s.current[key][:1]
 		return s
 	}
 	without := func(record string) *store {
 		s := truncated(record)
-		delete(s.current, string(core.ControlKey(record)))
+		delete(s.current, string(kvstore.ControlKey(record)))
 		return s
 	}
 	keysOnly := newStore()
-	keysOnly.apply([]core.Write{{Key: core.NewKey("k").Data(), Value: []byte("v")}})
+	keysOnly.apply([]kvstore.Write{{Key: kvstore.NewKey("k").Data(), Value: []byte("v")}})
 	for name, s := range map[string]*store{
 		"truncated identity": truncated("identity"), "truncated members": truncated("members"), "truncated layouts": truncated("layouts"),
 		"no members": without("members"), "no layouts": without("layouts"),
@@ -299,7 +300,7 @@ var errStore = errors.New("disk failure")
 type failingStore struct{}
 
 func (failingStore) Get([]byte) ([]byte, error) { return nil, errStore }
-func (failingStore) Scan(_, _ []byte, _ core.Limit, _ func(_, _ []byte) bool) ([]byte, error) {
+func (failingStore) Scan(_, _ []byte, _ kvstore.Limit, _ func(_, _ []byte) bool) ([]byte, error) {
 	return nil, errStore
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -51,13 +52,13 @@ func stopWithFormat(t *testing.T, nodes []*node, f core.Format) {
 // decide changes the decisions on the disk of a node that is down.
 func (n *node) decide(t *testing.T, change func(*decision.State)) {
 	t.Helper()
-	key := core.ControlKey("decisions")
+	key := kvstore.ControlKey("decisions")
 	s, err := decision.DecodeState(n.store.saved[string(key)])
 	if err != nil {
 		t.Fatal(err)
 	}
 	change(&s)
-	n.store.save([]core.Write{{Key: key, Value: s.AppendBinary(nil)}})
+	n.store.save([]kvstore.Write{{Key: key, Value: s.AppendBinary(nil)}})
 	n.store.crash()
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // format08 is the message format of release 0.8.
@@ -62,7 +63,7 @@ func expectRefusal(t *testing.T, w *world, n *node, want ...string) {
 	if n.view != nil || n.cfg.Fenced {
 		t.Errorf("the node has served (%v), or has fenced its disk (%v)", n.view != nil, n.cfg.Fenced)
 	}
-	mayChange := []string{string(core.ControlKey("identity")), string(core.ControlKey("indexed"))}
+	mayChange := []string{string(kvstore.ControlKey("identity")), string(kvstore.ControlKey("indexed"))}
 	for key, value := range n.store.saved {
 		if !slices.Equal(value, before[key]) && !slices.Contains(mayChange, key) {
 			t.Errorf("the record %q has changed", key)
@@ -144,7 +145,7 @@ func TestStoppedClusterIsTakenOver(t *testing.T) {
 				}
 				for _, n := range nodes {
 					if !hasDecisions { // as in release 0.1
-						n.store.save([]core.Write{{Key: core.ControlKey("decisions"), Delete: true}, {Key: core.ControlKey("votes"), Delete: true}})
+						n.store.save([]kvstore.Write{{Key: kvstore.ControlKey("decisions"), Delete: true}, {Key: kvstore.ControlKey("votes"), Delete: true}})
 						n.store.crash()
 					}
 					n.restart(t)

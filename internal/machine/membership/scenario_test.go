@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -105,7 +106,7 @@ func (p *player) command(d *datadriven.TestData) {
 		s.saved = maps.Clone(p.copies[d.CmdArgs[0].Key])
 		s.crash()
 	case "put":
-		p.node(d).store.apply([]core.Write{{Key: core.NewKey("k").Data(), Value: []byte("v")}})
+		p.node(d).store.apply([]kvstore.Write{{Key: kvstore.NewKey("k").Data(), Value: []byte("v")}})
 	case "status":
 		p.showStatus(d)
 	case "alias":

@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -57,7 +58,7 @@ func TestAcceptedIsNoPromise(t *testing.T) {
 	n.SetView(c.now, &v, &out)
 	out.Reset()
 	n.Submit(c.now, &core.Request{
-		Op: core.OpGuardedGet, Key: c.key(), Deadline: c.now.Mono + time.Second, Guarded: &core.Guarded{Database: core.DefaultDatabase},
+		Op: core.OpGuardedGet, Key: c.key(), Deadline: c.now.Mono + time.Second, Guarded: &core.Guarded{Database: kvstore.DefaultDatabase},
 	}, &out)
 	for _, e := range out.Sends {
 		answer := stableView(e.To, v.ReadLayout()).Answer(&e, c.now.Mono+time.Second, &core.Accepted{Disk: 1, Granted: true})
@@ -248,9 +249,9 @@ func (c *chaos) announce() {
 
 // spoilRecord damages a record, or gives it the value of its neighbour.
 func (c *chaos) spoilRecord(n *chaosNode) {
-	var all []core.Write
-	_, _ = n.store.Scan(nil, nil, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(key, value []byte) bool {
-		all = append(all, core.Write{Key: key, Value: value})
+	var all []kvstore.Write
+	_, _ = n.store.Scan(nil, nil, kvstore.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(key, value []byte) bool {
+		all = append(all, kvstore.Write{Key: key, Value: value})
 		return true
 	})
 	if len(all) < 2 {
@@ -258,7 +259,7 @@ func (c *chaos) spoilRecord(n *chaosNode) {
 	}
 	i := c.IntN(len(all) - 1)
 	if c.chance(50) {
-		n.store.Commit([]core.Write{{Key: all[i].Key, Value: all[i+1].Value}})
+		n.store.Commit([]kvstore.Write{{Key: all[i].Key, Value: all[i+1].Value}})
 		return
 	}
 	n.store.Damage(all[i].Key)
@@ -295,7 +296,7 @@ func (n *chaosNode) prefetch(read core.Prefetch) {
 	}
 }
 
-type serialReader struct{ core.Store }
+type serialReader struct{ kvstore.Store }
 
 func (r serialReader) GetAll(keys [][]byte, _ int) {
 	for _, key := range keys {
@@ -303,10 +304,10 @@ func (r serialReader) GetAll(keys [][]byte, _ int) {
 	}
 }
 
-func (c *chaos) key() core.Key { return newKey(strconv.Itoa(c.IntN(24))) }
+func (c *chaos) key() kvstore.Key { return newKey(strconv.Itoa(c.IntN(24))) }
 
-func (c *chaos) guardedKey() core.GuardedKey {
-	return core.NewGuardedKey(core.DefaultDatabase, c.key())
+func (c *chaos) guardedKey() kvstore.GuardedKey {
+	return kvstore.NewGuardedKey(kvstore.DefaultDatabase, c.key())
 }
 
 func (c *chaos) value() []byte {
@@ -370,7 +371,7 @@ func (c *chaos) clientRequest() *core.Request {
 	case core.OpUpdate:
 		q.Update = &types.Update{Type: types.Value, Changes: []types.Change{{Action: types.Add, Number: 1}}}
 	case core.OpGuardedGet, core.OpGuardedWrite:
-		q.Guarded = &core.Guarded{Database: core.DefaultDatabase, Write: c.guardedWrite()}
+		q.Guarded = &core.Guarded{Database: kvstore.DefaultDatabase, Write: c.guardedWrite()}
 	default:
 	}
 	return q
@@ -379,7 +380,7 @@ func (c *chaos) clientRequest() *core.Request {
 // forgeRequest gives a node a request that no peer has sent.
 func (c *chaos) forgeRequest(n *chaosNode) {
 	key, guard, first := c.key(), n.view.Guard.Name, c.ballot()
-	guarded := core.NewGuardedKey(core.DefaultDatabase, key)
+	guarded := kvstore.NewGuardedKey(kvstore.DefaultDatabase, key)
 	m := oneOf[core.Message](c,
 		&core.Apply{Key: key, Set: c.set(), Compare: c.chance(50)},
 		&core.Slice{Items: []core.Item{{Key: key, Set: c.set()}, {Key: c.key(), Set: c.set()}}[:c.IntN(3)]},
@@ -408,10 +409,10 @@ func (c *chaos) forgeRequest(n *chaosNode) {
 }
 
 // forgeStep returns a step of a transaction that nobody runs.
-func (c *chaos) forgeStep(key core.GuardedKey) *core.Propose {
+func (c *chaos) forgeStep(key kvstore.GuardedKey) *core.Propose {
 	step := &core.GuardedStep{
 		Kind: core.StepKind(c.IntN(int(core.WaitStep) + 1)), ID: c.Uint64N(2), Losses: c.Uint32N(2), Stamp: oneOf(c, 0, uint64(c.ballot())),
-		Writes: c.chance(50), Last: c.key(), Held: []core.Key{c.key()},
+		Writes: c.chance(50), Last: c.key(), Held: []kvstore.Key{c.key()},
 	}
 	m := &core.Propose{Key: key, Step: step, Serial: c.Uint64N(9)}
 	if step.Kind == core.HoldStep || step.Kind == core.CommitStep {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -34,7 +35,7 @@ const (
 type cacheLimiter struct {
 	reports []core.CacheReport // the latest of each shard
 	caches  []core.CacheStatus // immutable
-	trends  [core.MaxDatabase + 1]cacheTrend
+	trends  [kvstore.MaxDatabase + 1]cacheTrend
 	targets []core.CacheTarget // immutable
 
 	isStale   bool          // there are reports or measurements since decidedAt

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // collectionsLostPage: a node finds a page of its index damaged. It must refuse the list, and not answer that it has no collections.
@@ -18,9 +19,9 @@ func collectionsLostPage(t *testing.T) string {
 		Coordinator: coordinator.Config{R: 2, W: 2, PeerTimeout: time.Second},
 	}, newLayout(t, "a", "b", "c"))
 	name := []byte("k")
-	s.deliver("a", name, &core.Apply{Key: core.NewCollection(s.layout.Partitions(), name).Row([]byte("1")), Set: someSet("v")})
+	s.deliver("a", name, &core.Apply{Key: kvstore.NewCollection(s.layout.Partitions(), name).Row([]byte("1")), Set: someSet("v")})
 	s.commit()
-	s.store.Commit([]core.Write{{Key: core.RowIndexKey(s.layout.Partition(name), core.RowPage, 0), Value: []byte("damaged")}})
+	s.store.Commit([]kvstore.Write{{Key: kvstore.RowIndexKey(s.layout.Partition(name), kvstore.RowPage, 0), Value: []byte("damaged")}})
 	s.start()
 	for range 2 { // the first list finds the damage
 		sent, held := s.ask("k", &core.List{ListOptions: core.ListOptions{Collections: true}.Bounded()})

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Control has the state that a node has only once: the members, the layouts, the background slots and
@@ -28,7 +29,7 @@ const maxJoins = 64
 
 // NewControl returns a Control with the members and layouts in store. The error names a record that
 // cannot be read.
-func NewControl(o Options, store core.Store) (*Control, error) {
+func NewControl(o Options, store kvstore.Store) (*Control, error) {
 	m, err := membership.New(membership.Config{
 		Self:           o.Self,
 		Start:          o.Start,
@@ -97,14 +98,14 @@ func (c *Control) Load(now core.Now, r core.LoadReport) {
 }
 
 // MeasuredSpace handles a measurement of the free space.
-func (c *Control) MeasuredSpace(_ core.Now, m core.SpaceReport) {
+func (c *Control) MeasuredSpace(_ core.Now, m kvstore.SpaceReport) {
 	c.space.measure(m)
 	c.caches.isStale = true
 }
 
 // Damaged handles records that the disk has lost. It writes those of Control again.
 func (c *Control) Damaged(now core.Now, d core.Damage, out *core.Out) {
-	if d.More || slices.ContainsFunc(d.Keys, core.IsControlKey) {
+	if d.More || slices.ContainsFunc(d.Keys, kvstore.IsControlKey) {
 		c.Restore(now, out)
 	}
 }

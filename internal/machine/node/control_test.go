@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -88,7 +89,7 @@ func TestControlWaitsForItsSeeds(t *testing.T) {
 
 func TestControlRefusesDamagedRecord(t *testing.T) {
 	d := coretest.NewStore()
-	d.Commit([]core.Write{{Key: core.ControlKey("identity"), Value: []byte("?")}})
+	d.Commit([]kvstore.Write{{Key: kvstore.ControlKey("identity"), Value: []byte("?")}})
 	if _, err := node.NewControl(controlOptions("a:1"), d); err == nil {
 		t.Error("no error for a damaged record")
 	}
@@ -97,7 +98,7 @@ func TestControlRefusesDamagedRecord(t *testing.T) {
 // If the disk loses records of Control, a running node writes them again, so that the next start finds
 // them. Lost records of shards do not matter to Control.
 func TestControlRestoresLostRecords(t *testing.T) {
-	for _, lost := range []core.Damage{{Keys: [][]byte{newKey("k").Data(), core.ControlKey("layouts")}}, {More: true}} {
+	for _, lost := range []core.Damage{{Keys: [][]byte{newKey("k").Data(), kvstore.ControlKey("layouts")}}, {More: true}} {
 		d := coretest.NewStore()
 		c, err := node.NewControl(controlOptions("a:1"), d)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -20,8 +21,8 @@ var (
 // Discard says how a node that does not run gives up the damaged ranges of its store. Writes must be durable before any key of
 // Lost is removed. After a crash in between, both steps can be planned and done again.
 type Discard struct {
-	Writes []core.Write // one batch
-	Lost   core.Lost    // the damaged ranges, and what is useless without them
+	Writes []kvstore.Write // one batch
+	Lost   kvstore.Lost    // the damaged ranges, and what is useless without them
 
 	Data, Hints []ring.Partition // the partitions that lose such records, sorted
 	Vote        bool             // the disk loses its vote on guarded keys, until it has copied them again
@@ -31,8 +32,8 @@ type Discard struct {
 
 // PlanDiscard decides what follows from the loss of some keys of a store. It reads only control records, and only if none
 // of them is lost. name is a random number that is not 0.
-func PlanDiscard(store core.Store, self id.Node, lost core.Lost, name uint64) (Discard, error) {
-	if lost.Overlaps(core.AllControl()) {
+func PlanDiscard(store kvstore.Store, self id.Node, lost kvstore.Lost, name uint64) (Discard, error) {
+	if lost.Overlaps(kvstore.AllControl()) {
 		return Discard{}, ErrControlLost
 	}
 	d, err := planDiscard(store, self, lost, name)
@@ -43,7 +44,7 @@ func PlanDiscard(store core.Store, self id.Node, lost core.Lost, name uint64) (D
 }
 
 // planDiscard is PlanDiscard for a store whose control records can be read. It also gives up the only copy.
-func planDiscard(store core.Store, self id.Node, lost core.Lost, name uint64) (Discard, error) {
+func planDiscard(store kvstore.Store, self id.Node, lost kvstore.Lost, name uint64) (Discard, error) {
 	s, err := stored.Load(withoutScans{store})
 	if err != nil {
 		return Discard{}, err
@@ -52,12 +53,12 @@ func planDiscard(store core.Store, self id.Node, lost core.Lost, name uint64) (D
 	if l == nil {
 		return Discard{}, ErrOnlyCopy
 	}
-	d := Discard{Lost: lost, Vote: s.Guard.Guard != nil && lost.Overlaps(core.AllGuarded())}
-	if lost.Overlaps(core.AllJournals()) { // the rest would be a journal with a gap
-		d.Lost = lost.With(core.AllJournals())
+	d := Discard{Lost: lost, Vote: s.Guard.Guard != nil && lost.Overlaps(kvstore.AllGuarded())}
+	if lost.Overlaps(kvstore.AllJournals()) { // the rest would be a journal with a gap
+		d.Lost = lost.With(kvstore.AllJournals())
 	}
-	if lost.Overlaps(core.AllGuardedJournals()) {
-		d.Lost = d.Lost.With(core.AllGuardedJournals())
+	if lost.Overlaps(kvstore.AllGuardedJournals()) {
+		d.Lost = d.Lost.With(kvstore.AllGuardedJournals())
 	}
 	for p := range ring.Partition(l.Partitions()) {
 		d.planPartition(l, p)
@@ -70,36 +71,36 @@ func planDiscard(store core.Store, self id.Node, lost core.Lost, name uint64) (D
 // planPartition notes what a partition loses, and removes what was derived from that. A node builds these records again if
 // they are missing.
 func (d *Discard) planPartition(l *ring.Layout, p ring.Partition) {
-	remove := func(key []byte) { d.Writes = append(d.Writes, core.Write{Key: key, Delete: true}) }
-	data := d.Lost.Overlaps(core.DataRange(l.Range(p)))
+	remove := func(key []byte) { d.Writes = append(d.Writes, kvstore.Write{Key: key, Delete: true}) }
+	data := d.Lost.Overlaps(kvstore.DataRange(l.Range(p)))
 	if data {
 		d.Data = append(d.Data, p)
 	}
-	if data || d.Lost.Overlaps(core.AllJournals()) {
-		remove(core.TreeKey(p))
+	if data || d.Lost.Overlaps(kvstore.AllJournals()) {
+		remove(kvstore.TreeKey(p))
 	}
-	if d.Lost.Overlaps(core.GuardedRange(l.Range(p))) || d.Lost.Overlaps(core.AllGuardedIndexes()) {
-		remove(core.GuardedTrees.TreeKey(p)) // the due index is built with it
+	if d.Lost.Overlaps(kvstore.GuardedRange(l.Range(p))) || d.Lost.Overlaps(kvstore.AllGuardedIndexes()) {
+		remove(kvstore.GuardedTrees.TreeKey(p)) // the due index is built with it
 	}
-	if d.Lost.Overlaps(core.HintRange(l.Range(p))) {
+	if d.Lost.Overlaps(kvstore.HintRange(l.Range(p))) {
 		d.Hints = append(d.Hints, p)
-		remove(core.HintTallyKey(p))
+		remove(kvstore.HintTallyKey(p))
 	}
-	if d.Lost.Overlaps(core.CacheEntryRange(p, 0, core.MaxDatabase)) { // keys without an entry would never be evicted
-		remove(core.CacheTallyKey(p))
+	if d.Lost.Overlaps(kvstore.CacheEntryRange(p, 0, kvstore.MaxDatabase)) { // keys without an entry would never be evicted
+		remove(kvstore.CacheTallyKey(p))
 	}
-	if data || d.Lost.Overlaps(core.RowIndexRange(p)) {
+	if data || d.Lost.Overlaps(kvstore.RowIndexRange(p)) {
 		// With an incomplete index, ranges would lack rows. A new index also resets the watchers, which may have seen a
 		// row that is lost.
-		d.Writes = append(d.Writes, core.Write{Key: core.ReindexKey(p)})
+		d.Writes = append(d.Writes, kvstore.Write{Key: kvstore.ReindexKey(p)})
 	}
-	if mark := core.DueKey(p, core.DueMark, 0, nil); d.Lost.Overlaps(mark, core.DueKey(p+1, core.DueMark, 0, nil)) {
+	if mark := kvstore.DueKey(p, kvstore.DueMark, 0, nil); d.Lost.Overlaps(mark, kvstore.DueKey(p+1, kvstore.DueMark, 0, nil)) {
 		remove(mark)
 	}
 }
 
 // planControl adds the writes that make the node get its data and its vote back.
-func (d *Discard) planControl(store core.Store, s *stored.State, self id.Node, name uint64) (err error) {
+func (d *Discard) planControl(store kvstore.Store, s *stored.State, self id.Node, name uint64) (err error) {
 	var out core.Out
 	fill := s.Fill
 	if len(d.Data) > 0 {
@@ -128,9 +129,9 @@ func (d *Discard) planControl(store core.Store, s *stored.State, self id.Node, n
 }
 
 // withoutScans is a store whose scans find nothing, so that they cannot meet the damage.
-type withoutScans struct{ core.Store }
+type withoutScans struct{ kvstore.Store }
 
-// Scan implements core.Store.
-func (withoutScans) Scan(_, _ []byte, _ core.Limit, _ func(key, value []byte) bool) (next []byte, err error) {
+// Scan implements kvstore.Store.
+func (withoutScans) Scan(_, _ []byte, _ kvstore.Limit, _ func(key, value []byte) bool) (next []byte, err error) {
 	return nil, nil
 }

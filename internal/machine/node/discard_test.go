@@ -7,7 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -30,14 +30,14 @@ func TestSingleNodeDiscardsOnlyDerivedRecords(t *testing.T) {
 	}{
 		{newKey("k").Data(), node.ErrOnlyCopy, nil},
 		{newKey("k").Hint(), node.ErrOnlyCopy, nil},
-		{core.ControlKey(stored.VotesRecord), node.ErrControlLost, nil},
-		{core.TreeKey(3), nil, nil},
-		{core.HintTallyKey(3), nil, nil},
-		{core.TenureKey(3), nil, nil}, // the cluster has never had guarded keys
-		{core.OrdinaryTrees.JournalKey(core.JournalKey{Shards: 2}), nil, trees},
-		{core.DueKey(3, core.DueDrop, 1, newKey("k").Data()), nil, []string{string(core.DueKey(3, core.DueMark, 0, nil))}},
+		{kvstore.ControlKey(stored.VotesRecord), node.ErrControlLost, nil},
+		{kvstore.TreeKey(3), nil, nil},
+		{kvstore.HintTallyKey(3), nil, nil},
+		{kvstore.TenureKey(3), nil, nil}, // the cluster has never had guarded keys
+		{kvstore.OrdinaryTrees.JournalKey(kvstore.JournalKey{Shards: 2}), nil, trees},
+		{kvstore.DueKey(3, kvstore.DueDrop, 1, newKey("k").Data()), nil, []string{string(kvstore.DueKey(3, kvstore.DueMark, 0, nil))}},
 	} {
-		plan, err := node.PlanDiscard(d, "n1", core.Lost{{From: one.key, To: append(one.key, 0)}}, 5)
+		plan, err := node.PlanDiscard(d, "n1", kvstore.Lost{{From: one.key, To: append(one.key, 0)}}, 5)
 		var removed []string
 		for _, w := range plan.Writes {
 			removed = append(removed, string(w.Key))

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -92,7 +93,7 @@ func (p *fullNode) measure(t *testing.T, d *datadriven.TestData) {
 	var whole, kib uint64
 	d.ScanArgs(t, "left", &whole)
 	d.MaybeScanArgs(t, "kib", &kib)
-	p.control.MeasuredSpace(p.now, core.SpaceReport{Left: whole*mib + kib<<10, Total: 100 * mib})
+	p.control.MeasuredSpace(p.now, kvstore.SpaceReport{Left: whole*mib + kib<<10, Total: 100 * mib})
 	if v := p.control.View(); v != nil {
 		view := stableView("a", p.layout)
 		view.Space = v.Space
@@ -173,9 +174,9 @@ func (p *fullNode) sent(e *core.Envelope) {
 }
 
 // countRecords counts the writes that are not for the index of rows.
-func countRecords(writes []core.Write) (n int) {
+func countRecords(writes []kvstore.Write) (n int) {
 	for i := range writes {
-		if _, _, _, isIndex := core.ParseRowIndexKey(writes[i].Key); !isIndex {
+		if _, _, _, isIndex := kvstore.ParseRowIndexKey(writes[i].Key); !isIndex {
 			n++
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
@@ -39,7 +40,7 @@ type countedStore struct {
 }
 
 func (s countedStore) Get(key []byte) ([]byte, error) {
-	if core.IsDataKey(key) {
+	if kvstore.IsDataKey(key) {
 		*s.lookups++
 	}
 	return s.Store.Get(key)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -16,7 +17,7 @@ func MayCompareKept(st *core.ClusterStatus) bool {
 
 // CompareKept compares the records that a running node has discarded with its store. It calls missing with each key of which the
 // store lacks a version. If the result is zero, the kept records may be removed as soon as the store is durable.
-func CompareKept(store core.Store, d core.Discarded, st *core.ClusterStatus, wall time.Duration, missing func(core.Key)) (core.Kept, error) {
+func CompareKept(store kvstore.Store, d kvstore.Discarded, st *core.ClusterStatus, wall time.Duration, missing func(kvstore.Key)) (core.Kept, error) {
 	result := core.Kept{Lost: d.Lost, Compared: true}
 	l := st.Layouts.Reading()
 	filled := !st.Member(st.Self).Fill.IsFilling()
@@ -25,14 +26,14 @@ func CompareKept(store core.Store, d core.Discarded, st *core.ClusterStatus, wal
 		expiredBy = int64(wall - core.MaxClockError)
 	}
 	err := eachUncovered(store, d, func(key []byte, r *replica.KeptRecord) error {
-		p := l.At(core.DataPosition(key))
+		p := l.At(kvstore.DataPosition(key))
 		// Damage can uncover a tombstone that was removed, but only a filled owner can tell. Otherwise this may be the
 		// last copy of the tombstone, and without it a hint could bring the deleted value back.
-		copied := filled && core.IsDataKey(key) && l.Owns(st.Self, p)
+		copied := filled && kvstore.IsDataKey(key) && l.Owns(st.Self, p)
 		if copied && r.IsRemoved(expiredBy) {
 			return nil
 		}
-		missing(core.KeyAt(key))
+		missing(kvstore.KeyAt(key))
 		if i, found := slices.BinarySearch(result.Missing, p); !found {
 			result.Missing = slices.Insert(result.Missing, i, p)
 		}
@@ -67,8 +68,8 @@ func lacksVote(st *core.ClusterStatus) bool {
 }
 
 // eachUncovered calls f with the discarded replicas and hints of which a store lacks a version.
-func eachUncovered(store core.Store, d core.Discarded, f func(storeKey []byte, r *replica.KeptRecord) error) error {
-	for _, kind := range []func() (from, to []byte){core.AllData, core.AllHints} {
+func eachUncovered(store kvstore.Store, d kvstore.Discarded, f func(storeKey []byte, r *replica.KeptRecord) error) error {
+	for _, kind := range []func() (from, to []byte){kvstore.AllData, kvstore.AllHints} {
 		from, to := kind()
 		err := d.Each(from, to, func(key, value []byte) error {
 			r, err := replica.LoadKept(store, key, value)
@@ -85,7 +86,7 @@ func eachUncovered(store core.Store, d core.Discarded, f func(storeKey []byte, r
 }
 
 // eachGuarded calls f with the discarded records of guarded keys.
-func eachGuarded(d core.Discarded, f func(key, value []byte) error) error {
-	from, to := core.GuardedRange(0, ^ring.Position(0))
+func eachGuarded(d kvstore.Discarded, f func(key, value []byte) error) error {
+	from, to := kvstore.GuardedRange(0, ^ring.Position(0))
 	return d.Each(from, to, f)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -17,7 +18,7 @@ import (
 // largeMap is a map with the fields "0", "1" and so on, at three owners.
 type largeMap struct {
 	*owners
-	key core.Key
+	key kvstore.Key
 }
 
 func newLargeMap(t *testing.T, fields int) largeMap {

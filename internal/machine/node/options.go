@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/space"
 )
 
@@ -42,7 +43,7 @@ type Options struct {
 	RecordCacheBytes int    // size of the record cache, for all shards together; 0: no cache
 	PackedCacheBytes int    // the same for the records that it has evicted, which are kept encoded
 	JournalBytes     int    // see replica.Config
-	SliceBytes       int    // see handoff.Config; 0 unless the engine has core.Bulk
+	SliceBytes       int    // see handoff.Config; 0 unless the engine has kvstore.Bulk
 	ChunkKeys        int    // see handoff.Config
 	IndexBytes       int    // memory for the indexes of large sets and maps, for all shards together
 	LargeVersions    int    // see replica.Config
@@ -68,7 +69,7 @@ type Options struct {
 	// ScrubInterval is the time in which all hash trees and indexes of rows are compared with the records; 0: never.
 	ScrubInterval time.Duration
 	// Kept has the ranges of the store whose discarded records the node keeps, until Control.SetKept says otherwise.
-	Kept core.Lost
+	Kept kvstore.Lost
 
 	Buckets []time.Duration // bounds of the histograms of durations; empty: no histograms
 

@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // PrefetchForClient returns what Submit would probably read from the engine, or nil. It changes nothing.
@@ -65,7 +66,7 @@ func (s *Shard) PrefetchForPeer(e *core.Envelope) core.Prefetch {
 }
 
 // prefetchWrite is prefetchKey for a write that may also store a hint or a marker.
-func (s *Shard) prefetchWrite(key core.Key) core.Prefetch {
+func (s *Shard) prefetchWrite(key kvstore.Key) core.Prefetch {
 	if key.IsZero() {
 		return nil
 	}
@@ -73,7 +74,7 @@ func (s *Shard) prefetchWrite(key core.Key) core.Prefetch {
 }
 
 // prefetchKey returns what a request needs for its key, which may be zero.
-func (s *Shard) prefetchKey(key core.Key, writes bool) core.Prefetch {
+func (s *Shard) prefetchKey(key kvstore.Key, writes bool) core.Prefetch {
 	if key.IsZero() || !s.view.Layouts.Owns(s.view.Self, s.view.ReadLayout().At(key.Position())) {
 		return nil
 	}

@@ -9,13 +9,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // Salvage puts discarded records back into the store of a node that does not run. After a crash it can begin again.
 type Salvage struct {
-	Store  core.Store
-	Commit func(batch ...core.Write) error // changes Store atomically; a crash keeps a prefix of the batches
+	Store  kvstore.Store
+	Commit func(batch ...kvstore.Write) error // changes Store atomically; a crash keeps a prefix of the batches
 	Self   id.Node
 	Name   uint64 // as for PlanDiscard
 }
@@ -25,8 +26,8 @@ type Salvaged struct{ Keys, Hints, Guarded int }
 
 // Discard prepares the store for the removal of damaged ranges, also if they have the only copy. It returns the ranges to
 // remove, once the store is durable. Only a node without peers may lose control records, because it may get older ones back.
-func (s *Salvage) Discard(d core.Discarded) (core.Lost, error) {
-	if !d.Lost.Overlaps(core.AllControl()) {
+func (s *Salvage) Discard(d kvstore.Discarded) (kvstore.Lost, error) {
+	if !d.Lost.Overlaps(kvstore.AllControl()) {
 		return s.unfill(d.Lost)
 	}
 	state, err := stored.Load(withoutScans{withDiscarded{s.Store, d}})
@@ -36,11 +37,11 @@ func (s *Salvage) Discard(d core.Discarded) (core.Lost, error) {
 	case slices.ContainsFunc(state.Members, func(m core.Member) bool { return m.ID != s.Self && m.State != core.Left }):
 		return nil, errors.New("the damage is among the node's records of its cluster, which cannot be salvaged while it has other members; replace its disk")
 	}
-	return d.Lost.With(core.AllJournals()).With(core.AllGuardedIndexes()), nil // Restore does the rest, when it has put the control records back
+	return d.Lost.With(kvstore.AllJournals()).With(kvstore.AllGuardedIndexes()), nil // Restore does the rest, when it has put the control records back
 }
 
 // unfill stores the consequences of a loss, and returns the ranges to remove.
-func (s *Salvage) unfill(lost core.Lost) (core.Lost, error) {
+func (s *Salvage) unfill(lost kvstore.Lost) (kvstore.Lost, error) {
 	plan, err := planDiscard(s.Store, s.Self, lost, s.Name)
 	if err != nil {
 		return nil, err
@@ -49,7 +50,7 @@ func (s *Salvage) unfill(lost core.Lost) (core.Lost, error) {
 }
 
 // Restore merges the readable records into the store, and counts them.
-func (s *Salvage) Restore(d core.Discarded, count *Salvaged) error {
+func (s *Salvage) Restore(d kvstore.Discarded, count *Salvaged) error {
 	if err := s.restoreControl(d); err != nil {
 		return err
 	}
@@ -61,14 +62,14 @@ func (s *Salvage) Restore(d core.Discarded, count *Salvaged) error {
 	err = eachUncovered(s.Store, d, func(key []byte, r *replica.KeptRecord) error {
 		value, err := r.Merged()
 		if err != nil {
-			return fmt.Errorf("key %q: %w", core.ClientKey(key), err)
+			return fmt.Errorf("key %q: %w", kvstore.ClientKey(key), err)
 		}
-		batch := []core.Write{{Key: key, Value: value}}
-		if p := state.Layouts.Reading().At(core.DataPosition(key)); !changed[p] {
+		batch := []kvstore.Write{{Key: key, Value: value}}
+		if p := state.Layouts.Reading().At(kvstore.DataPosition(key)); !changed[p] {
 			changed[p] = true
 			batch = append(batch, rebuildDerived(p)...)
 		}
-		if core.IsHintKey(key) {
+		if kvstore.IsHintKey(key) {
 			count.Hints++
 		} else {
 			count.Keys++
@@ -82,9 +83,9 @@ func (s *Salvage) Restore(d core.Discarded, count *Salvaged) error {
 	put := s.putIfMissing(&count.Guarded)
 	treeRemoved := map[ring.Partition]bool{}
 	return eachGuarded(d, func(key, value []byte) error {
-		if p := state.Layouts.Reading().At(core.DataPosition(key)); !treeRemoved[p] {
+		if p := state.Layouts.Reading().At(kvstore.DataPosition(key)); !treeRemoved[p] {
 			treeRemoved[p] = true
-			if err := s.Commit(core.Write{Key: core.GuardedTrees.TreeKey(p), Delete: true}); err != nil {
+			if err := s.Commit(kvstore.Write{Key: kvstore.GuardedTrees.TreeKey(p), Delete: true}); err != nil {
 				return err
 			}
 		}
@@ -93,46 +94,46 @@ func (s *Salvage) Restore(d core.Discarded, count *Salvaged) error {
 }
 
 // restoreControl completes Discard, if control records were among the damage.
-func (s *Salvage) restoreControl(d core.Discarded) error {
-	from, to := core.AllControl()
+func (s *Salvage) restoreControl(d kvstore.Discarded) error {
+	from, to := kvstore.AllControl()
 	if !d.Lost.Overlaps(from, to) {
 		return nil
 	}
 	if err := d.Each(from, to, s.putIfMissing(new(int))); err != nil {
 		return err
 	}
-	_, err := s.unfill(d.Lost.With(core.AllJournals()))
+	_, err := s.unfill(d.Lost.With(kvstore.AllJournals()))
 	return err
 }
 
 // putIfMissing returns a function that stores and counts a record, unless the store has its key.
 func (s *Salvage) putIfMissing(count *int) func(key, value []byte) error {
 	return func(key, value []byte) error {
-		if _, err := s.Store.Get(key); !errors.Is(err, core.ErrNotFound) {
+		if _, err := s.Store.Get(key); !errors.Is(err, kvstore.ErrNotFound) {
 			return err
 		}
 		*count++
-		return s.Commit(core.Write{Key: key, Value: value})
+		return s.Commit(kvstore.Write{Key: key, Value: value})
 	}
 }
 
 // rebuildDerived returns the writes after which a node builds the hash tree, the tally and the indexes of a partition again.
-func rebuildDerived(p ring.Partition) []core.Write {
-	return []core.Write{
-		{Key: core.TreeKey(p), Delete: true},
-		{Key: core.HintTallyKey(p), Delete: true},
-		{Key: core.DueKey(p, core.DueMark, 0, nil), Delete: true},
-		{Key: core.ReindexKey(p)},
+func rebuildDerived(p ring.Partition) []kvstore.Write {
+	return []kvstore.Write{
+		{Key: kvstore.TreeKey(p), Delete: true},
+		{Key: kvstore.HintTallyKey(p), Delete: true},
+		{Key: kvstore.DueKey(p, kvstore.DueMark, 0, nil), Delete: true},
+		{Key: kvstore.ReindexKey(p)},
 	}
 }
 
 // withDiscarded is a store that takes the control records of its damaged ranges from what can be read there.
 type withDiscarded struct {
-	core.Store
-	discarded core.Discarded
+	kvstore.Store
+	discarded kvstore.Discarded
 }
 
-// Get implements core.Store.
+// Get implements kvstore.Store.
 func (w withDiscarded) Get(key []byte) (found []byte, err error) {
 	if !w.discarded.Lost.Has(key) {
 		return w.Store.Get(key)
@@ -142,7 +143,7 @@ func (w withDiscarded) Get(key []byte) (found []byte, err error) {
 		return nil
 	})
 	if found == nil && err == nil {
-		err = core.ErrNotFound
+		err = kvstore.ErrNotFound
 	}
 	return found, err
 }

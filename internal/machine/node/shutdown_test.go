@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
@@ -114,7 +115,7 @@ func TestShardReportsItsForwards(t *testing.T) {
 	b := newTestShard(controlOptions("a:1"), l)
 	b.deliver("n2", key, &core.Forward{
 		Start: 7, BeginBy: b.now.Mono + time.Second, Timeout: time.Second, Attempt: 1,
-		Op: core.OpPut, Key: core.NewKey(key), Options: core.Options{WriteID: version.WriteID{1}},
+		Op: core.OpPut, Key: kvstore.NewKey(key), Options: core.Options{WriteID: version.WriteID{1}},
 	})
 	v := stableView("n1", l)
 	v.Shutdown = core.ShutdownFinishing

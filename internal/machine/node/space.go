@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/space"
 )
 
@@ -28,7 +29,7 @@ func newGauge(o *Options) gauge {
 }
 
 // measure handles a new measurement. The shards get it unless their space stays unlimited.
-func (g *gauge) measure(m core.SpaceReport) {
+func (g *gauge) measure(m kvstore.SpaceReport) {
 	g.space.Measure(space.Measurement{Left: m.Left, Total: m.Total, Need: m.Need, Reusable: m.Reusable})
 	next := core.Space{State: stateOf(g.space.State()), Allowance: g.space.Allowance() / g.shards, KeepsHeadroom: m.KeepsHeadroom}
 	next.ForDeletes = g.space.Reserve() / 2 / g.shards

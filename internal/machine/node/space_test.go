@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/space"
 )
 
@@ -17,7 +18,7 @@ func setThresholds(o *node.Options) {
 
 // measure reports the free space of a disk with 100 MiB, and returns the new view, if there is one.
 func measure(c *node.Control, bytes uint64) *core.View {
-	c.MeasuredSpace(core.Now{}, core.SpaceReport{Left: bytes, Total: 100 * mib})
+	c.MeasuredSpace(core.Now{}, kvstore.SpaceReport{Left: bytes, Total: 100 * mib})
 	return c.View()
 }
 
@@ -65,7 +66,7 @@ func TestReserveFollowsTheMeasurements(t *testing.T) {
 // With more free space than the shards can use, new measurements cause no new views.
 func TestAmpleSpaceCausesNoViews(t *testing.T) {
 	c, _ := newServingControl(t, func(*node.Options) {})
-	ample := core.SpaceReport{Left: 1 << 40, Total: 1 << 41}
+	ample := kvstore.SpaceReport{Left: 1 << 40, Total: 1 << 41}
 	c.MeasuredSpace(core.Now{}, ample)
 	if v := c.View(); v == nil || v.Space.Allowance != core.UnlimitedSpace || v.Space.State != core.SpacePlenty {
 		t.Fatalf("view %+v; want one with unlimited space", v)
@@ -133,7 +134,7 @@ func TestAmpleSpaceDoesNotDependOnShards(t *testing.T) {
 			setThresholds(o)
 			o.Shards = shards
 		})
-		c.MeasuredSpace(core.Now{}, core.SpaceReport{Left: 3 << 30, Total: 4 << 30})
+		c.MeasuredSpace(core.Now{}, kvstore.SpaceReport{Left: 3 << 30, Total: 4 << 30})
 		if got := c.View().Space.Allowance; got != core.UnlimitedSpace {
 			t.Errorf("each of %d shards may store only %d bytes", shards, got)
 		}

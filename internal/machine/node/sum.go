@@ -4,6 +4,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -49,7 +50,7 @@ func (s *Shard) sumOfTree(l *ring.Layout, of *core.Range, answer *core.RangeSum)
 
 // sumOfKeys reads the next keys of the range.
 func (s *Shard) sumOfKeys(of *core.Range, answer *core.RangeSum, out *core.Out) {
-	items, done, _ := s.replica.Chunk(of.First, of.Last, of.After, core.Limit{Keys: sumKeys, Bytes: sumBytes}, out)
+	items, done, _ := s.replica.Chunk(of.First, of.Last, of.After, kvstore.Limit{Keys: sumKeys, Bytes: sumBytes}, out)
 	answer.After, answer.More = of.After, !done
 	var sum merkle.Hash
 	for i := range items {

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -63,18 +64,18 @@ func (s *Shard) notify(now core.Now, out *core.Out) {
 	l.expire(now)
 	for i := range writes {
 		key := writes[i].Key
-		if !core.IsDataKey(key) && !core.IsGuardedKey(key) {
+		if !kvstore.IsDataKey(key) && !kvstore.IsGuardedKey(key) {
 			continue
 		}
-		s.notifyOf(now, core.DataPosition(key), out)
-		if core.IsDataKey(key) && core.IsRowRecord(key) {
-			s.notifyOfRow(now, core.KeyAt(key), out)
+		s.notifyOf(now, kvstore.DataPosition(key), out)
+		if kvstore.IsDataKey(key) && kvstore.IsRowRecord(key) {
+			s.notifyOfRow(now, kvstore.KeyAt(key), out)
 		}
 	}
 }
 
 // notifyOfRow ends the leases on the collection of a row, and on the prefixes of its sort key.
-func (s *Shard) notifyOfRow(now core.Now, row core.Key, out *core.Out) {
+func (s *Shard) notifyOfRow(now core.Now, row kvstore.Key, out *core.Out) {
 	c := row.Collection()
 	s.notifyOf(now, c.Position(), out)
 	for _, prefix := range s.replica.WatchedPrefixes(row) {
@@ -139,7 +140,7 @@ func (s *Shard) follow(now core.Now, e *core.Envelope, m *core.Follow, out *core
 }
 
 // hasCollection reports whether a collection belongs to a partition of this cluster.
-func (s *Shard) hasCollection(p ring.Partition, c core.Collection) bool {
+func (s *Shard) hasCollection(p ring.Partition, c kvstore.Collection) bool {
 	l := s.view.ReadLayout()
 	return c.Partitions() == l.Partitions() && l.At(c.Position()) == p
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -20,8 +21,8 @@ const (
 // span is a range [from, to) of the due index.
 type span struct{ from, to []byte }
 
-func spanOf(p ring.Partition, kind core.DueKind, first, last int64) span {
-	from, to := core.DueRange(p, kind, first, last)
+func spanOf(p ring.Partition, kind kvstore.DueKind, first, last int64) span {
+	from, to := kvstore.DueRange(p, kind, first, last)
 	return span{from, to}
 }
 
@@ -45,7 +46,7 @@ func (rm *Remover) read(now core.Now, c *cursor, out *core.Out) {
 			c.spans = c.spans[1:]
 			continue
 		}
-		c.entries, s.from = rm.local.DueEntries(s.from, s.to, core.Limit{Keys: scanEntries, Bytes: scanBytes}, out)
+		c.entries, s.from = rm.local.DueEntries(s.from, s.to, kvstore.Limit{Keys: scanEntries, Bytes: scanBytes}, out)
 		rm.budget.charge(now.Mono, admission.ItemCost+entryCost*len(c.entries))
 		if s.from != nil {
 			return
@@ -54,8 +55,8 @@ func (rm *Remover) read(now core.Now, c *cursor, out *core.Out) {
 }
 
 // take returns the next entry and its key.
-func (c *cursor) take() (entry []byte, key core.Key) {
+func (c *cursor) take() (entry []byte, key kvstore.Key) {
 	entry, c.entries = c.entries[0], c.entries[1:]
-	_, _, _, record, _ := core.ParseDueKey(entry)
-	return entry, core.KeyAt(record)
+	_, _, _, record, _ := kvstore.ParseDueKey(entry)
+	return entry, kvstore.KeyAt(record)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -80,8 +81,8 @@ func (rm *Remover) checkOverdue(now core.Now, p *partition, out *core.Out) {
 	}
 	usual := rm.usualDelay()
 	since := min(
-		rm.overdueSince(now, p.number, core.DueExpired, usual, out),
-		rm.overdueSince(now, p.number, core.DueDeleted, usual+rm.config.TTL-rm.gap(), out),
+		rm.overdueSince(now, p.number, kvstore.DueExpired, usual, out),
+		rm.overdueSince(now, p.number, kvstore.DueDeleted, usual+rm.config.TTL-rm.gap(), out),
 	)
 	before := p.delay
 	p.delay.overdueSince, p.delay.overdueFor = 0, ""
@@ -94,9 +95,9 @@ func (rm *Remover) checkOverdue(now core.Now, p *partition, out *core.Out) {
 }
 
 // overdueSince returns the wall time at which the first key of a kind in the due index is overdue, or core.Never if no key is so old.
-func (rm *Remover) overdueSince(now core.Now, p ring.Partition, kind core.DueKind, usual time.Duration, out *core.Out) time.Duration {
+func (rm *Remover) overdueSince(now core.Now, p ring.Partition, kind kvstore.DueKind, usual time.Duration, out *core.Out) time.Duration {
 	s := spanOf(p, kind, 0, int64(now.Wall-usual))
-	entries, _ := rm.local.DueEntries(s.from, s.to, core.Limit{Keys: 1, Bytes: scanBytes}, out)
+	entries, _ := rm.local.DueEntries(s.from, s.to, kvstore.Limit{Keys: 1, Bytes: scanBytes}, out)
 	rm.budget.charge(now.Mono, admission.ItemCost)
 	if len(entries) == 0 {
 		return core.Never
@@ -105,7 +106,7 @@ func (rm *Remover) overdueSince(now core.Now, p ring.Partition, kind core.DueKin
 	if !current {
 		return core.Never
 	}
-	_, _, at, _, _ := core.ParseDueKey(entries[0])
+	_, _, at, _, _ := kvstore.ParseDueKey(entries[0])
 	for i := range set.Versions {
 		at = max(at, set.Versions[i].Timestamp) // a client can write an expiry that has long passed
 	}

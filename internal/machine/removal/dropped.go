@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -38,7 +39,7 @@ type droppedKey struct {
 }
 
 // add remembers the dropped entries of a key.
-func (d *dropped) add(now time.Duration, key core.Key, gone version.Clock) {
+func (d *dropped) add(now time.Duration, key kvstore.Key, gone version.Clock) {
 	if d.clocks == nil {
 		d.clocks = make(map[string]droppedClock)
 	}
@@ -78,6 +79,6 @@ func (d *dropped) next() time.Duration {
 }
 
 // Dropped returns the clock entries that this node ignores for a key.
-func (t *Tracker) Dropped(key core.Key) version.Clock {
+func (t *Tracker) Dropped(key kvstore.Key) version.Clock {
 	return t.dropped.clocks[string(key.Data())].clock
 }

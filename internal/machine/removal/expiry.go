@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Records is the due index of this shard, and the records in it. Package replica implements it.
@@ -15,26 +16,26 @@ type Records interface {
 	NextExpiry() int64
 	// DropExpired drops the data of values that have expired until a time, up to the limit. It returns the
 	// bytes that it has read.
-	DropExpired(until int64, limit core.Limit, out *core.Out) (bytes int)
+	DropExpired(until int64, limit kvstore.Limit, out *core.Out) (bytes int)
 	// DropExpiredRows is DropExpired for rows only. done is false if it must be called again.
-	DropExpiredRows(until int64, limit core.Limit, out *core.Out) (bytes int, done bool)
+	DropExpiredRows(until int64, limit kvstore.Limit, out *core.Out) (bytes int, done bool)
 	// IsNearlyFull reports whether the node is nearly full. EvictHidden then drops hidden data too, in the way of DropExpiredRows.
 	IsNearlyFull() bool
-	EvictHidden(until int64, limit core.Limit, out *core.Out) (bytes int, done bool)
+	EvictHidden(until int64, limit kvstore.Limit, out *core.Out) (bytes int, done bool)
 	// BuildsDue reports whether the index may lack records, for example of earlier releases. BuildDue
 	// adds them, up to the limit, and returns the bytes that it has read.
 	BuildsDue() bool
-	BuildDue(limit core.Limit, out *core.Out) (bytes int)
+	BuildDue(limit kvstore.Limit, out *core.Out) (bytes int)
 	// BuildsRows and BuildRows are the same for the index of rows, after the disk has lost a part of it.
 	BuildsRows() bool
-	BuildRows(limit core.Limit, out *core.Out) (bytes int)
+	BuildRows(limit kvstore.Limit, out *core.Out) (bytes int)
 
 	// These return what the steps above would read.
-	PrefetchExpired(until int64, limit core.Limit) core.Prefetch
-	PrefetchExpiredRows(until int64, limit core.Limit) core.Prefetch
-	PrefetchHidden(until int64, limit core.Limit) core.Prefetch
-	PrefetchBuildDue(limit core.Limit) core.Prefetch
-	PrefetchBuildRows(limit core.Limit) core.Prefetch
+	PrefetchExpired(until int64, limit kvstore.Limit) core.Prefetch
+	PrefetchExpiredRows(until int64, limit kvstore.Limit) core.Prefetch
+	PrefetchHidden(until int64, limit kvstore.Limit) core.Prefetch
+	PrefetchBuildDue(limit kvstore.Limit) core.Prefetch
+	PrefetchBuildRows(limit kvstore.Limit) core.Prefetch
 }
 
 const (
@@ -87,7 +88,7 @@ type Expiry struct {
 // dropPlan says which values a step drops.
 type dropPlan struct {
 	until     int64 // Unix nanoseconds
-	limit     core.Limit
+	limit     kvstore.Limit
 	late      time.Duration // of the oldest value, up to dropOverdue
 	rowsFirst bool
 }
@@ -111,11 +112,11 @@ func (x *Expiry) Tick(now core.Now, out *core.Out) {
 	}
 	x.gate.Reset()
 	x.origin, x.latest = now.Wall-now.Mono, now.Mono
-	limit := core.Limit{Keys: dropKeys, Bytes: dropBytes}
+	limit := kvstore.Limit{Keys: dropKeys, Bytes: dropBytes}
 	until := droppableUntil(now)
 	switch {
 	case x.records.BuildsRows():
-		x.budget.charge(now.Mono, admission.MessageCost+x.records.BuildRows(core.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes}, out))
+		x.budget.charge(now.Mono, admission.MessageCost+x.records.BuildRows(kvstore.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes}, out))
 	case x.records.BuildsDue():
 		x.budget.charge(now.Mono, admission.MessageCost+x.records.BuildDue(limit, out))
 	case !x.clock.MayDestroyAt(now):
@@ -145,10 +146,10 @@ func (x *Expiry) planDrop(until int64, now core.Now) dropPlan {
 	if x.prefetched != nil && x.prefetched.until <= until { // otherwise the clock was set back
 		return *x.prefetched // with a later time or new credit, the step would read other records
 	}
-	d := dropPlan{until: until, limit: core.Limit{Keys: dropKeys, Bytes: dropBytes}, late: min(time.Duration(until-x.records.NextExpiry()), dropOverdue)}
+	d := dropPlan{until: until, limit: kvstore.Limit{Keys: dropKeys, Bytes: dropBytes}, late: min(time.Duration(until-x.records.NextExpiry()), dropOverdue)}
 	if x.budget.hasCredit() && (d.late >= behindAfter || x.records.IsNearlyFull()) {
 		// Requests notice so large a step, but the disk space is more important.
-		d.limit = core.Limit{Keys: catchUpFactor * dropKeys, Bytes: catchUpFactor * dropBytes}
+		d.limit = kvstore.Limit{Keys: catchUpFactor * dropKeys, Bytes: catchUpFactor * dropBytes}
 	}
 	d.rowsFirst = d.late > dropSpan && now.Mono >= x.rowsAt
 	return d

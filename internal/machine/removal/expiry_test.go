@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
@@ -219,9 +220,9 @@ func TestRowsAreDroppedFirst(t *testing.T) {
 	const keys, rows = 5000, 100
 	c := newCluster(t)
 	m := c.owners[0]
-	row := func(i int) core.Key { return core.NewCollection(8, fmt.Sprint(i%2)).Row(fmt.Append(nil, i)) }
+	row := func(i int) kvstore.Key { return kvstore.NewCollection(8, fmt.Sprint(i%2)).Row(fmt.Append(nil, i)) }
 	for i := range keys {
-		m.replica.Apply(core.NewKey(fmt.Sprint(i)), c.expiring(i, time.Second), &m.out)
+		m.replica.Apply(kvstore.NewKey(fmt.Sprint(i)), c.expiring(i, time.Second), &m.out)
 		m.replica.Apply(row(i%rows), c.expiring(0, 2*time.Second), &m.out)
 		c.collect(m)
 	}

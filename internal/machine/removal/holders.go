@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -87,7 +88,7 @@ func (rm *Remover) isReleased(p *partition, n id.Node, out *core.Out) bool {
 	return p.released[rm.releaseOf(n)]
 }
 
-// releaseOf returns the entry of a member in the record at core.ReleaseKey. It is valid only for the member's disk and the live layouts.
+// releaseOf returns the entry of a member in the record at kvstore.ReleaseKey. It is valid only for the member's disk and the live layouts.
 func (rm *Remover) releaseOf(n id.Node) uint64 {
 	peer, _ := rm.view.Peer(n)
 	b := binary.BigEndian.AppendUint64([]byte(n), peer.Instance)
@@ -111,7 +112,7 @@ func (rm *Remover) release(r *round, out *core.Out) {
 			record = binary.BigEndian.AppendUint64(record, entry)
 		}
 	}
-	out.Writes = append(out.Writes, core.Write{Key: core.ReleaseKey(p.number), Value: record})
+	out.Writes = append(out.Writes, kvstore.Write{Key: kvstore.ReleaseKey(p.number), Value: record})
 }
 
 // watchMajority notes since when this node would have heard of a layout with other holders.

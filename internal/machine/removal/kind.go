@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -72,9 +73,9 @@ func (wholeKeys) limit() int { return maxKeys }
 // clock, and do not wait.
 func (rm wholeKeys) dueSpans(now core.Now, p ring.Partition) []span {
 	return []span{
-		spanOf(p, core.DueExpired, 0, rm.expiredBy(now)),
-		spanOf(p, core.DueDeleted, 0, int64(now.Wall-(rm.config.TTL-rm.gap()))),
-		spanOf(p, core.DueDeleted, int64(now.Wall+core.MaxClockError), math.MaxInt64-1),
+		spanOf(p, kvstore.DueExpired, 0, rm.expiredBy(now)),
+		spanOf(p, kvstore.DueDeleted, 0, int64(now.Wall-(rm.config.TTL-rm.gap()))),
+		spanOf(p, kvstore.DueDeleted, int64(now.Wall+core.MaxClockError), math.MaxInt64-1),
 	}
 }
 
@@ -116,4 +117,4 @@ func (rm idleClocks) remove(_ core.Now, _ *track, key core.KeyDigest, set versio
 }
 
 // longClocks returns where the due index has the keys with long clocks.
-func longClocks(p ring.Partition) []span { return []span{spanOf(p, core.DueClock, 0, 0)} }
+func longClocks(p ring.Partition) []span { return []span{spanOf(p, kvstore.DueClock, 0, 0)} }

@@ -4,6 +4,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -30,7 +31,7 @@ func (k *track) hiddenIn(set version.Siblings) (h hiddenLives) {
 func (oldLives) limit() int { return maxLives }
 
 func (rm oldLives) dueSpans(now core.Now, p ring.Partition) []span {
-	return []span{spanOf(p, core.DueHidden, 0, rm.expiredBy(now))}
+	return []span{spanOf(p, kvstore.DueHidden, 0, rm.expiredBy(now))}
 }
 
 func (oldLives) digest(k *track, set version.Siblings) (uint64, bool) {

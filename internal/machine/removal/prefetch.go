@@ -4,14 +4,15 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // prefetch returns what the next Tick would read.
 func (x *Expiry) prefetch(now core.Now) core.Prefetch {
-	until, limit := droppableUntil(now), core.Limit{Keys: dropKeys, Bytes: dropBytes}
+	until, limit := droppableUntil(now), kvstore.Limit{Keys: dropKeys, Bytes: dropBytes}
 	switch {
 	case x.records.BuildsRows():
-		return x.records.PrefetchBuildRows(core.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes})
+		return x.records.PrefetchBuildRows(kvstore.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes})
 	case x.records.BuildsDue():
 		return x.records.PrefetchBuildDue(limit)
 	case !x.clock.MayDestroyAt(now):
@@ -34,7 +35,7 @@ func (rm *Remover) Prefetched(now core.Now) { rm.schedule(now) }
 // PrefetchFor returns what Serve would read for a request.
 func (rm *Remover) PrefetchFor(request core.Message) core.Prefetch {
 	_, _, digests := fieldsOf(request)
-	keys := make([]core.Key, len(digests))
+	keys := make([]kvstore.Key, len(digests))
 	for i := range digests {
 		keys[i] = digests[i].Key
 	}
@@ -51,7 +52,7 @@ func (rm *Remover) prefetchRound(r *round) core.Prefetch {
 	case len(r.cursor.entries) == 0:
 		return prefetchSpans(r.cursor.spans)
 	}
-	var keys []core.Key
+	var keys []kvstore.Key
 	for ahead := r.cursor; len(ahead.entries) > 0 && len(keys) < coldBatchKeys; {
 		if _, key := ahead.take(); r.includes(key, rm.hashOf(key)) {
 			keys = append(keys, key)
@@ -64,9 +65,9 @@ func (rm *Remover) prefetchRound(r *round) core.Prefetch {
 func (rm *Remover) prefetchSearch(now core.Now) (read core.Prefetch) {
 	p, s := rm.partitions[0], rm.search
 	if s == nil {
-		for _, kind := range [...]core.DueKind{core.DueExpired, core.DueDeleted} {
+		for _, kind := range [...]kvstore.DueKind{kvstore.DueExpired, kvstore.DueDeleted} {
 			overdue := spanOf(p.number, kind, 0, int64(now.Wall-rm.usualDelay()))
-			read = read.Then(rm.local.PrefetchDue(overdue.from, overdue.to, core.Limit{Keys: 1, Bytes: scanBytes}))
+			read = read.Then(rm.local.PrefetchDue(overdue.from, overdue.to, kvstore.Limit{Keys: 1, Bytes: scanBytes}))
 		}
 		s = new(search)
 	}
@@ -91,7 +92,7 @@ func prefetchSpans(spans []span) core.Prefetch {
 	return func(store core.Reader) {
 		found := false
 		for i := 0; i < len(spans) && !found; i++ {
-			_, _ = store.Scan(spans[i].from, spans[i].to, core.Limit{Keys: scanEntries, Bytes: scanBytes}, func(_, _ []byte) bool {
+			_, _ = store.Scan(spans[i].from, spans[i].to, kvstore.Limit{Keys: scanEntries, Bytes: scanBytes}, func(_, _ []byte) bool {
 				found = true
 				return true
 			})

@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -22,15 +23,15 @@ import (
 // change to the Tracker. A returned batch is the one after which the result is durable, or 0 if it is
 // durable already.
 type Local interface {
-	Read(key core.Key, out *core.Out) (set version.Siblings, batch uint64)
+	Read(key kvstore.Key, out *core.Out) (set version.Siblings, batch uint64)
 	// DueEntries returns entries of the due index in [from, to), and where to go on. next is nil at the end.
-	DueEntries(from, to []byte, limit core.Limit, out *core.Out) (entries [][]byte, next []byte)
+	DueEntries(from, to []byte, limit kvstore.Limit, out *core.Out) (entries [][]byte, next []byte)
 	// DueSet returns the set of an entry's key. current is false if the key has changed, so that the entry no longer applies.
 	DueSet(entry []byte, out *core.Out) (set version.Siblings, current bool)
 	// PrefetchDue returns what DueEntries and DueSet would read, and PrefetchKeys what Read and HoldsHint would.
-	PrefetchDue(from, to []byte, limit core.Limit) core.Prefetch
-	PrefetchKeys(keys []core.Key, maxBytes int) core.Prefetch
-	// ReleaseRecord returns what is stored at core.ReleaseKey, or nil.
+	PrefetchDue(from, to []byte, limit kvstore.Limit) core.Prefetch
+	PrefetchKeys(keys []kvstore.Key, maxBytes int) core.Prefetch
+	// ReleaseRecord returns what is stored at kvstore.ReleaseKey, or nil.
 	ReleaseRecord(p ring.Partition, out *core.Out) []byte
 	// IsFilled reports whether this disk has copied a partition.
 	IsFilled(p ring.Partition) bool
@@ -38,17 +39,17 @@ type Local interface {
 	Holds(first, last ring.Position, out *core.Out) (held bool, batch uint64)
 	// HoldsHint reports whether there is a hint or marker for a key, and HoldsHints whether there is
 	// one for any key in a range.
-	HoldsHint(key core.Key, out *core.Out) (held bool, batch uint64)
-	ReadHint(key core.Key, out *core.Out) (set version.Siblings, batch uint64)
+	HoldsHint(key kvstore.Key, out *core.Out) (held bool, batch uint64)
+	ReadHint(key kvstore.Key, out *core.Out) (set version.Siblings, batch uint64)
 	HoldsHints(first, last ring.Position, out *core.Out) (held bool, batch uint64)
 	// Remove removes a key, and RemoveClockEntries removes the clock entries without a version, if the set is
 	// unchanged.
-	Remove(key core.Key, set version.Siblings, out *core.Out) bool
-	RemoveClockEntries(key core.Key, set version.Siblings, out *core.Out) (actors int)
+	Remove(key kvstore.Key, set version.Siblings, out *core.Out) bool
+	RemoveClockEntries(key kvstore.Key, set version.Siblings, out *core.Out) (actors int)
 	// RemoveVersions removes versions, and keeps the clock.
-	RemoveVersions(key core.Key, versions version.Clock, out *core.Out)
+	RemoveVersions(key kvstore.Key, versions version.Clock, out *core.Out)
 	// Drop removes some clock entries, even if the set has changed.
-	Drop(key core.Key, gone version.Clock, out *core.Out) (actors int)
+	Drop(key kvstore.Key, gone version.Clock, out *core.Out) (actors int)
 }
 
 // Config configures a Remover. All fields are required.

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -83,7 +84,7 @@ func (r *round) covers(entry []byte) bool {
 }
 
 // includes reports whether a key belongs to the round, and is not known to have changed.
-func (r *round) includes(key core.Key, hash uint64) bool {
+func (r *round) includes(key kvstore.Key, hash uint64) bool {
 	_, found := slices.BinarySearch(r.keys, hash)
 	if !found {
 		// The last scan can find a tombstone that has arrived after the comparison. No holder has confirmed it, so one
@@ -222,7 +223,7 @@ func (rm *Remover) nextBatch(now core.Now, r *round, out *core.Out) (keys []core
 
 // leavesToOther reports whether this round would remove a part of a key that another round removes as a whole. That change would
 // make the key wait for a further round.
-func (r *round) leavesToOther(key core.Key, hash uint64) bool {
+func (r *round) leavesToOther(key kvstore.Key, hash uint64) bool {
 	removesIt := func(other *round) bool { return other.removesKeys() && other.includes(key, hash) }
 	return !r.removesKeys() && slices.ContainsFunc(r.partition.rounds, removesIt)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
@@ -30,7 +31,7 @@ func roundScenarios() []coretest.Scenario {
 func TestRoundScenarios(t *testing.T) { coretest.RunScenarios(t, roundScenarios()) }
 
 // neighbours returns other keys in the partition of c.key.
-func (c *cluster) neighbours(n int) (keys []core.Key) {
+func (c *cluster) neighbours(n int) (keys []kvstore.Key) {
 	for i := 0; len(keys) < n; i++ {
 		if k := fmt.Append(nil, "neighbour-", i); c.layout.Partition(k) == c.layout.Partition(c.key) {
 			keys = append(keys, newKey(k))
@@ -40,7 +41,7 @@ func (c *cluster) neighbours(n int) (keys []core.Key) {
 }
 
 // storeAtOwners merges a set into the replicas of some keys, at their owners that are up.
-func (c *cluster) storeAtOwners(set version.Siblings, keys ...core.Key) {
+func (c *cluster) storeAtOwners(set version.Siblings, keys ...kvstore.Key) {
 	c.t.Helper()
 	for _, key := range keys {
 		for _, owner := range c.layout.Owners(c.layout.At(key.Position())) {
@@ -102,10 +103,10 @@ func removalUnwrittenEntry(t *testing.T) string {
 	t.Helper()
 	c := newSurrounded(t)
 	c.store(deletedAt(2), c.owners[:2]...)
-	entry := core.DueKey(c.layout.Partition(c.key), core.DueDeleted, 2, newKey(c.key).Data())
-	c.owners[0].store.Commit([]core.Write{{Key: entry, Delete: true}})
+	entry := kvstore.DueKey(c.layout.Partition(c.key), kvstore.DueDeleted, 2, newKey(c.key).Data())
+	c.owners[0].store.Commit([]kvstore.Write{{Key: entry, Delete: true}})
 	c.run(2 * interval)
-	c.owners[0].store.Commit([]core.Write{{Key: entry}})
+	c.owners[0].store.Commit([]kvstore.Write{{Key: entry}})
 	c.run(removalTime)
 	return c.lostTombstone(c.owners[2])
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -26,7 +27,7 @@ func TestRemovalScales(t *testing.T) {
 	for _, nodes := range []int{3, 10, 100} {
 		c := newClusterOf(t, nodes, 1<<bits.Len(uint(nodes)), ring.AllFallbacks)
 		for i := range nodes * keysPerNode {
-			c.storeAtOwners(deletedAt(1), core.NewKey(strconv.Itoa(i)))
+			c.storeAtOwners(deletedAt(1), kvstore.NewKey(strconv.Itoa(i)))
 		}
 		cost, sent := int64(0), 0
 		c.OnDeliver = func(e *core.Envelope) {
@@ -84,7 +85,7 @@ func TestPartitionsKeepUpBesideFaults(t *testing.T) {
 func (c *cluster) deleteInEachPartition() {
 	done := make(map[ring.Partition]bool)
 	for i := 0; len(done) < c.layout.Partitions(); i++ {
-		key := core.NewKey(fmt.Sprint(int64(c.Now), i))
+		key := kvstore.NewKey(fmt.Sprint(int64(c.Now), i))
 		if p := c.layout.At(key.Position()); !done[p] {
 			done[p] = true
 			c.storeAtOwners(deletedAt(int64(c.Time().Wall)), key)

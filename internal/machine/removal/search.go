@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -164,7 +165,7 @@ func (rm *Remover) endSearch(now core.Now, pause time.Duration) {
 }
 
 // hashOf returns the hash by which the leader remembers a key. Clients do not know its seed.
-func (rm *Remover) hashOf(key core.Key) uint64 {
+func (rm *Remover) hashOf(key kvstore.Key) uint64 {
 	var d xxhash.Digest
 	d.ResetWithSeed(rm.config.Seed)
 	_, _ = d.Write(key.Data()) // it never fails

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -85,7 +85,7 @@ func (t *Tracker) earn(set version.Siblings) {
 func costOf(set version.Siblings) int { return admission.ItemCost + set.Size() }
 
 // addDigest tracks a key by a digest. It returns false if the key's position has another digest, perhaps of another key.
-func (k *track) addDigest(key core.Key, digest uint64) bool {
+func (k *track) addDigest(key kvstore.Key, digest uint64) bool {
 	if earlier, taken := k.digests[key.Position()]; taken {
 		return earlier == digest
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decode"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -54,9 +55,9 @@ func (a *arrivals) encodeHistory() []byte {
 }
 
 // decode reads a record of the kind RowCount or RowHistory.
-func (a *arrivals) decode(kind core.RowIndexKind, value []byte) error {
+func (a *arrivals) decode(kind kvstore.RowIndexKind, value []byte) error {
 	d := decode.NewReader(value)
-	if kind == core.RowCount {
+	if kind == kvstore.RowCount {
 		a.last = d.Uvarint(math.MaxInt64)
 		return d.End()
 	}
@@ -85,7 +86,7 @@ func (a *arrivals) latest() core.Arrival {
 }
 
 // continues reports whether the entries have all changes of a collection after a place.
-func (a *arrivals) continues(c core.Collection, at core.Arrival) bool {
+func (a *arrivals) continues(c kvstore.Collection, at core.Arrival) bool {
 	if at.Number < a.base {
 		return false
 	}
@@ -125,12 +126,12 @@ func (r *Replica) arrivalsOf(p ring.Partition, out *core.Out) *arrivals {
 	}
 	a := new(arrivals)
 	r.rows.arrivals[p] = a
-	for _, kind := range [...]core.RowIndexKind{core.RowCount, core.RowHistory} {
-		value, err := r.store.base.Get(core.RowIndexKey(p, kind))
+	for _, kind := range [...]kvstore.RowIndexKind{kvstore.RowCount, kvstore.RowHistory} {
+		value, err := r.store.base.Get(kvstore.RowIndexKey(p, kind))
 		if err == nil && a.decode(kind, value) != nil {
-			err = core.ErrDamaged
+			err = kvstore.ErrDamaged
 		}
-		if !errors.Is(err, core.ErrNotFound) && !r.checkIndex(p, err, out) {
+		if !errors.Is(err, kvstore.ErrNotFound) && !r.checkIndex(p, err, out) {
 			break
 		}
 	}
@@ -142,17 +143,17 @@ func (r *Replica) forgetArrivals(p ring.Partition, out *core.Out) {
 	a := r.arrivalsOf(p, out)
 	*a = arrivals{last: a.last}
 	r.rows.prefixes = prefixLogs{}
-	r.rows.write(core.Write{Key: core.RowIndexKey(p, core.RowCount), Delete: true}, out)
-	r.rows.write(core.Write{Key: core.RowIndexKey(p, core.RowHistory), Delete: true}, out)
+	r.rows.write(kvstore.Write{Key: kvstore.RowIndexKey(p, kvstore.RowCount), Delete: true}, out)
+	r.rows.write(kvstore.Write{Key: kvstore.RowIndexKey(p, kvstore.RowHistory), Delete: true}, out)
 }
 
 // arrivalFor returns the number for a record that replaces another one. It does not use it up.
 func (r *Replica) arrivalFor(dataKey []byte, before record, after version.Siblings, out *core.Out) uint64 {
 	same := func(a, b version.Version) bool { return a.Dot == b.Dot && a.Dropped == b.Dropped }
-	if !core.IsRowRecord(dataKey) || slices.EqualFunc(before.set.Versions, after.Versions, same) {
+	if !kvstore.IsRowRecord(dataKey) || slices.EqualFunc(before.set.Versions, after.Versions, same) {
 		return before.arrival
 	}
-	p := r.hints.partitionAt(core.DataPosition(dataKey))
+	p := r.hints.partitionAt(kvstore.DataPosition(dataKey))
 	if a := r.arrivalsOf(p, out); r.HasRowIndex(p) {
 		return a.last + 1
 	}
@@ -161,21 +162,21 @@ func (r *Replica) arrivalFor(dataKey []byte, before record, after version.Siblin
 
 // updateRows updates the index for a change of a data record. A record without a set is none.
 func (r *Replica) updateRows(dataKey []byte, before, after record, out *core.Out) {
-	if !core.IsRowRecord(dataKey) {
+	if !kvstore.IsRowRecord(dataKey) {
 		return
 	}
-	p, at := r.hints.partitionAt(core.DataPosition(dataKey)), core.KeyAt(dataKey).Collection().Position()
+	p, at := r.hints.partitionAt(kvstore.DataPosition(dataKey)), kvstore.KeyAt(dataKey).Collection().Position()
 	a := r.arrivalsOf(p, out)
 	a.changedIn = r.store.batch
 	if before.arrival != after.arrival && before.arrival != 0 {
-		out.Writes = append(out.Writes, core.Write{Key: core.RowIndexKey(p, core.RowArrival, uint64(at), before.arrival), Delete: true})
+		out.Writes = append(out.Writes, kvstore.Write{Key: kvstore.RowIndexKey(p, kvstore.RowArrival, uint64(at), before.arrival), Delete: true})
 	}
 	switch removed := after.set.IsEmpty(); {
 	case before.arrival != after.arrival && after.arrival != 0:
-		entry := core.Write{Key: core.RowIndexKey(p, core.RowArrival, uint64(at), after.arrival), Value: core.ClientKey(dataKey)}
+		entry := kvstore.Write{Key: kvstore.RowIndexKey(p, kvstore.RowArrival, uint64(at), after.arrival), Value: kvstore.ClientKey(dataKey)}
 		out.Writes, r.rows.arrived = append(out.Writes, entry), append(r.rows.arrived, entry)
 		r.useNumber(p, a, out)
-		r.rows.prefixes.note(core.KeyAt(dataKey), entry)
+		r.rows.prefixes.note(kvstore.KeyAt(dataKey), entry)
 	case removed && len(expiry.ReadAt(before.set, r.due.until).Live()) == 0:
 		r.raiseFloor(p, a, at, before.arrival, out)
 	case removed, before.set.IsEmpty(): // a row has moved to other owners, or was copied from them
@@ -187,7 +188,7 @@ func (r *Replica) updateRows(dataKey []byte, before, after record, out *core.Out
 // useNumber counts a change.
 func (r *Replica) useNumber(p ring.Partition, a *arrivals, out *core.Out) {
 	a.last, a.changedIn = a.last+1, r.store.batch
-	r.rows.write(core.Write{Key: core.RowIndexKey(p, core.RowCount), Value: binary.AppendUvarint(nil, a.last)}, out)
+	r.rows.write(kvstore.Write{Key: kvstore.RowIndexKey(p, kvstore.RowCount), Value: binary.AppendUvarint(nil, a.last)}, out)
 	if len(a.runs) == 0 || a.latest().Run != r.config.Start {
 		a.runs = append(a.runs[max(0, len(a.runs)+1-maxRuns):], run{r.config.Start, a.last})
 		r.writeHistory(p, a, out)
@@ -195,7 +196,7 @@ func (r *Replica) useNumber(p ring.Partition, a *arrivals, out *core.Out) {
 }
 
 func (r *Replica) writeHistory(p ring.Partition, a *arrivals, out *core.Out) {
-	r.rows.write(core.Write{Key: core.RowIndexKey(p, core.RowHistory), Value: a.encodeHistory()}, out)
+	r.rows.write(kvstore.Write{Key: kvstore.RowIndexKey(p, kvstore.RowHistory), Value: a.encodeHistory()}, out)
 }
 
 // raiseFloor resets the watchers of a collection that have not seen the delete or the expiry of a row that is removed.
@@ -284,8 +285,8 @@ func equalsSource(now core.Now, root core.TreeHash, m *core.Follow) bool {
 
 // rowsFor returns the rows that a watcher asks about, whether it gets a list of them, and whether that begins anew. a is nil if
 // it is not loaded yet.
-func (a *arrivals) rowsFor(m *core.Follow) (rows core.RowRange, lists, reset bool) {
-	rows = core.RowRange{Collection: m.Collection}.WithPrefix(m.Prefix)
+func (a *arrivals) rowsFor(m *core.Follow) (rows kvstore.RowRange, lists, reset bool) {
+	rows = kvstore.RowRange{Collection: m.Collection}.WithPrefix(m.Prefix)
 	switch {
 	case m.Survey == core.SurveyList && len(m.Listed) > 0:
 		return rows.Behind(m.Listed), true, false
@@ -299,10 +300,12 @@ func (a *arrivals) rowsFor(m *core.Follow) (rows core.RowRange, lists, reset boo
 	return rows, false, false
 }
 
-func followLimit() core.Limit { return core.Limit{Keys: core.MaxRangeRows, Bytes: core.MaxListBytes} }
+func followLimit() kvstore.Limit {
+	return kvstore.Limit{Keys: core.MaxRangeRows, Bytes: core.MaxListBytes}
+}
 
 // followList adds the first rows of a range to an answer.
-func (r *Replica) followList(rows core.RowRange, answer *core.Followed, out *core.Out) {
+func (r *Replica) followList(rows kvstore.RowRange, answer *core.Followed, out *core.Out) {
 	page, _ := r.listRows(&rows, false, followLimit(), out)
 	if answer.Listing, answer.Items = true, page.Items; !page.Done && !page.Through.IsZero() {
 		answer.Listed = page.Through.SortKey()
@@ -310,14 +313,14 @@ func (r *Replica) followList(rows core.RowRange, answer *core.Followed, out *cor
 }
 
 // entriesAfter returns the next entries of the kind RowArrival for a watcher. They may include rows without its prefix.
-func (r *Replica) entriesAfter(p ring.Partition, m *core.Follow) (entries []core.Write, done bool, err error) {
+func (r *Replica) entriesAfter(p ring.Partition, m *core.Follow) (entries []kvstore.Write, done bool, err error) {
 	if entries, ok := r.rows.prefixes.after(m); ok {
 		return entries, true, nil
 	}
 	at := uint64(m.Collection.Position())
-	from, to := core.RowIndexKey(p, core.RowArrival, at, m.After.Number+1), core.RowIndexKey(p, core.RowArrival, at, math.MaxUint64)
+	from, to := kvstore.RowIndexKey(p, kvstore.RowArrival, at, m.After.Number+1), kvstore.RowIndexKey(p, kvstore.RowArrival, at, math.MaxUint64)
 	next, err := r.store.base.Scan(from, to, followLimit(), func(key, value []byte) bool {
-		entries = append(entries, core.Write{Key: key, Value: value})
+		entries = append(entries, kvstore.Write{Key: key, Value: value})
 		return true
 	})
 	for _, e := range r.rows.arrived {
@@ -330,7 +333,7 @@ func (r *Replica) entriesAfter(p ring.Partition, m *core.Follow) (entries []core
 
 // followChanges adds the watched rows that have changed after m.After, and moves answer.Through behind them.
 func (r *Replica) followChanges(p ring.Partition, m *core.Follow, answer *core.Followed, out *core.Out) {
-	rows, limit := core.RowRange{Collection: m.Collection}.WithPrefix(m.Prefix), followLimit()
+	rows, limit := kvstore.RowRange{Collection: m.Collection}.WithPrefix(m.Prefix), followLimit()
 	entries, done, err := r.entriesAfter(p, m)
 	if !r.checkIndex(p, err, out) {
 		return
@@ -342,7 +345,7 @@ func (r *Replica) followChanges(p ring.Partition, m *core.Follow, answer *core.F
 		}
 		number := numberOfEntry(e)
 		answer.Through = core.Arrival{Run: latest.Run, Number: number}
-		if key, err := core.ParseRow(e.Value); err == nil && rows.Has(key) {
+		if key, err := kvstore.ParseRow(e.Value); err == nil && rows.Has(key) {
 			if rec, _, _, _ := r.load(key.Data(), out); rec.arrival == number { // otherwise it has changed again
 				answer.Items, limit.Bytes = append(answer.Items, core.Item{Key: key, Set: rec.set}), limit.Bytes-rec.set.Size()
 			}

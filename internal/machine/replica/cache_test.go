@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -167,7 +168,7 @@ func BenchmarkReadCached(b *testing.B) {
 	for _, bytes := range []int{0, 1 << 20} {
 		b.Run(fmt.Sprintf("cache=%d", bytes), func(b *testing.B) {
 			store := coretest.NewStore()
-			store.Commit([]core.Write{{Key: newKey("k").Data(), Value: encodedRecord(1 << 10)}})
+			store.Commit([]kvstore.Write{{Key: newKey("k").Data(), Value: encodedRecord(1 << 10)}})
 			r := New(Config{Self: "a", Start: 2, Shard: 0, Shards: 4, CacheBytes: bytes}, store)
 			var out core.Out
 			b.ReportAllocs()

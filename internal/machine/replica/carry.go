@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -19,10 +20,10 @@ const scanKeysBytes = 1 << 20
 // started again with an empty store, it delivers these hints to the owners of the keys.
 //
 // After core.ErrFormerHolder it must not be called, because then even the new versions may have been deleted, and the tombstones removed.
-func CarryOver(old core.Store, self id.Node, start uint64, layouts []*ring.Layout, put func([]core.Write) error) error {
+func CarryOver(old kvstore.Store, self id.Node, start uint64, layouts []*ring.Layout, put func([]kvstore.Write) error) error {
 	// The node has acknowledged writes since its start. They would lose a copy, perhaps the only one, with the old store.
 	return ScanKeys(old, func(items []core.Item) error {
-		var batch []core.Write
+		var batch []kvstore.Write
 		for _, item := range items {
 			// A key with older versions stays behind. These may have been deleted since, and the tombstones removed.
 			// Nor can its new versions go alone, because the clock does not say which version has replaced what: the
@@ -39,7 +40,7 @@ func CarryOver(old core.Store, self id.Node, start uint64, layouts []*ring.Layou
 }
 
 // appendCarriedHint appends the writes that store a key as a hint for all its owners.
-func appendCarriedHint(batch []core.Write, item core.Item, layouts []*ring.Layout) []core.Write {
+func appendCarriedHint(batch []kvstore.Write, item core.Item, layouts []*ring.Layout) []kvstore.Write {
 	hint := record{set: item.Set}
 	at := item.Key.Position()
 	for _, l := range layouts {
@@ -48,23 +49,23 @@ func appendCarriedHint(batch []core.Write, item core.Item, layouts []*ring.Layou
 		}
 	}
 	stored, _ := hint.encode()
-	batch = append(batch, core.Write{Key: item.Key.Hint(), Value: stored})
-	if core.IsRowRecord(item.Key.Data()) && len(layouts) > 0 {
+	batch = append(batch, kvstore.Write{Key: item.Key.Hint(), Value: stored})
+	if kvstore.IsRowRecord(item.Key.Data()) && len(layouts) > 0 {
 		// The new store must build its index of rows for this hint. Otherwise a get would find the row, and a range
 		// would miss it.
-		batch = append(batch, core.Write{Key: core.ReindexKey(layouts[0].At(at))})
+		batch = append(batch, kvstore.Write{Key: kvstore.ReindexKey(layouts[0].At(at))})
 	}
 	return batch
 }
 
 // ScanKeys calls each with all keys of a store that no node uses, page by page. A key has all that the store has of it, as
 // an owner and as a fallback.
-func ScanKeys(store core.Store, each func([]core.Item) error) error {
-	for _, area := range []func() (from, to []byte){core.AllData, core.AllHints} {
+func ScanKeys(store kvstore.Store, each func([]core.Item) error) error {
+	for _, area := range []func() (from, to []byte){kvstore.AllData, kvstore.AllHints} {
 		for from, to := area(); from != nil; {
 			var items []core.Item
 			var itemErr error
-			next, err := store.Scan(from, to, core.Limit{Keys: recountKeys, Bytes: scanKeysBytes}, func(key, value []byte) bool {
+			next, err := store.Scan(from, to, kvstore.Limit{Keys: recountKeys, Bytes: scanKeysBytes}, func(key, value []byte) bool {
 				var item core.Item
 				if item, itemErr = wholeItem(store, slices.Clone(key), slices.Clone(value)); !item.Set.IsEmpty() {
 					items = append(items, item)
@@ -85,21 +86,21 @@ func ScanKeys(store core.Store, each func([]core.Item) error) error {
 
 // wholeItem merges the data record and the hint record of a key, one of which is given. If the key has both, the result
 // for the hint record is empty.
-func wholeItem(store core.Store, storeKey, value []byte) (item core.Item, err error) {
+func wholeItem(store kvstore.Store, storeKey, value []byte) (item core.Item, err error) {
 	rec, err := decodeRecord(value)
 	if err != nil {
 		return item, err
 	}
-	item.Key = core.KeyAt(storeKey)
+	item.Key = kvstore.KeyAt(storeKey)
 	otherKey := item.Key.Hint()
-	if core.IsHintKey(storeKey) {
+	if kvstore.IsHintKey(storeKey) {
 		otherKey = item.Key.Data()
 	}
 	other, err := recordIn(store, otherKey)
 	switch {
-	case err != nil && !errors.Is(err, core.ErrDamaged):
+	case err != nil && !errors.Is(err, kvstore.ErrDamaged):
 		return item, err
-	case core.IsHintKey(storeKey) && !other.set.IsEmpty():
+	case kvstore.IsHintKey(storeKey) && !other.set.IsEmpty():
 		return item, nil
 	}
 	item.Set, err = version.Merge(rec.set, other.set)

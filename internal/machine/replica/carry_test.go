@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -37,7 +38,7 @@ func TestCarryOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	fresh := coretest.NewStore()
-	err = CarryOver(h.store, "f", 2, []*ring.Layout{layout}, func(batch []core.Write) error {
+	err = CarryOver(h.store, "f", 2, []*ring.Layout{layout}, func(batch []kvstore.Write) error {
 		fresh.Commit(batch)
 		return nil
 	})
@@ -71,7 +72,7 @@ func TestCarryOverReturnsReadErrors(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 	h.store.Broken = nil
-	h.store.Commit([]core.Write{{Key: newKey("k").Data(), Value: []byte("?")}})
+	h.store.Commit([]kvstore.Write{{Key: newKey("k").Data(), Value: []byte("?")}})
 	if err := CarryOver(h.store, "f", 1, nil, nil); err == nil {
 		t.Error("no error for a record that cannot be decoded")
 	}

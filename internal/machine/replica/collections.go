@@ -5,16 +5,17 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // listCollections is List for the collections of a partition. It reads one record of each.
 func (r *Replica) listCollections(p ring.Partition, m *core.List, out *core.Out) (page core.Page, batch uint64) {
 	search := collectionSearch{&r.rows.trees, p, replicaEntry, string(m.Prefix)}
-	storeKey := core.Key.Data
+	storeKey := kvstore.Key.Data
 	if m.Hints {
 		search.kind = hintEntry
-		storeKey = core.Key.Hint
+		storeKey = kvstore.Key.Hint
 	}
 	limit := m.Bounded().Limit
 	for after := m.After; out.Failed == nil; after = page.Through {
@@ -54,7 +55,7 @@ type collectionSearch struct {
 
 // next returns the last row of the next collection, or the zero Key at the end. The tree orders names by their length first, so
 // the search seeks the prefix among the names of each length. That takes at most two seeks for a length.
-func (s *collectionSearch) next(after core.Collection) (core.Key, error) {
+func (s *collectionSearch) next(after kvstore.Collection) (kvstore.Key, error) {
 	from := s.kind
 	if !after.IsZero() {
 		from = endOfEntries(s.kind + string(after.Bytes()))
@@ -78,17 +79,17 @@ func (s *collectionSearch) next(after core.Collection) (core.Key, error) {
 }
 
 // seek returns the first row of a walk, or the zero Key.
-func (s *collectionSearch) seek(w keyWalk) (core.Key, error) {
+func (s *collectionSearch) seek(w keyWalk) (kvstore.Key, error) {
 	w.most = 1
 	if err := s.trees.walk(pageName{s.partition, rootPage}, 0, &w); err != nil || len(w.keys) == 0 {
-		return core.Key{}, err
+		return kvstore.Key{}, err
 	}
-	row, err := core.ParseRow([]byte(w.keys[0][len(s.kind):]))
+	row, err := kvstore.ParseRow([]byte(w.keys[0][len(s.kind):]))
 	if err != nil {
-		return core.Key{}, fmt.Errorf("%w: %w", core.ErrDamaged, err)
+		return kvstore.Key{}, fmt.Errorf("%w: %w", kvstore.ErrDamaged, err)
 	}
 	return row, nil
 }
 
 // endOfEntries returns the lowest entry above all that have a prefix.
-func endOfEntries(prefix string) string { return string(core.PrefixEnd([]byte(prefix))) }
+func endOfEntries(prefix string) string { return string(kvstore.PrefixEnd([]byte(prefix))) }

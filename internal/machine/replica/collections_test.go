@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -21,7 +22,7 @@ type readCounter struct {
 }
 
 func (s *readCounter) Get(key []byte) ([]byte, error) {
-	if _, _, _, inIndex := core.ParseRowIndexKey(key); inIndex {
+	if _, _, _, inIndex := kvstore.ParseRowIndexKey(key); inIndex {
 		s.pages++
 	} else {
 		s.records++
@@ -29,7 +30,7 @@ func (s *readCounter) Get(key []byte) ([]byte, error) {
 	return s.Store.Get(key)
 }
 
-func (s *readCounter) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+func (s *readCounter) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	return s.Store.Scan(from, to, limit, func(key, value []byte) bool {
 		s.records++
 		return f(key, value)
@@ -41,7 +42,7 @@ func readsOfList(t *testing.T, rows int) *readCounter {
 	t.Helper()
 	h := newHintHarness(t, largeLimit)
 	for i := range 80 {
-		c := core.NewCollection(hintPartitions, fmt.Sprintf("%d/%d", i%2, i))
+		c := kvstore.NewCollection(hintPartitions, fmt.Sprintf("%d/%d", i%2, i))
 		for row := range rows {
 			h.Write(core.LocalWrite{Key: c.Row(fmt.Append(nil, row)), Write: version.Write{ID: version.WriteID{1}, Data: []byte("x")}}, &h.out)
 		}
@@ -53,7 +54,7 @@ func readsOfList(t *testing.T, rows int) *readCounter {
 	counter.records, counter.pages = 0, 0
 	found := 0
 	for p := range ring.Partition(hintPartitions) {
-		m := &core.List{ListOptions: core.ListOptions{Collections: true, Prefix: []byte("1/"), Limit: core.Limit{Keys: 2}}}
+		m := &core.List{ListOptions: core.ListOptions{Collections: true, Prefix: []byte("1/"), Limit: kvstore.Limit{Keys: 2}}}
 		first, last := r.hints.span(p)
 		for page := (core.Page{}); !page.Done; m.After = page.Through {
 			page, _ = r.List(first, last, m, &h.out)
@@ -78,7 +79,7 @@ func TestCollectionsReadOneRowEach(t *testing.T) {
 // A list must not show a collection, or its delete, that a crash could undo.
 func TestCollectionsWaitUntilTheirRowsAreDurable(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
-	row := core.NewCollection(hintPartitions, "c").Row([]byte("r"))
+	row := kvstore.NewCollection(hintPartitions, "c").Row([]byte("r"))
 	first, last := h.hints.span(h.hints.partitionOf(row))
 	wantList := func(when string, want uint64) {
 		t.Helper()
@@ -106,14 +107,14 @@ func TestCollectionSearch(t *testing.T) {
 		got, want := map[string]string{}, map[string]string{}
 		for i := range 60 {
 			kind, name, row := []string{replicaEntry, hintEntry}[i%2], text(t, 1), text(t, 1)
-			if err := trees.insert(0, kind+string(core.NewCollection(1, name).Row([]byte(row)).Bytes())); err != nil {
+			if err := trees.insert(0, kind+string(kvstore.NewCollection(1, name).Row([]byte(row)).Bytes())); err != nil {
 				t.Fatal(err)
 			}
 			if kind == search.kind && strings.HasPrefix(name, search.prefix) {
 				want[name] = max(want[name], row)
 			}
 		}
-		row, err := search.next(core.Collection{})
+		row, err := search.next(kvstore.Collection{})
 		for ; !row.IsZero(); row, err = search.next(row.Collection()) {
 			got[string(row.Name())] += string(row.SortKey())
 		}

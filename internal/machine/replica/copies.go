@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -35,7 +36,7 @@ func (r *Replica) StoreCopies(copies []core.Copy, ingestBytes int, out *core.Out
 		r.rows.writePages(out)
 	}()
 	end := append(slices.Clip(copies[len(copies)-1].Key.Data()), 0)
-	own, next, _, ok := r.scan(copies[0].Key.Data(), end, core.Limit{Keys: maxOwnKeys, Bytes: maxOwnBytes}, out)
+	own, next, _, ok := r.scan(copies[0].Key.Data(), end, kvstore.Limit{Keys: maxOwnKeys, Bytes: maxOwnBytes}, out)
 	if !ok {
 		return 0, 0, true
 	}
@@ -84,7 +85,7 @@ func (r *Replica) ingest(copies []*core.Copy, out *core.Out) {
 	r.trees.BeginIngest(r.ingested)
 	for _, c := range copies {
 		dataKey := c.Key.Data()
-		out.Ingest = append(out.Ingest, core.Write{Key: dataKey, Value: c.Record})
+		out.Ingest = append(out.Ingest, kvstore.Write{Key: dataKey, Value: c.Record})
 
 		// An earlier read may have noted the key as missing. Later reads would go on answering without it.
 		r.store.missing.remove(dataKey)

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -20,13 +21,13 @@ func (r *Replica) Damaged(d core.Damage, out *core.Out) {
 			continue
 		}
 		switch {
-		case core.IsDataKey(key) && r.trees.InShard(r.trees.PartitionAt(core.DataPosition(key))),
-			core.IsHintKey(key) && r.hints.inShard(r.hints.partitionAt(core.DataPosition(key)), r.config):
+		case kvstore.IsDataKey(key) && r.trees.InShard(r.trees.PartitionAt(kvstore.DataPosition(key))),
+			kvstore.IsHintKey(key) && r.hints.inShard(r.hints.partitionAt(kvstore.DataPosition(key)), r.config):
 			r.load(key, out)
-		case core.IsDueKey(key):
+		case kvstore.IsDueKey(key):
 			r.restoreDue(key, out)
-		case core.IsTallyKey(key) && r.hints.inShard(core.TallyPartition(key), r.config):
-			r.restoreTally(core.TallyPartition(key), out)
+		case kvstore.IsTallyKey(key) && r.hints.inShard(kvstore.TallyPartition(key), r.config):
+			r.restoreTally(kvstore.TallyPartition(key), out)
 		default:
 			r.rowIndexDamaged(key, out)
 		}
@@ -40,13 +41,13 @@ func (r *Replica) rewriteCached(key []byte, out *core.Out) bool {
 	if !found {
 		return false
 	}
-	if core.IsDataKey(key) {
-		r.trees.Rebuild(r.trees.PartitionAt(core.DataPosition(key))) // a scan for the tree may have skipped the record
+	if kvstore.IsDataKey(key) {
+		r.trees.Rebuild(r.trees.PartitionAt(kvstore.DataPosition(key))) // a scan for the tree may have skipped the record
 	}
 	if batch != 0 {
 		return true
 	}
-	if _, err := r.store.base.Get(key); !errors.Is(err, core.ErrDamaged) {
+	if _, err := r.store.base.Get(key); !errors.Is(err, kvstore.ErrDamaged) {
 		return true // written again since then; other errors appear when it is read
 	}
 	r.store.put(key, rec, out)
@@ -74,9 +75,9 @@ func (r *Replica) checkEverything(out *core.Out) {
 
 // hasRows reports whether a partition may have rows. A damaged record counts.
 func (r *Replica) hasRows(p ring.Partition) bool {
-	_, rootErr := r.store.base.Get(core.RowIndexKey(p, core.RowPage, rootPage))
-	_, countErr := r.store.base.Get(core.RowIndexKey(p, core.RowCount))
-	return r.rows.arrivals[p] != nil || !errors.Is(rootErr, core.ErrNotFound) || !errors.Is(countErr, core.ErrNotFound)
+	_, rootErr := r.store.base.Get(kvstore.RowIndexKey(p, kvstore.RowPage, rootPage))
+	_, countErr := r.store.base.Get(kvstore.RowIndexKey(p, kvstore.RowCount))
+	return r.rows.arrivals[p] != nil || !errors.Is(rootErr, kvstore.ErrNotFound) || !errors.Is(countErr, kvstore.ErrNotFound)
 }
 
 // load returns a data or hint record, as overlay.get does. If the store fails, it sets out.Failed,
@@ -86,10 +87,10 @@ func (r *Replica) load(storeKey []byte, out *core.Out) (rec record, found bool, 
 	rec, found, batch, err := r.store.get(storeKey)
 	switch {
 	case err == nil:
-	case !errors.Is(err, core.ErrDamaged):
-		r.fail(core.ClientKey(storeKey), err, out)
+	case !errors.Is(err, kvstore.ErrDamaged):
+		r.fail(kvstore.ClientKey(storeKey), err, out)
 		return record{}, false, 0, false
-	case core.IsHintKey(storeKey):
+	case kvstore.IsHintKey(storeKey):
 		r.removeLostHint(storeKey, out)
 		batch = r.store.batch
 	default:
@@ -114,9 +115,9 @@ func (r *Replica) noteLost(dataKey []byte, out *core.Out) {
 		r.lostKeys = make(map[string]bool)
 	}
 	r.lostKeys[string(dataKey)] = true
-	r.trees.Rebuild(r.trees.PartitionAt(core.DataPosition(dataKey)))
-	if core.IsRowRecord(dataKey) {
-		r.resetWatchers(r.hints.partitionAt(core.DataPosition(dataKey)), out)
+	r.trees.Rebuild(r.trees.PartitionAt(kvstore.DataPosition(dataKey)))
+	if kvstore.IsRowRecord(dataKey) {
+		r.resetWatchers(r.hints.partitionAt(kvstore.DataPosition(dataKey)), out)
 	}
 }
 
@@ -126,7 +127,7 @@ func (r *Replica) noteLost(dataKey []byte, out *core.Out) {
 func (r *Replica) removeLostHint(hintKey []byte, out *core.Out) {
 	r.hints.report.Lost++
 	r.store.remove(hintKey, out)
-	p := r.hints.partitionAt(core.DataPosition(hintKey))
+	p := r.hints.partitionAt(kvstore.DataPosition(hintKey))
 	r.recount(p, out)
 	r.hints.markDirty(p) // the record may have been a marker, whose owner lacks a write
 }
@@ -151,5 +152,5 @@ func (r *Replica) restoreTally(p ring.Partition, out *core.Out) {
 		r.hints.writeTally(i, out)
 		return
 	}
-	out.Writes = append(out.Writes, core.Write{Key: core.HintTallyKey(p), Delete: true})
+	out.Writes = append(out.Writes, kvstore.Write{Key: kvstore.HintTallyKey(p), Delete: true})
 }

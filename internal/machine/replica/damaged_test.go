@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -44,7 +45,7 @@ type damagedStore struct {
 
 func (l damagedStore) Get(key []byte) ([]byte, error) {
 	if string(key) == l.lost {
-		return nil, core.ErrDamaged
+		return nil, kvstore.ErrDamaged
 	}
 	return l.logStore.Get(key)
 }
@@ -125,8 +126,8 @@ func TestLostSavedTreeIsRebuilt(t *testing.T) {
 		h.putAndBuild(t, key)
 		h.shutdown()
 		h.restart()
-		p := h.trees.PartitionAt(core.DataPosition(newKey(key).Data()))
-		treeKey := string(core.TreeKey(p))
+		p := h.trees.PartitionAt(kvstore.DataPosition(newKey(key).Data()))
+		treeKey := string(kvstore.TreeKey(p))
 		if _, ok := h.log.pairs[treeKey]; !ok {
 			t.Fatal("the tree was not saved")
 		}
@@ -210,7 +211,7 @@ func TestRecordIsLostTwice(t *testing.T) {
 	for i := 0; int(h.layout.Partition([]byte(other)))%h.shards == h.shard; i++ {
 		other = fmt.Sprint("other-", i)
 	}
-	h.Damaged(core.Damage{Keys: [][]byte{dataKey, newKey(other).Data(), core.ControlKey("x"), core.TreeKey(0)}}, &h.out)
+	h.Damaged(core.Damage{Keys: [][]byte{dataKey, newKey(other).Data(), kvstore.ControlKey("x"), kvstore.TreeKey(0)}}, &h.out)
 	h.build(t)
 	if h.Trees().Built != built || h.out.Failed != nil {
 		t.Errorf("%d trees were built, want 0; error %v", h.Trees().Built-built, h.out.Failed)
@@ -261,7 +262,7 @@ func TestCachedCopyIsWrittenAgain(t *testing.T) {
 			h.store.base = damagedStore{h.log, string(storeKey)}
 			if building {
 				h.trees.Rebuild(p)
-				h.BuildTrees(core.Limit{Keys: 1, Bytes: 1}, &h.out)
+				h.BuildTrees(kvstore.Limit{Keys: 1, Bytes: 1}, &h.out)
 			}
 			h.Damaged(core.Damage{Keys: [][]byte{storeKey}}, &h.out)
 			h.commit(true)
@@ -380,9 +381,9 @@ func TestLostTallyKeepsHints(t *testing.T) {
 		h.mustHint("k", setOf("c", "1"), "d")
 		h.commit()
 		before := h.Hints()
-		h.store.Damage(core.HintTallyKey(p))
+		h.store.Damage(kvstore.HintTallyKey(p))
 		if running {
-			h.Damaged(core.Damage{Keys: [][]byte{core.HintTallyKey(p)}}, &h.out)
+			h.Damaged(core.Damage{Keys: [][]byte{kvstore.HintTallyKey(p)}}, &h.out)
 			h.commit()
 		}
 		h.restartHints(2, largeLimit)

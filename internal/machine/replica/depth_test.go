@@ -10,6 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -68,7 +69,7 @@ func TestGrowingTreeSurvivesACrash(t *testing.T) {
 		h.applyEach([]core.Item{it})
 		requireSavedCorrect(t, h.log, h.layout)
 	}
-	h.BuildTrees(core.Limit{Keys: 3, Bytes: 1 << 20}, &h.out)
+	h.BuildTrees(kvstore.Limit{Keys: 3, Bytes: 1 << 20}, &h.out)
 	h.applyEach(items[10:])
 	h.restart()
 	h.trees.Load(&h.out)
@@ -109,7 +110,7 @@ func TestOldSavedTreeGrows(t *testing.T) {
 	h.applyEach(h.items(40))
 	h.build(t)
 	h.shutdown()
-	key := string(core.TreeKey(growing))
+	key := string(kvstore.TreeKey(growing))
 	saved := h.log.pairs[key]
 	leaves := append([]byte{leavesVersion}, saved[treeHead+cellsHead:len(saved)-checksumBytes]...)
 	h.log.pairs[key] = slices.Concat(saved[:treeHead], binary.LittleEndian.AppendUint64(leaves, xxhash.Sum64(leaves)))
@@ -134,7 +135,7 @@ func TestObsoleteJournalCostsOneScan(t *testing.T) {
 		h.log.pairs[k] = append([]byte{obsoleteJournalFormat}, make([]byte, lapBytes+20)...)
 	}
 	for p := ring.Partition(1); p < 8; p += 2 {
-		h.log.pairs[string(core.TreeKey(p))][0] = obsoleteCheckpointFormat
+		h.log.pairs[string(kvstore.TreeKey(p))][0] = obsoleteCheckpointFormat
 	}
 	if r := h.startAgain(t); r.Built != 4 {
 		t.Fatalf("%+v", r)

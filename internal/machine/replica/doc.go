@@ -1,7 +1,7 @@
 // Package replica stores a node's replicas and hints. It applies sibling sets that
 // other nodes send, and mints versions for writes that this node coordinates. A Replica
 // belongs to one shard. It has no goroutines, locks, clock or IO: it reads from a
-// core.Store and appends its writes to a core.Out. contributing/rules.md has the terms,
+// kvstore.Store and appends its writes to a core.Out. contributing/rules.md has the terms,
 // and README.md the safety rules.
 //
 //	file                    content
@@ -57,7 +57,7 @@
 // # Decisions
 //
 //   - A saved hash tree is valid if it exists. So code outside this package that writes data
-//     records must remove it too (core.TreeKey). With one mark for all trees, the first write would
+//     records must remove it too (kvstore.TreeKey). With one mark for all trees, the first write would
 //     wait for a sync, and a crash would invalidate all. The journal has one record for each batch, because one
 //     for each partition or leaf would double the writes.
 //   - The tally costs 50 bytes for each change of a hint. A node that counted its hints at the

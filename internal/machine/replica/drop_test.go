@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -13,7 +14,7 @@ type droppedClock struct{ clock version.Clock }
 
 func (*droppedClock) Changed(ring.Position, version.Siblings) {}
 
-func (r *droppedClock) Dropped(core.Key) version.Clock { return r.clock }
+func (r *droppedClock) Dropped(kvstore.Key) version.Clock { return r.clock }
 
 func (*droppedClock) NeedsWhole(ring.Position) bool { return true }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -16,7 +17,7 @@ import (
 // never is the time of something that is not in the due index.
 const never = expiry.Never
 
-// dueIndex is what this shard knows about the due index (core.DueKind). The entries of a record follow
+// dueIndex is what this shard knows about the due index (kvstore.DueKind). The entries of a record follow
 // from its sibling set alone. So each change of a record knows which entries to replace, and stores them in
 // the same batch.
 type dueIndex struct {
@@ -40,7 +41,7 @@ type dueIndex struct {
 }
 
 // due has the times of a record's entries by their kind, in Unix nanoseconds, or never.
-type due [core.DueHidden + 1]int64
+type due [kvstore.DueHidden + 1]int64
 
 // dueOf returns the entries of a record.
 func dueOf(storeKey []byte, rec *record) due {
@@ -50,12 +51,12 @@ func dueOf(storeKey []byte, rec *record) due {
 	} else if invariant.Checking() {
 		invariant.Check(*at == expiry.DueOf(rec.set), "the cached due times of a record are those of its set")
 	}
-	d := due{core.DueMark: never, core.DueDrop: at.Drop, core.DueExpired: at.Expired, core.DueDeleted: at.Deleted, core.DueClock: never, core.DueHidden: at.Hidden}
-	if core.IsHintKey(storeKey) {
-		return due{never, d[core.DueDrop], never, never, never, never}
+	d := due{kvstore.DueMark: never, kvstore.DueDrop: at.Drop, kvstore.DueExpired: at.Expired, kvstore.DueDeleted: at.Deleted, kvstore.DueClock: never, kvstore.DueHidden: at.Hidden}
+	if kvstore.IsHintKey(storeKey) {
+		return due{never, d[kvstore.DueDrop], never, never, never, never}
 	}
 	if rec.set.Clock.Len() > id.ShortenClockEntries && rec.hasUnusedEntries() {
-		d[core.DueClock] = 0
+		d[kvstore.DueClock] = 0
 	}
 	return d
 }
@@ -77,32 +78,32 @@ func (r *Replica) updateDue(storeKey []byte, before, after *record, out *core.Ou
 	old, d := dueOf(storeKey, before), dueOf(storeKey, after)
 	hid, hides := hidingTimes(storeKey, before.set), hidingTimes(storeKey, after.set)
 	const add, remove = false, true
-	write := func(kind core.DueKind, at int64, removes bool) {
-		p := r.hints.partitionAt(core.DataPosition(storeKey))
-		out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, kind, at, storeKey), Delete: removes})
-		if kind == core.DueDrop && !removes {
+	write := func(kind kvstore.DueKind, at int64, removes bool) {
+		p := r.hints.partitionAt(kvstore.DataPosition(storeKey))
+		out.Writes = append(out.Writes, kvstore.Write{Key: kvstore.DueKey(p, kind, at, storeKey), Delete: removes})
+		if kind == kvstore.DueDrop && !removes {
 			r.due.addExpiry(int(p)/r.config.Shards, at)
 		}
 	}
 	for kind, at := range old {
 		if at != d[kind] && at != never {
-			write(core.DueKind(kind), at, remove)
+			write(kvstore.DueKind(kind), at, remove)
 		}
 	}
 	for kind, at := range d {
 		if at != old[kind] && at != never {
-			write(core.DueKind(kind), at, add)
+			write(kvstore.DueKind(kind), at, add)
 		}
 	}
 	// A hiding time and a value that expires at that time share one entry.
 	for _, at := range hid {
-		if !slices.Contains(hides, at) && at != d[core.DueDrop] {
-			write(core.DueDrop, at, remove)
+		if !slices.Contains(hides, at) && at != d[kvstore.DueDrop] {
+			write(kvstore.DueDrop, at, remove)
 		}
 	}
 	for _, at := range hides {
-		if !slices.Contains(hid, at) || at == old[core.DueDrop] {
-			write(core.DueDrop, at, add)
+		if !slices.Contains(hid, at) || at == old[kvstore.DueDrop] {
+			write(kvstore.DueDrop, at, add)
 		}
 	}
 }
@@ -133,7 +134,7 @@ const maxDueScans = 16
 
 // DropExpired drops the data of values that have expired until a time, up to the limit. It returns the bytes
 // that it has read. If there are more, NextExpiry still returns a time until then.
-func (r *Replica) DropExpired(until int64, limit core.Limit, out *core.Out) (bytes int) {
+func (r *Replica) DropExpired(until int64, limit kvstore.Limit, out *core.Out) (bytes int) {
 	x := &r.due
 	if len(x.expiries) == 0 {
 		return 0
@@ -172,7 +173,7 @@ const skippedPerRow = 32
 
 // DropExpiredRows is DropExpired for rows, whose watchers must not wait for a backlog of other keys. It reads only the index of those other
 // keys, and each entry only once. done is true when it has been through all partitions.
-func (r *Replica) DropExpiredRows(until int64, limit core.Limit, out *core.Out) (bytes int, done bool) {
+func (r *Replica) DropExpiredRows(until int64, limit kvstore.Limit, out *core.Out) (bytes int, done bool) {
 	x := &r.due
 	for ; x.rowsIn < len(x.expiries); x.rowsIn++ {
 		p := r.duePartition(x.rowsIn)
@@ -180,13 +181,13 @@ func (r *Replica) DropExpiredRows(until int64, limit core.Limit, out *core.Out) 
 		if from == nil {
 			continue
 		}
-		entries, next := r.DueEntries(from, to, core.Limit{Keys: skippedPerRow * limit.Keys, Bytes: limit.Bytes}, out)
+		entries, next := r.DueEntries(from, to, kvstore.Limit{Keys: skippedPerRow * limit.Keys, Bytes: limit.Bytes}, out)
 		for _, entry := range entries {
 			if limit.Keys == 0 || bytes >= limit.Bytes {
 				next = entry
 				break
 			}
-			if _, _, _, storeKey, _ := core.ParseDueKey(entry); core.IsRowRecord(storeKey) {
+			if _, _, _, storeKey, _ := kvstore.ParseDueKey(entry); kvstore.IsRowRecord(storeKey) {
 				bytes += len(entry) + r.dropExpired(entry, until, out)
 				limit.Keys--
 			}
@@ -208,7 +209,7 @@ func (r *Replica) expiredRowsRange(i int, until int64) (from, to []byte) {
 	if x.expiries[i] > until || r.rows.arrivals[p] == nil {
 		return nil, nil
 	}
-	from, to = core.DueRange(p, core.DueDrop, x.expiries[i], until)
+	from, to = kvstore.DueRange(p, kvstore.DueDrop, x.expiries[i], until)
 	if from = []byte(max(string(from), x.rowsFrom[p])); string(from) >= string(to) {
 		return nil, nil
 	}
@@ -217,11 +218,11 @@ func (r *Replica) expiredRowsRange(i int, until int64) (from, to []byte) {
 
 // scanExpiries returns entries of the kind DueDrop until a time, and a time before which no other entry is due. There are none before
 // first. An LSM tree would search among the entries that were removed there.
-func (r *Replica) scanExpiries(p ring.Partition, first, until int64, limit core.Limit, out *core.Out) (entries [][]byte, next int64) {
+func (r *Replica) scanExpiries(p ring.Partition, first, until int64, limit kvstore.Limit, out *core.Out) (entries [][]byte, next int64) {
 	if first == 1 {
 		first = 0 // addExpiry rounds it up
 	}
-	from, to := core.DueRange(p, core.DueDrop, first, until)
+	from, to := kvstore.DueRange(p, kvstore.DueDrop, first, until)
 	entries, more := r.DueEntries(from, to, limit, out)
 	switch {
 	case more != nil:
@@ -229,8 +230,8 @@ func (r *Replica) scanExpiries(p ring.Partition, first, until int64, limit core.
 	case len(entries) > 1:
 		return entries, until + 1 // a busy partition soon has more, so a search for the exact time would be wasted
 	}
-	_, end := core.DueRange(p, core.DueDrop, 0, never-1)
-	switch later, more := r.DueEntries(to, end, core.Limit{Keys: 1, Bytes: limit.Bytes}, out); {
+	_, end := kvstore.DueRange(p, kvstore.DueDrop, 0, never-1)
+	switch later, more := r.DueEntries(to, end, kvstore.Limit{Keys: 1, Bytes: limit.Bytes}, out); {
 	case len(later) > 0:
 		return entries, timeOfEntry(later[0])
 	case more != nil: // the scan has skipped damaged entries
@@ -241,14 +242,14 @@ func (r *Replica) scanExpiries(p ring.Partition, first, until int64, limit core.
 
 // timeOfEntry returns the time of an entry for dueIndex.expiries, in which 0 has another meaning.
 func timeOfEntry(entry []byte) int64 {
-	_, _, at, _, _ := core.ParseDueKey(entry)
+	_, _, at, _, _ := kvstore.ParseDueKey(entry)
 	return max(1, at)
 }
 
 // dropExpired handles one entry of the kind DueDrop, and returns the size of the record. It drops the data of expired values.
 // If the entry only marks a time at which content of a row becomes hidden, it tells the watchers instead.
 func (r *Replica) dropExpired(entry []byte, until int64, out *core.Out) (bytes int) {
-	_, _, at, storeKey, _ := core.ParseDueKey(entry)
+	_, _, at, storeKey, _ := kvstore.ParseDueKey(entry)
 	rec, current := r.loadDue(entry, out)
 	if !current {
 		if slices.Contains(hidingTimes(storeKey, rec.set), at) {
@@ -259,10 +260,10 @@ func (r *Replica) dropExpired(entry []byte, until int64, out *core.Out) (bytes i
 	after := rec
 	after.set = expiry.Drop(rec.set, until)
 	r.due.dropped++
-	if core.IsHintKey(storeKey) {
+	if kvstore.IsHintKey(storeKey) {
 		// The hint stays, because its owner may still have what the value replaced. Without the hint, that owner would
 		// go on showing the older value (scenario expired-hint).
-		r.putHint(core.KeyAt(storeKey), rec, after, out)
+		r.putHint(kvstore.KeyAt(storeKey), rec, after, out)
 	} else {
 		// The versions stay, marked as dropped. Without the mark a read would show an empty value, and a whole copy
 		// from a peer would be refused as other data for the same dot.
@@ -273,7 +274,7 @@ func (r *Replica) dropExpired(entry []byte, until int64, out *core.Out) (bytes i
 }
 
 // DueEntries returns the entries of the due index in [from, to), up to the limit. next is where to go on, or nil at the end.
-func (r *Replica) DueEntries(from, to []byte, limit core.Limit, out *core.Out) (entries [][]byte, next []byte) {
+func (r *Replica) DueEntries(from, to []byte, limit kvstore.Limit, out *core.Out) (entries [][]byte, next []byte) {
 	next, err := r.store.base.Scan(from, to, limit, func(key, _ []byte) bool {
 		entries = append(entries, key)
 		return true
@@ -294,11 +295,11 @@ func (r *Replica) DueSet(entry []byte, out *core.Out) (set version.Siblings, cur
 // loadDue returns the record of an entry in the due index. current means that the record exists and is due at the entry's time.
 // An entry that is not current is removed, unless the store has failed.
 func (r *Replica) loadDue(entry []byte, out *core.Out) (rec record, current bool) {
-	_, kind, at, storeKey, _ := core.ParseDueKey(entry)
+	_, kind, at, storeKey, _ := kvstore.ParseDueKey(entry)
 	rec, found, _, ok := r.load(storeKey, out)
 	current = found && max(0, dueOf(storeKey, &rec)[kind]) == at // entries store negative times as 0
 	if ok && !current {
-		out.Writes = append(out.Writes, core.Write{Key: entry, Delete: true})
+		out.Writes = append(out.Writes, kvstore.Write{Key: entry, Delete: true})
 	}
 	return rec, current
 }
@@ -307,19 +308,19 @@ func (r *Replica) loadDue(entry []byte, out *core.Out) (rec record, current bool
 func (r *Replica) BuildsDue() bool { return len(r.due.toIndex) > 0 && r.due.since != 0 }
 
 // BuildDue adds such records to the index, up to the limit. It returns the bytes that it has read.
-func (r *Replica) BuildDue(limit core.Limit, out *core.Out) (bytes int) {
+func (r *Replica) BuildDue(limit kvstore.Limit, out *core.Out) (bytes int) {
 	x := &r.due
 	for n := 0; n < maxDueScans && r.BuildsDue() && bytes < limit.Bytes && out.Failed == nil; n++ {
 		p := x.toIndex[0]
-		from, to := core.DataRange(r.hints.span(p))
+		from, to := kvstore.DataRange(r.hints.span(p))
 		switch {
 		case x.cursor == nil && r.isIndexed(p, out):
 			x.toIndex = x.toIndex[1:]
 			continue
 		case x.cursor == nil:
 			x.cursor = from
-		case core.IsHintKey(x.cursor):
-			_, to = core.HintRange(r.hints.span(p))
+		case kvstore.IsHintKey(x.cursor):
+			_, to = kvstore.HintRange(r.hints.span(p))
 		}
 		found, next, _, ok := r.scan(x.cursor, to, limit, out)
 		if !ok {
@@ -333,11 +334,11 @@ func (r *Replica) BuildDue(limit core.Limit, out *core.Out) (bytes int) {
 		switch {
 		case next != nil:
 			x.cursor = next
-		case !core.IsHintKey(x.cursor):
-			x.cursor, _ = core.HintRange(r.hints.span(p))
+		case !kvstore.IsHintKey(x.cursor):
+			x.cursor, _ = kvstore.HintRange(r.hints.span(p))
 		default:
 			mark := binary.BigEndian.AppendUint64(nil, x.since)
-			out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, core.DueMark, 0, nil), Value: mark})
+			out.Writes = append(out.Writes, kvstore.Write{Key: kvstore.DueKey(p, kvstore.DueMark, 0, nil), Value: mark})
 			x.toIndex, x.cursor = x.toIndex[1:], nil
 		}
 	}
@@ -350,8 +351,8 @@ func (r *Replica) isIndexed(p ring.Partition, out *core.Out) bool {
 	if r.due.rebuild {
 		return false
 	}
-	mark, err := r.store.base.Get(core.DueKey(p, core.DueMark, 0, nil))
-	if err != nil && !errors.Is(err, core.ErrNotFound) && !errors.Is(err, core.ErrDamaged) {
+	mark, err := r.store.base.Get(kvstore.DueKey(p, kvstore.DueMark, 0, nil))
+	if err != nil && !errors.Is(err, kvstore.ErrNotFound) && !errors.Is(err, kvstore.ErrDamaged) {
 		r.fail(nil, err, out)
 	}
 	return len(mark) == 8 && binary.BigEndian.Uint64(mark) == r.due.since
@@ -360,12 +361,12 @@ func (r *Replica) isIndexed(p ring.Partition, out *core.Out) bool {
 // restoreDue writes an entry again that the disk has lost. If its record has changed since, the entry is
 // removed when its time comes.
 func (r *Replica) restoreDue(entry []byte, out *core.Out) {
-	p, kind, at, _, ok := core.ParseDueKey(entry)
-	if !ok || kind == core.DueMark || !r.hints.inShard(p, r.config) {
+	p, kind, at, _, ok := kvstore.ParseDueKey(entry)
+	if !ok || kind == kvstore.DueMark || !r.hints.inShard(p, r.config) {
 		return
 	}
-	out.Writes = append(out.Writes, core.Write{Key: entry})
-	if kind == core.DueDrop {
+	out.Writes = append(out.Writes, kvstore.Write{Key: entry})
+	if kind == kvstore.DueDrop {
 		r.due.addExpiry(int(p)/r.config.Shards, at)
 	}
 }
@@ -376,6 +377,6 @@ func (r *Replica) rebuildDue(out *core.Out) {
 	for p := r.config.Shard; p < r.hints.partitions(); p += r.config.Shards {
 		r.due.toIndex = append(r.due.toIndex, ring.Partition(p))
 		r.due.expiries[p/r.config.Shards], r.due.next = 0, 0
-		out.Writes = append(out.Writes, core.Write{Key: core.DueKey(ring.Partition(p), core.DueMark, 0, nil), Delete: true})
+		out.Writes = append(out.Writes, kvstore.Write{Key: kvstore.DueKey(ring.Partition(p), kvstore.DueMark, 0, nil), Delete: true})
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
@@ -38,7 +39,7 @@ func expiring(at int64) version.Siblings {
 }
 
 func (h *harness) drop(until int64) {
-	h.DropExpired(until, core.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
+	h.DropExpired(until, kvstore.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
 	h.commit()
 }
 
@@ -127,7 +128,7 @@ func TestDueIndex(t *testing.T) {
 			h.due.since = since
 		}
 		restart(1)
-		var keys []core.Key
+		var keys []kvstore.Key
 		for i := 0; len(keys) < 8; i++ {
 			if k := newKey(fmt.Sprint("k", i)); int(h.hints.partitionOf(k))%2 == 1 {
 				keys = append(keys, k)
@@ -155,7 +156,7 @@ func TestDueIndex(t *testing.T) {
 			case 5:
 				now += int64(rapid.IntRange(1, 20).Draw(t, "passed"))
 			case 6:
-				h.DropExpired(now, core.Limit{Keys: rapid.IntRange(1, 4).Draw(t, "limit"), Bytes: 1 << 20}, &h.out)
+				h.DropExpired(now, kvstore.Limit{Keys: rapid.IntRange(1, 4).Draw(t, "limit"), Bytes: 1 << 20}, &h.out)
 			case 7:
 				h.commit()
 			case 8:
@@ -163,11 +164,11 @@ func TestDueIndex(t *testing.T) {
 				restart(since)
 			case 9: // an older release has used the disk: it does not know the index
 				h.commit()
-				from, to := core.DueRange(0, 0, 0, 0)
+				from, to := kvstore.DueRange(0, 0, 0, 0)
 				from, to = from[:1], []byte{to[0] + 1}
-				_, _ = h.store.Scan(from, to, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(k, _ []byte) bool {
-					if _, kind, _, _, _ := core.ParseDueKey(k); kind != core.DueMark && rapid.Bool().Draw(t, "lost") {
-						h.out.Writes = append(h.out.Writes, core.Write{Key: bytes.Clone(k), Delete: true})
+				_, _ = h.store.Scan(from, to, kvstore.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(k, _ []byte) bool {
+					if _, kind, _, _, _ := kvstore.ParseDueKey(k); kind != kvstore.DueMark && rapid.Bool().Draw(t, "lost") {
+						h.out.Writes = append(h.out.Writes, kvstore.Write{Key: bytes.Clone(k), Delete: true})
 					}
 					return true
 				})
@@ -176,11 +177,11 @@ func TestDueIndex(t *testing.T) {
 			}
 		}
 		for h.BuildsDue() {
-			h.BuildDue(core.Limit{Keys: 3, Bytes: 1 << 20}, &h.out)
+			h.BuildDue(kvstore.Limit{Keys: 3, Bytes: 1 << 20}, &h.out)
 			h.commit()
 		}
 		for h.NextExpiry() <= now {
-			h.DropExpired(now, core.Limit{Keys: 3, Bytes: 1 << 20}, &h.out)
+			h.DropExpired(now, kvstore.Limit{Keys: 3, Bytes: 1 << 20}, &h.out)
 			h.commit()
 		}
 		h.requireIndexed(t, keys, now)
@@ -188,7 +189,7 @@ func TestDueIndex(t *testing.T) {
 }
 
 // requireIndexed checks the index after everything was dropped that has expired.
-func (h *harness) requireIndexed(t *rapid.T, keys []core.Key, now int64) {
+func (h *harness) requireIndexed(t *rapid.T, keys []kvstore.Key, now int64) {
 	next := int64(math.MaxInt64)
 	for _, key := range keys {
 		set, _ := h.Read(key, &h.out)
@@ -200,12 +201,12 @@ func (h *harness) requireIndexed(t *rapid.T, keys []core.Key, now int64) {
 				}
 			}
 		}
-		kind, gone := core.DueExpired, expiry.IsGone(set, now)
+		kind, gone := kvstore.DueExpired, expiry.IsGone(set, now)
 		if slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Tombstone }) {
-			kind = core.DueDeleted
+			kind = kvstore.DueDeleted
 		}
-		from, to := core.DueRange(h.hints.partitionOf(key), kind, 0, math.MaxInt64-1)
-		entries, _ := h.DueEntries(from, to, core.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
+		from, to := kvstore.DueRange(h.hints.partitionOf(key), kind, 0, math.MaxInt64-1)
+		entries, _ := h.DueEntries(from, to, kvstore.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
 		isOfKey := func(entry []byte) bool {
 			_, current := h.DueSet(entry, &h.out)
 			return current && bytes.HasSuffix(entry, key.Data())
@@ -227,7 +228,7 @@ func TestLostDueEntries(t *testing.T) {
 			h.Damaged(core.Damage{More: true}, &h.out)
 			h.commit()
 			for h.BuildsDue() {
-				h.BuildDue(core.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
+				h.BuildDue(kvstore.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
 			}
 		},
 	} {
@@ -236,8 +237,8 @@ func TestLostDueEntries(t *testing.T) {
 		key := newKey("k")
 		h.Apply(key, expiring(50), &h.out)
 		h.commit()
-		entry := core.DueKey(h.hints.partitionOf(key), core.DueDrop, 50, key.Data())
-		h.store.Commit([]core.Write{{Key: entry, Delete: true}})
+		entry := kvstore.DueKey(h.hints.partitionOf(key), kvstore.DueDrop, 50, key.Data())
+		h.store.Commit([]kvstore.Write{{Key: entry, Delete: true}})
 		damage(h, entry)
 		h.commit()
 		h.drop(60)
@@ -252,7 +253,7 @@ func TestDropFreesSpace(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	h.Apply(newKey("k"), expiring(50), &h.out)
 	h.commit()
-	h.DropExpired(60, core.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
+	h.DropExpired(60, kvstore.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
 	frees := 0
 	for _, w := range h.out.Writes {
 		frees += w.Frees
@@ -264,11 +265,11 @@ func TestDropFreesSpace(t *testing.T) {
 
 // scans records where scans begin.
 type scans struct {
-	core.Store
+	kvstore.Store
 	from []byte
 }
 
-func (s *scans) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+func (s *scans) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	s.from = from
 	return s.Store.Scan(from, to, limit, f)
 }
@@ -285,9 +286,9 @@ func TestDropExpiredSkipsRemovedEntries(t *testing.T) {
 	s := &scans{Store: h.Replica.store.base}
 	h.Replica.store.base = s
 	for h.NextExpiry() <= 60 {
-		h.DropExpired(60, core.Limit{Keys: 1, Bytes: 1}, &h.out)
+		h.DropExpired(60, kvstore.Limit{Keys: 1, Bytes: 1}, &h.out)
 		h.commit()
-		if _, _, at, _, _ := core.ParseDueKey(s.from); at < 50 {
+		if _, _, at, _, _ := kvstore.ParseDueKey(s.from); at < 50 {
 			t.Errorf("a step begins at %d; the first value ends at 50", at)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -19,20 +20,20 @@ func (r *Replica) SetFilled(p ring.Partition, filled bool) {
 	r.unfilled[p] = !filled
 }
 
-// PullRecord returns the record at core.PullKey from an earlier start. It returns nil if there is none, or
+// PullRecord returns the record at kvstore.PullKey from an earlier start. It returns nil if there is none, or
 // if it is damaged: the partition is then copied again.
 func (r *Replica) PullRecord(p ring.Partition, out *core.Out) []byte {
-	return r.optionalRecord(core.PullKey(p), out)
+	return r.optionalRecord(kvstore.PullKey(p), out)
 }
 
-// ReleaseRecord returns the record at core.ReleaseKey, or nil if it is missing or damaged.
+// ReleaseRecord returns the record at kvstore.ReleaseKey, or nil if it is missing or damaged.
 func (r *Replica) ReleaseRecord(p ring.Partition, out *core.Out) []byte {
-	return r.optionalRecord(core.ReleaseKey(p), out)
+	return r.optionalRecord(kvstore.ReleaseKey(p), out)
 }
 
 func (r *Replica) optionalRecord(key []byte, out *core.Out) []byte {
 	value, err := r.store.base.Get(key)
-	if err != nil && !errors.Is(err, core.ErrNotFound) && !errors.Is(err, core.ErrDamaged) {
+	if err != nil && !errors.Is(err, kvstore.ErrNotFound) && !errors.Is(err, kvstore.ErrDamaged) {
 		out.Failed = errors.Join(out.Failed, err)
 	}
 	return value

@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -21,7 +22,7 @@ func (r *Replica) Evictions() core.Evictions { return r.eviction.evictions }
 
 // hidingTimes returns when content of a row becomes hidden. Each time has an entry of the kind DueDrop, so that watchers hear of it.
 func hidingTimes(storeKey []byte, set version.Siblings) []int64 {
-	if !set.Hides() || core.IsHintKey(storeKey) || !core.IsRowRecord(storeKey) {
+	if !set.Hides() || kvstore.IsHintKey(storeKey) || !kvstore.IsRowRecord(storeKey) {
 		return nil
 	}
 	k := expiry.Of(set)
@@ -45,7 +46,7 @@ func (r *Replica) unwatched(change func()) {
 
 // RemoveVersions removes versions from a key, and keeps its clock. The caller must know from a removal round that they have expired
 // on all holders.
-func (r *Replica) RemoveVersions(key core.Key, versions version.Clock, out *core.Out) {
+func (r *Replica) RemoveVersions(key kvstore.Key, versions version.Clock, out *core.Out) {
 	if rec, found, _, _ := r.load(key.Data(), out); found {
 		after := rec
 		after.set = rec.set.WithoutVersions(versions)
@@ -58,7 +59,7 @@ func (r *Replica) IsNearlyFull() bool { return r.space.NearlyFull }
 
 // EvictHidden drops the data of members and fields that have expired until a time, up to the limit. A nearly full node does that
 // instead of waiting for a removal round, which a dead member can block. done is true after the last partition.
-func (r *Replica) EvictHidden(until int64, limit core.Limit, out *core.Out) (bytes int, done bool) {
+func (r *Replica) EvictHidden(until int64, limit kvstore.Limit, out *core.Out) (bytes int, done bool) {
 	e := &r.eviction
 	kind, from, to := r.hiddenRange(until)
 	if from == nil {
@@ -77,7 +78,7 @@ func (r *Replica) EvictHidden(until int64, limit core.Limit, out *core.Out) (byt
 		bytes += len(entry) + r.evictHidden(entry, until, out)
 	}
 	e.from[e.ranges] = next
-	if next == nil && kind == core.DueExpired { // these keys get no more hidden lives, so the next pass skips them
+	if next == nil && kind == kvstore.DueExpired { // these keys get no more hidden lives, so the next pass skips them
 		e.from[e.ranges] = to
 	}
 	if next == nil {
@@ -87,13 +88,13 @@ func (r *Replica) EvictHidden(until int64, limit core.Limit, out *core.Out) (byt
 }
 
 // hiddenRange returns the entries that EvictHidden reads next, or nil at the end of a pass.
-func (r *Replica) hiddenRange(until int64) (kind core.DueKind, from, to []byte) {
-	e, kinds := &r.eviction, [...]core.DueKind{core.DueExpired, core.DueHidden}
+func (r *Replica) hiddenRange(until int64) (kind kvstore.DueKind, from, to []byte) {
+	e, kinds := &r.eviction, [...]kvstore.DueKind{kvstore.DueExpired, kvstore.DueHidden}
 	if e.ranges >= len(kinds)*len(r.due.expiries) {
 		return 0, nil, nil
 	}
 	kind = kinds[e.ranges%len(kinds)]
-	from, to = core.DueRange(ring.Partition(e.ranges/len(kinds)*r.config.Shards+r.config.Shard), kind, 0, until)
+	from, to = kvstore.DueRange(ring.Partition(e.ranges/len(kinds)*r.config.Shards+r.config.Shard), kind, 0, until)
 	if earlier := e.from[e.ranges]; earlier != nil && string(earlier) < string(to) {
 		from = earlier
 	}
@@ -101,7 +102,7 @@ func (r *Replica) hiddenRange(until int64) (kind core.DueKind, from, to []byte) 
 }
 
 func (r *Replica) evictHidden(entry []byte, until int64, out *core.Out) (bytes int) {
-	_, _, _, storeKey, _ := core.ParseDueKey(entry)
+	_, _, _, storeKey, _ := kvstore.ParseDueKey(entry)
 	rec, current := r.loadDue(entry, out)
 	after := rec
 	after.set = expiry.DropHidden(rec.set, until)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -38,7 +39,7 @@ func hiddenScenarios() []coretest.Scenario {
 // at sets the clock, and drops what has expired.
 func (o *owner) at(wall int64) *owner {
 	o.wall = wall
-	o.DropExpired(wall, core.Limit{Keys: 100, Bytes: 1 << 20}, &o.out)
+	o.DropExpired(wall, kvstore.Limit{Keys: 100, Bytes: 1 << 20}, &o.out)
 	o.commit()
 	return o
 }
@@ -271,7 +272,7 @@ func TestEvictionForSpace(t *testing.T) {
 	us.at(60).sadd("jam")
 	for _, until := range []int64{99, 200, int64(time.Hour)} {
 		for done := false; !done; us.commit() {
-			_, done = us.EvictHidden(until, core.Limit{Keys: 1, Bytes: 1}, &us.out)
+			_, done = us.EvictHidden(until, kvstore.Limit{Keys: 1, Bytes: 1}, &us.out)
 		}
 		if n := us.Evictions().ForSpace; n != uint64(min(1, until/100)) {
 			t.Errorf("%d evictions until %d", n, until)

@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -41,9 +42,9 @@ func (r *Replica) OpenHints(partitions int, out *core.Out) {
 	}
 	*h = hints{shift: shift, report: core.HintReport{Limit: r.config.MaxHintBytes}}
 	r.due.open(partitions, r.config)
-	for from, to := core.AllHintTallies(); from != nil; {
-		next, err := r.store.base.Scan(from, to, core.Limit{Keys: tallyScanKeys, Bytes: 1 << 20}, func(key, value []byte) bool {
-			p := core.TallyPartition(key)
+	for from, to := kvstore.AllHintTallies(); from != nil; {
+		next, err := r.store.base.Scan(from, to, kvstore.Limit{Keys: tallyScanKeys, Bytes: 1 << 20}, func(key, value []byte) bool {
+			p := kvstore.TallyPartition(key)
 			if !h.inShard(p, r.config) {
 				return true
 			}
@@ -78,7 +79,7 @@ func (h *hints) updateReport() {
 }
 
 // partitionOf returns the partition of a key.
-func (h *hints) partitionOf(key core.Key) ring.Partition { return h.partitionAt(key.Position()) }
+func (h *hints) partitionOf(key kvstore.Key) ring.Partition { return h.partitionAt(key.Position()) }
 
 // partitionAt returns the partition of a position.
 func (h *hints) partitionAt(p ring.Position) ring.Partition {
@@ -97,7 +98,7 @@ func (h *hints) find(p ring.Partition) (int, bool) {
 }
 
 // mayHave reports whether there are hints in the key's partition.
-func (h *hints) mayHave(key core.Key) bool {
+func (h *hints) mayHave(key kvstore.Key) bool {
 	_, found := h.find(h.partitionOf(key))
 	return found
 }
@@ -139,7 +140,7 @@ func (r *Replica) TakeDirty() (ring.Partition, bool) {
 
 // getHint returns the hint record of a key. It reads the store only if the key's
 // partition has hints. ok is false if the store fails.
-func (r *Replica) getHint(key core.Key, out *core.Out) (rec record, batch uint64, ok bool) {
+func (r *Replica) getHint(key kvstore.Key, out *core.Out) (rec record, batch uint64, ok bool) {
 	if !r.hints.mayHave(key) {
 		// The removal of a hint may still be pending, but nobody needs to wait for it.
 		return record{}, 0, true
@@ -151,7 +152,7 @@ func (r *Replica) getHint(key core.Key, out *core.Out) (rec record, batch uint64
 // putHint replaces the hint record of a key and updates the tally. If after has no
 // owners, it removes the record. If there is no space for a larger record, it returns
 // the reason and changes nothing.
-func (r *Replica) putHint(key core.Key, before, after record, out *core.Out) (why core.Refusal) {
+func (r *Replica) putHint(key kvstore.Key, before, after record, out *core.Out) (why core.Refusal) {
 	invariant.Require(r.hints.shift != 0, "the tallies are read before a hint is stored")
 	invariant.Require(after.set.Clock.Dominates(before.set.Clock), "no change lowers the clock of a hint")
 	after = withoutUnneededSet(after)
@@ -246,13 +247,13 @@ func (h *hints) updateTally(p ring.Partition, before, after []core.HintOwner, by
 // removes the tally.
 func (h *hints) writeTally(i int, out *core.Out) {
 	t := &h.tallies[i]
-	key := core.HintTallyKey(t.partition)
+	key := kvstore.HintTallyKey(t.partition)
 	if t.records == 0 {
 		h.tallies = slices.Delete(h.tallies, i, i+1)
-		out.Writes = append(out.Writes, core.Write{Key: key, Delete: true})
+		out.Writes = append(out.Writes, kvstore.Write{Key: key, Delete: true})
 		return
 	}
-	out.Writes = append(out.Writes, core.Write{Key: key, Value: t.encode()})
+	out.Writes = append(out.Writes, kvstore.Write{Key: key, Value: t.encode()})
 }
 
 // countStored counts a stored hint or marker.
@@ -350,7 +351,7 @@ func addHints(owners []core.HintOwner, w *core.LocalWrite) []core.HintOwner {
 // Mark stores markers for owners that missed a write which this node's replica has.
 // Later the current replica is delivered to them. If there is no space for the markers,
 // anti-entropy compares the partition first.
-func (r *Replica) Mark(now core.Now, key core.Key, owners []id.Node, out *core.Out) {
+func (r *Replica) Mark(now core.Now, key kvstore.Key, owners []id.Node, out *core.Out) {
 	before, _, ok := r.getHint(key, out)
 	if !ok {
 		return
@@ -374,14 +375,14 @@ func (r *Replica) Mark(now core.Now, key core.Key, owners []id.Node, out *core.O
 
 // ReadHint returns the siblings of the key's hint, and the batch that makes them
 // durable.
-func (r *Replica) ReadHint(key core.Key, out *core.Out) (set version.Siblings, batch uint64) {
+func (r *Replica) ReadHint(key kvstore.Key, out *core.Out) (set version.Siblings, batch uint64) {
 	rec, batch, _ := r.getHint(key, out)
 	return rec.set, batch
 }
 
 // HoldsHint reports whether there is a hint or marker for the key. batch makes this
 // answer durable.
-func (r *Replica) HoldsHint(key core.Key, out *core.Out) (held bool, batch uint64) {
+func (r *Replica) HoldsHint(key kvstore.Key, out *core.Out) (held bool, batch uint64) {
 	hintKey := key.Hint()
 	if !r.hints.mayHave(key) {
 		return false, r.store.cache.batchOf(hintKey) // the hint may have just been removed
@@ -393,7 +394,7 @@ func (r *Replica) HoldsHint(key core.Key, out *core.Out) (held bool, batch uint6
 // HoldsHints reports whether there are hints or markers at the positions first to last.
 // batch makes this answer durable.
 func (r *Replica) HoldsHints(first, last ring.Position, out *core.Out) (held bool, batch uint64) {
-	from, to := core.HintRange(first, last)
+	from, to := kvstore.HintRange(first, last)
 	return r.holds(from, to, out)
 }
 
@@ -403,7 +404,7 @@ func (r *Replica) HasHintSpace(bytes int) bool {
 }
 
 // HintsFor reports whether the key's partition has hints or markers for n.
-func (r *Replica) HintsFor(key core.Key, n id.Node) bool {
+func (r *Replica) HintsFor(key kvstore.Key, n id.Node) bool {
 	i, found := r.hints.find(r.hints.partitionOf(key))
 	if !found {
 		return false
@@ -415,7 +416,7 @@ func (r *Replica) HintsFor(key core.Key, n id.Node) bool {
 // deliverySet returns the set that an owner must store before its hint can be removed.
 // It has the siblings of the hint, and this node's replica if an owner has a marker.
 // ok is false if the store fails.
-func (r *Replica) deliverySet(key core.Key, rec record, out *core.Out) (set version.Siblings, ok bool) {
+func (r *Replica) deliverySet(key kvstore.Key, rec record, out *core.Out) (set version.Siblings, ok bool) {
 	if !slices.ContainsFunc(rec.owners, func(o core.HintOwner) bool { return o.Since != 0 }) {
 		return rec.set, true
 	}
@@ -431,7 +432,7 @@ func (r *Replica) deliverySet(key core.Key, rec record, out *core.Out) (set vers
 // RemoveHint removes n from the key's hint when n has durably stored set. It reports
 // whether there is no hint for n any more. If the hint has changed meanwhile, n still
 // lacks a part of it, and the hint stays (scenario stale-hint-ack).
-func (r *Replica) RemoveHint(key core.Key, n id.Node, set version.Siblings, out *core.Out) bool {
+func (r *Replica) RemoveHint(key kvstore.Key, n id.Node, set version.Siblings, out *core.Out) bool {
 	before, ok := r.storedHint(key, n, set, out)
 	if ok && before.owners != nil {
 		invariant.Require(set.Clock.Dominates(before.set.Clock), "a hint is removed only if the acknowledged set covers its clock")
@@ -444,7 +445,7 @@ func (r *Replica) RemoveHint(key core.Key, n id.Node, set version.Siblings, out 
 // PassedOn notes that a fallback has durably stored set as a hint for n. A marker for n is
 // removed then. Siblings stay until n has them: the fallback may have given this node the
 // same ones, and both would remove them. It returns false if the hint has changed meanwhile.
-func (r *Replica) PassedOn(key core.Key, n id.Node, set version.Siblings, out *core.Out) bool {
+func (r *Replica) PassedOn(key kvstore.Key, n id.Node, set version.Siblings, out *core.Out) bool {
 	before, ok := r.storedHint(key, n, set, out)
 	if ok && before.owners != nil {
 		r.reduceHint(key, before, n, func(o *core.HintOwner) { o.Since = 0 }, out)
@@ -454,7 +455,7 @@ func (r *Replica) PassedOn(key core.Key, n id.Node, set version.Siblings, out *c
 
 // storedHint returns the key's hint record if another node that has durably stored set has
 // all that n lacks. The record is empty if there is no hint for n.
-func (r *Replica) storedHint(key core.Key, n id.Node, set version.Siblings, out *core.Out) (rec record, ok bool) {
+func (r *Replica) storedHint(key kvstore.Key, n id.Node, set version.Siblings, out *core.Out) (rec record, ok bool) {
 	rec, _, ok = r.getHint(key, out)
 	if !ok {
 		return record{}, false
@@ -473,7 +474,7 @@ func (r *Replica) storedHint(key core.Key, n id.Node, set version.Siblings, out 
 
 // ExpireMarkers removes the key's markers that have reached the given age. Their owners
 // may still lack writes, so anti-entropy compares the partition first.
-func (r *Replica) ExpireMarkers(now core.Now, age time.Duration, key core.Key, out *core.Out) {
+func (r *Replica) ExpireMarkers(now core.Now, age time.Duration, key kvstore.Key, out *core.Out) {
 	rec, _, ok := r.getHint(key, out)
 	if !ok {
 		return
@@ -498,7 +499,7 @@ func (r *Replica) ExpireMarkers(now core.Now, age time.Duration, key core.Key, o
 
 // reduceHint removes data or a marker of owner n from a hint. The smaller hint always
 // has space. It stays as it is if a damaged tally names too many other owners.
-func (r *Replica) reduceHint(key core.Key, before record, n id.Node, change func(o *core.HintOwner), out *core.Out) {
+func (r *Replica) reduceHint(key kvstore.Key, before record, n id.Node, change func(o *core.HintOwner), out *core.Out) {
 	// All owners share one record, whose set stays while another owner needs it. If the set went with one owner, the
 	// others would not get it, and the record's actor would lose its counter and mint a dot again.
 	after := before
@@ -560,24 +561,24 @@ func (r *Replica) repeatHintWrite(w core.LocalWrite, before, after record, minte
 // beginning with the key at, or with the first one if at is zero. next is the key at
 // which to continue, or zero at the end. The limit applies to the sets to deliver, of
 // which the last one may exceed it.
-func (r *Replica) HintChunk(first, last ring.Position, at core.Key, limit core.Limit, out *core.Out) (items []core.HintItem, next core.Key) {
-	from, to := core.HintRange(first, last)
+func (r *Replica) HintChunk(first, last ring.Position, at kvstore.Key, limit kvstore.Limit, out *core.Out) (items []core.HintItem, next kvstore.Key) {
+	from, to := kvstore.HintRange(first, last)
 	if !at.IsZero() {
 		from = at.Hint()
 	}
 	found, more, _, ok := r.scan(from, to, limit, out)
 	if !ok {
-		return nil, core.Key{}
+		return nil, kvstore.Key{}
 	}
 	size := 0
 	for _, e := range found {
-		key := core.KeyAt(e.key)
+		key := kvstore.KeyAt(e.key)
 		if len(items) > 0 && size >= limit.Bytes {
 			return items, key
 		}
 		set, ok := r.deliverySet(key, e.record, out)
 		if !ok {
-			return nil, core.Key{}
+			return nil, kvstore.Key{}
 		}
 		items = append(items, core.HintItem{Key: key, Owners: e.record.owners, Set: set})
 		size += set.Size()
@@ -586,7 +587,7 @@ func (r *Replica) HintChunk(first, last ring.Position, at core.Key, limit core.L
 		if at.IsZero() {
 			r.checkTally(first, last, len(found), out)
 		}
-		return items, core.Key{}
+		return items, kvstore.Key{}
 	}
-	return items, core.KeyAt(more)
+	return items, kvstore.KeyAt(more)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -78,7 +79,7 @@ func (h *harness) onlyHint() core.HintItem {
 
 func (h *harness) allHints() []core.HintItem {
 	h.t.Helper()
-	items, next := h.HintChunk(0, ^ring.Position(0), core.Key{}, core.Limit{Keys: 1000, Bytes: 1 << 20}, &h.out)
+	items, next := h.HintChunk(0, ^ring.Position(0), kvstore.Key{}, kvstore.Limit{Keys: 1000, Bytes: 1 << 20}, &h.out)
 	if !next.IsZero() || h.out.Failed != nil {
 		h.t.Fatalf("the chunk is not the last one, error %v", h.out.Failed)
 	}
@@ -399,7 +400,7 @@ func (h *harness) requireEqual(t *rapid.T, model hintModel) {
 
 func TestDamagedTallyStopsTheNode(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
-	h.store.Commit([]core.Write{{Key: core.HintTallyKey(3), Value: []byte("nonsense")}})
+	h.store.Commit([]kvstore.Write{{Key: kvstore.HintTallyKey(3), Value: []byte("nonsense")}})
 	h.Replica = New(Config{Self: "f", Start: 2, Shard: 0, Shards: 1}, h.store)
 	h.OpenHints(hintPartitions, &h.out)
 	if h.out.Failed == nil {
@@ -430,10 +431,10 @@ func TestHintChunksSkipRemovedHints(t *testing.T) {
 	for _, item := range keys[:15] {
 		h.RemoveHint(item.Key, "b", item.Set, &h.out)
 	}
-	var at core.Key
+	var at kvstore.Key
 	seen := 0
 	for chunks := 0; ; chunks++ {
-		items, next := h.HintChunk(0, ^ring.Position(0), at, core.Limit{Keys: 4, Bytes: 1 << 20}, &h.out)
+		items, next := h.HintChunk(0, ^ring.Position(0), at, kvstore.Limit{Keys: 4, Bytes: 1 << 20}, &h.out)
 		seen += len(items)
 		if at = next; at.IsZero() {
 			break
@@ -456,11 +457,11 @@ func TestHintChunkLimitIncludesReplicas(t *testing.T) {
 		h.put(key, strings.Repeat("v", 1000), version.Clock{})
 		h.Mark(core.Now{Wall: 7}, newKey(key), []id.Node{"b"}, &h.out)
 	}
-	var at core.Key
+	var at kvstore.Key
 	seen, chunks := 0, 0
 	for ok := true; ok; ok = !at.IsZero() {
 		var items []core.HintItem
-		items, at = h.HintChunk(0, ^ring.Position(0), at, core.Limit{Keys: 100, Bytes: 1500}, &h.out)
+		items, at = h.HintChunk(0, ^ring.Position(0), at, kvstore.Limit{Keys: 100, Bytes: 1500}, &h.out)
 		if len(items) > 2 {
 			t.Errorf("a chunk has %d sets of 1000 bytes, and the limit is 1500 bytes", len(items))
 		}

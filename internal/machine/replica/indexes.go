@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -147,12 +148,12 @@ func (l *largeKeys) dropIndex(dataKey []byte) {
 
 // Open is Read for a request that needs only some fields. For a large set or map it returns the index instead of the set. That is
 // valid until the next call.
-func (r *Replica) Open(key core.Key, out *core.Out) (index *types.Index, set version.Siblings, batch uint64) {
+func (r *Replica) Open(key kvstore.Key, out *core.Out) (index *types.Index, set version.Siblings, batch uint64) {
 	return indexOrSet(r.open(key, indexAlways, out))
 }
 
 // OpenIfRoom is Open, but may return the set if a new index would evict another one.
-func (r *Replica) OpenIfRoom(key core.Key, out *core.Out) (index *types.Index, set version.Siblings, batch uint64) {
+func (r *Replica) OpenIfRoom(key kvstore.Key, out *core.Out) (index *types.Index, set version.Siblings, batch uint64) {
 	return indexOrSet(r.open(key, indexIfRoom, out))
 }
 
@@ -171,7 +172,7 @@ const (
 	indexIfRoom
 )
 
-func (r *Replica) open(key core.Key, when indexing, out *core.Out) (_ *largeKey, set version.Siblings, batch uint64) {
+func (r *Replica) open(key kvstore.Key, when indexing, out *core.Out) (_ *largeKey, set version.Siblings, batch uint64) {
 	large := r.store.large
 	k := large.byKey[string(key.Data())]
 	if k != nil && k.indexed != nil {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -29,7 +30,7 @@ func StoredTally(value []byte) (records, bytes uint64, err error) {
 // InspectHint returns the hint record of a key for status output, or nil, and the batch
 // that makes it durable. Unlike the set of HintChunk, its set does not include this
 // node's replica.
-func (r *Replica) InspectHint(key core.Key, out *core.Out) (hint *core.HintItem, batch uint64) {
+func (r *Replica) InspectHint(key kvstore.Key, out *core.Out) (hint *core.HintItem, batch uint64) {
 	rec, batch, ok := r.getHint(key, out)
 	if !ok || len(rec.owners) == 0 {
 		return nil, batch

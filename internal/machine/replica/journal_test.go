@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -44,7 +45,7 @@ func (h *treeHarness) startAgain(t *testing.T) core.TreeReport {
 // journalKeys returns the store keys of the journal, in their order.
 func (h *treeHarness) journalKeys() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(h.log.pairs)), func(k string) bool {
-		_, ok := core.ParseJournalKey([]byte(k))
+		_, ok := kvstore.ParseJournalKey([]byte(k))
 		return !ok
 	})
 }
@@ -75,7 +76,7 @@ func TestOlderProgramInvalidatesTheCheckpointsThatItWritesTo(t *testing.T) {
 	h.overwrite(h.keys(), 50)
 	// It knows nothing of checkpoints, but removes the record of the tree with its first write.
 	key := newKey(h.keys()[0])
-	h.log.commit([]core.Write{{Key: core.TreeKey(h.layout.At(key.Position())), Delete: true}, {Key: key.Data(), Delete: true}})
+	h.log.commit([]kvstore.Write{{Key: kvstore.TreeKey(h.layout.At(key.Position())), Delete: true}, {Key: key.Data(), Delete: true}})
 	if r := h.startAgain(t); r.Built != 1 || r.Loaded != 3 {
 		t.Errorf("%+v", r)
 	}

@@ -1,8 +1,8 @@
 package replica
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
-func newKey[T string | []byte](name T) core.Key { return coretest.Key(hintPartitions, name) }
+func newKey[T string | []byte](name T) kvstore.Key { return coretest.Key(hintPartitions, name) }

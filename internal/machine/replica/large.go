@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -93,7 +94,7 @@ func (r *Replica) checkExcerpt(k *largeKey, before, after record, w core.LocalWr
 }
 
 // Summarize returns the summary of a large key for a node that has this clock. For other keys it is Read.
-func (r *Replica) Summarize(key core.Key, since version.Clock, out *core.Out) (s *version.Summary, set version.Siblings, batch uint64) {
+func (r *Replica) Summarize(key kvstore.Key, since version.Clock, out *core.Out) (s *version.Summary, set version.Siblings, batch uint64) {
 	k, set, batch := r.open(key, indexAlways, out)
 	if k == nil {
 		return nil, set, batch
@@ -102,7 +103,7 @@ func (r *Replica) Summarize(key core.Key, since version.Clock, out *core.Out) (s
 }
 
 // MergeSummary is Apply for the summary of a set. It returns the merged set, or nil if it needs the whole set instead.
-func (r *Replica) MergeSummary(key core.Key, s *version.Summary, out *core.Out) (merged *core.LazySet, batch uint64) {
+func (r *Replica) MergeSummary(key kvstore.Key, s *version.Summary, out *core.Out) (merged *core.LazySet, batch uint64) {
 	k, _, batch := r.open(key, indexAlways, out)
 	if k == nil {
 		return nil, 0
@@ -125,7 +126,7 @@ func (r *Replica) MergeSummary(key core.Key, s *version.Summary, out *core.Out) 
 }
 
 // reserveChange reports whether there is space for a change, and counts it. Most engines write the whole record, once for each batch.
-func (r *Replica) reserveChange(key core.Key, k *largeKey, bytes int) bool {
+func (r *Replica) reserveChange(key kvstore.Key, k *largeKey, bytes int) bool {
 	if r.store.cache.batchOf(key.Data()) != r.store.batch {
 		bytes += k.whole.Size
 	}
@@ -133,7 +134,7 @@ func (r *Replica) reserveChange(key core.Key, k *largeKey, bytes int) bool {
 }
 
 // putChange is put for a change of a large key. It returns the new set.
-func (r *Replica) putChange(key core.Key, k *largeKey, c *version.Change, clock version.Clock, epoch version.Epoch, out *core.Out) *core.LazySet {
+func (r *Replica) putChange(key kvstore.Key, k *largeKey, c *version.Change, clock version.Clock, epoch version.Epoch, out *core.Out) *core.LazySet {
 	invariant.Require(k.index.Set().Fits(c, clock), "a change of a large key follows its present state")
 	if k.head.hash.IsZero() {
 		k.head.hash = r.hashLarge(key, k)
@@ -164,7 +165,7 @@ func (r *Replica) putChange(key core.Key, k *largeKey, c *version.Change, clock 
 }
 
 // hashLarge is hash for an index. It reads about 4 bytes for each version, which takes a few microseconds.
-func (r *Replica) hashLarge(key core.Key, k *largeKey) merkle.Hash {
+func (r *Replica) hashLarge(key kvstore.Key, k *largeKey) merkle.Hash {
 	r.scratch = append(k.index.Set().AppendIdentity(r.scratch[:0]), key.Bytes()...)
 	return merkle.HashOf(r.scratch)
 }

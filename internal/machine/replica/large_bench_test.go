@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -62,7 +63,7 @@ func (k *benchKey) fill(b *testing.B) {
 	for i, node := range []id.Node{"a", "b", "c"}[:k.writers] {
 		r := largeReplica(b, node, record{set: k.set}, false)
 		mustWrite(b, r, k.update(byte(i+1), types.MaxFields), new(core.Out))
-		rec, _, _, _ := r.load(core.NewKey("k").Data(), new(core.Out))
+		rec, _, _, _ := r.load(kvstore.NewKey("k").Data(), new(core.Out))
 		if k.set = rec.set; i == 0 {
 			k.epoch = rec.epoch
 		}
@@ -81,7 +82,7 @@ func (k *benchKey) update(writeID byte, n int) core.LocalWrite {
 }
 
 func (k *benchKey) write(w version.Write) core.LocalWrite {
-	return core.LocalWrite{Key: core.NewKey("k"), Overwrite: true, Context: k.set.Clock, Known: k.set, Wall: 1, Write: w}
+	return core.LocalWrite{Key: kvstore.NewKey("k"), Overwrite: true, Context: k.set.Clock, Known: k.set, Wall: 1, Write: w}
 }
 
 // restore returns the write that restores the key from a backup, which has one version for each field.
@@ -92,11 +93,11 @@ func (k *benchKey) restore() core.LocalWrite {
 		binary.BigEndian.PutUint64(w.ID[8:], uint64(i+1))
 		writes = append(writes, w)
 	}
-	return core.LocalWrite{Key: core.NewKey("k"), Wall: 1, Write: writes[0], More: writes[1:]}
+	return core.LocalWrite{Key: kvstore.NewKey("k"), Wall: 1, Write: writes[0], More: writes[1:]}
 }
 
 func (k *benchKey) steps(b *testing.B) []largeStep {
-	key, full := core.NewKey("k"), record{epoch: k.epoch, set: k.set}
+	key, full := kvstore.NewKey("k"), record{epoch: k.epoch, set: k.set}
 	write := func(w core.LocalWrite) func(*Replica, *core.Out) {
 		return func(r *Replica, out *core.Out) { mustWrite(b, r, w, out) }
 	}
@@ -185,13 +186,13 @@ func largeReplica(b *testing.B, self id.Node, stored record, cold bool) *Replica
 	r := New(Config{Self: self, Start: 1, Shards: 1, CacheBytes: 1 << 40, MaxHintBytes: 64 << 20}, store)
 	r.SetView(&core.View{Self: self, Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseCopy}})
 	r.OpenHints(1, out)
-	for r.BuildTrees(core.Limit{Keys: 1000, Bytes: 1 << 20}, out) > 0 {
+	for r.BuildTrees(kvstore.Limit{Keys: 1000, Bytes: 1 << 20}, out) > 0 {
 	}
-	switch key := core.NewKey("k").Data(); {
+	switch key := kvstore.NewKey("k").Data(); {
 	case stored.set.IsEmpty():
 	case cold:
 		value, _ := stored.encode()
-		store.Commit([]core.Write{{Key: key, Value: value}})
+		store.Commit([]kvstore.Write{{Key: key, Value: value}})
 	default:
 		r.put(key, record{}, stored, out)
 		r.Durable(r.EndBatch())

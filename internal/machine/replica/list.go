@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -17,21 +18,21 @@ func (r *Replica) List(first, last ring.Position, m *core.List, out *core.Out) (
 	if m.Collections {
 		return r.listCollections(r.hints.partitionAt(first), m, out)
 	}
-	from, to := core.DataRange(first, last)
-	storeKey := core.Key.Data
+	from, to := kvstore.DataRange(first, last)
+	storeKey := kvstore.Key.Data
 	if m.Hints {
 		if _, found := r.hints.find(r.hints.partitionAt(first)); !found {
 			return core.Page{Done: true}, 0
 		}
-		from, to = core.HintRange(first, last)
-		storeKey = core.Key.Hint
+		from, to = kvstore.HintRange(first, last)
+		storeKey = kvstore.Key.Hint
 	}
 	if !m.After.IsZero() {
 		from = append(slices.Clip(storeKey(m.After)), 0)
 	}
 	found, done, batch := r.scanSome(from, to, m.ScanLimit(), out)
 	if len(found) > 0 {
-		page.Items, page.Through = listed(found, &m.ListOptions), core.KeyAt(found[len(found)-1].key)
+		page.Items, page.Through = listed(found, &m.ListOptions), kvstore.KeyAt(found[len(found)-1].key)
 	}
 	page.Done = done
 	return page, batch
@@ -42,13 +43,13 @@ func listed(found []keyedRecord, o *core.ListOptions) []core.Item {
 	items := make([]core.Item, 0, len(found))
 	for i := range found {
 		set := found[i].record.set
-		if set.IsEmpty() || !bytes.HasPrefix(core.ClientKey(found[i].key), o.Prefix) {
+		if set.IsEmpty() || !bytes.HasPrefix(kvstore.ClientKey(found[i].key), o.Prefix) {
 			continue // a marker has no siblings
 		}
 		if !o.Data {
 			set = set.Shape()
 		}
-		items = append(items, core.Item{Key: core.KeyAt(found[i].key), Set: set})
+		items = append(items, core.Item{Key: kvstore.KeyAt(found[i].key), Set: set})
 	}
 	return items
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -15,7 +16,7 @@ import (
 // listed lists a partition in pages of this many keys.
 func (h *harness) listed(p ring.Partition, keys int, m core.List) (items []core.Item, batch uint64) {
 	h.t.Helper()
-	m.Limit = core.Limit{Keys: keys, Bytes: core.MaxListBytes}
+	m.Limit = kvstore.Limit{Keys: keys, Bytes: core.MaxListBytes}
 	first, last := h.hints.span(p)
 	for {
 		page, f := h.List(first, last, &m, &h.out)
@@ -33,7 +34,7 @@ func (h *harness) listed(p ring.Partition, keys int, m core.List) (items []core.
 func TestList(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	p := h.hints.partitionOf(newKey("a"))
-	var replicas, hints []core.Key // in p
+	var replicas, hints []kvstore.Key // in p
 	for i := range 1000 {
 		key := newKey(fmt.Sprint([]string{"a", "b"}[i%2], i))
 		h.Apply(key, setOf("n", "value"), &h.out)
@@ -48,8 +49,8 @@ func TestList(t *testing.T) {
 			h.Mark(core.Now{Wall: 1}, key, []id.Node{"o"}, &h.out)
 		}
 	}
-	slices.SortFunc(replicas, core.Key.Compare)
-	slices.SortFunc(hints, core.Key.Compare)
+	slices.SortFunc(replicas, kvstore.Key.Compare)
+	slices.SortFunc(hints, kvstore.Key.Compare)
 	if _, batch := h.listed(p, 10, core.List{}); batch == 0 {
 		t.Error("writes that are not durable are listed at once")
 	}
@@ -59,7 +60,7 @@ func TestList(t *testing.T) {
 	}
 	replicas = slices.Delete(replicas, 3, 9)
 
-	var some []core.Key
+	var some []kvstore.Key
 	for _, key := range replicas {
 		if strings.HasPrefix(key.String(), "a") {
 			some = append(some, key)
@@ -68,7 +69,7 @@ func TestList(t *testing.T) {
 	for _, keys := range []int{1, 3, 1000} {
 		for _, c := range []struct {
 			m    core.List
-			want []core.Key
+			want []kvstore.Key
 			data string
 		}{
 			{core.List{}, replicas, ""},
@@ -77,14 +78,14 @@ func TestList(t *testing.T) {
 			{core.List{Hints: true}, hints, ""},
 		} {
 			items, _ := h.listed(p, keys, c.m)
-			var got []core.Key
+			var got []kvstore.Key
 			for _, it := range items {
 				got = append(got, it.Key)
 				if v := it.Set.Versions; len(v) != 1 || string(v[0].Data) != c.data {
 					t.Errorf("%+v: %s has %v", c.m, it.Key, it.Set)
 				}
 			}
-			if !slices.EqualFunc(got, c.want, core.Key.Equal) {
+			if !slices.EqualFunc(got, c.want, kvstore.Key.Equal) {
 				t.Errorf("%+v in pages of %d: %d keys; want %d", c.m, keys, len(got), len(c.want))
 			}
 		}

@@ -3,7 +3,7 @@ package replica
 import (
 	"bytes"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // missingSlots is more than the number of new keys that a busy shard has read and not yet written.
@@ -13,7 +13,7 @@ const missingSlots = 1024
 // second lookup. A key takes the place of an earlier one with the same slot.
 type missingKeys [missingSlots][]byte
 
-func (m *missingKeys) slotOf(key []byte) *[]byte { return &m[core.DataPosition(key)%missingSlots] }
+func (m *missingKeys) slotOf(key []byte) *[]byte { return &m[kvstore.DataPosition(key)%missingSlots] }
 
 func (m *missingKeys) has(key []byte) bool { return bytes.Equal(*m.slotOf(key), key) }
 

@@ -6,13 +6,14 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // overlay shows the store with all pending writes, which are not durable yet. For each
 // key it knows the batch that makes the newest state durable.
 type overlay struct {
-	base  core.Store
+	base  kvstore.Store
 	watch Watcher // may be nil
 	// batch is the number of the batch that will contain the next write.
 	batch   uint64
@@ -31,7 +32,7 @@ type pendingWrite struct {
 	before version.Clock
 }
 
-func newOverlay(base core.Store, c Config) overlay {
+func newOverlay(base kvstore.Store, c Config) overlay {
 	return overlay{base: base, large: newLargeKeys(c), watch: c.Watch, batch: 1, cache: newCache(c.CacheBytes, c.PackedBytes, c.Shards)}
 }
 
@@ -49,7 +50,7 @@ func (o *overlay) get(key []byte) (r record, found bool, batch uint64, err error
 		return record{}, false, 0, nil
 	}
 	b, err := o.base.Get(key)
-	if err == core.ErrNotFound { //nolint:errorlint // the port's contract: engines return it as it is, and this is the hot path
+	if err == kvstore.ErrNotFound { //nolint:errorlint // the port's contract: engines return it as it is, and this is the hot path
 		if o.cache.limit > 0 {
 			o.missing.add(key)
 		}
@@ -88,12 +89,12 @@ func (o *overlay) put(key []byte, r record, out *core.Out) {
 // putEncoded stores a record that is already encoded. r and value must be the results
 // of record.encode.
 func (o *overlay) putEncoded(key []byte, r record, value []byte, out *core.Out) {
-	out.Writes = append(out.Writes, core.Write{Key: key, Value: value})
+	out.Writes = append(out.Writes, kvstore.Write{Key: key, Value: value})
 	o.track(key, cacheEntry{record: r, value: value, batch: o.batch})
 }
 
 func (o *overlay) remove(key []byte, out *core.Out) {
-	out.Writes = append(out.Writes, core.Write{Key: key, Delete: true})
+	out.Writes = append(out.Writes, kvstore.Write{Key: key, Delete: true})
 	o.track(key, cacheEntry{deleted: true, batch: o.batch})
 }
 
@@ -103,7 +104,7 @@ func (o *overlay) track(key []byte, w cacheEntry) {
 		o.large.dropIndex(key)
 	}
 	if o.watch != nil {
-		at, set := core.DataPosition(key), w.record.set
+		at, set := kvstore.DataPosition(key), w.record.set
 		if w.record.isExcerpt && o.watch.NeedsWhole(at) {
 			set = o.large.find(key).index.Set().Siblings()
 		}
@@ -151,7 +152,7 @@ type keyedRecord struct {
 // scan returns the records of [from, to) in key order, including pending writes. next
 // is the key at which to continue, or nil at the end. batch is the batch that makes all
 // of this durable.
-func (o *overlay) scan(from, to []byte, limit core.Limit) (found []keyedRecord, next []byte, batch uint64, err error) {
+func (o *overlay) scan(from, to []byte, limit kvstore.Limit) (found []keyedRecord, next []byte, batch uint64, err error) {
 	invariant.Require(!o.sealed, "no records are scanned between an ingest and the end of its batch")
 	var stored []keyedRecord
 	var malformed error
@@ -185,7 +186,7 @@ func (o *overlay) scan(from, to []byte, limit core.Limit) (found []keyedRecord, 
 }
 
 // decodeScanned decodes a record of a scan. It is empty if the limit does not ask for it, and has no data if the value is borrowed.
-func decodeScanned(key, value []byte, limit *core.Limit) (e keyedRecord, err error) {
+func decodeScanned(key, value []byte, limit *kvstore.Limit) (e keyedRecord, err error) {
 	e.key = key
 	if !limit.Only.Matches(key) {
 		return e, nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -28,10 +29,10 @@ func (r *Replica) cachedTrees(missing func(key []byte)) *rowTrees {
 }
 
 // PrefetchRange returns what a list of the first rows in a range needs.
-func (r *Replica) PrefetchRange(of core.RowRange, most int) core.Prefetch {
+func (r *Replica) PrefetchRange(of kvstore.RowRange, most int) core.Prefetch {
 	p := r.hints.partitionAt(of.Collection.Position())
 	rows, err := r.cachedTrees(func([]byte) {}).firstRows(p, &of, false, most)
-	if rows = slices.DeleteFunc(rows, func(row core.Key) bool { return r.store.cache.has(row.Data()) }); len(rows) == 0 && err == nil {
+	if rows = slices.DeleteFunc(rows, func(row kvstore.Key) bool { return r.store.cache.has(row.Data()) }); len(rows) == 0 && err == nil {
 		return nil
 	}
 	return func(store core.Reader) {
@@ -55,7 +56,7 @@ func (r *Replica) PrefetchFollow(m *core.Follow) core.Prefetch {
 }
 
 // PrefetchKey returns what a read or a write of a key needs.
-func (r *Replica) PrefetchKey(key core.Key, writes bool) core.Prefetch {
+func (r *Replica) PrefetchKey(key kvstore.Key, writes bool) core.Prefetch {
 	if r.isCached(key.Data()) {
 		return nil
 	}
@@ -64,16 +65,16 @@ func (r *Replica) PrefetchKey(key core.Key, writes bool) core.Prefetch {
 		pages = r.prefetchPages(key)
 	}
 	return func(store core.Reader) {
-		if _, err := store.Get(key.Data()); pages != nil && errors.Is(err, core.ErrNotFound) {
+		if _, err := store.Get(key.Data()); pages != nil && errors.Is(err, kvstore.ErrNotFound) {
 			pages(store)
 		}
 	}
 }
 
 // prefetchPages returns what adding a row to the index needs.
-func (r *Replica) prefetchPages(row core.Key) core.Prefetch {
+func (r *Replica) prefetchPages(row kvstore.Key) core.Prefetch {
 	name, entry := pageName{r.hints.partitionAt(row.Position()), rootPage}, entryOf(row.Data())
-	cached := r.cachedTrees(func(key []byte) { _, _, name.number, _ = core.ParseRowIndexKey(key) })
+	cached := r.cachedTrees(func(key []byte) { _, _, name.number, _ = kvstore.ParseRowIndexKey(key) })
 	if _, _, err := cached.find(name, entry); err == nil {
 		return nil
 	}
@@ -83,7 +84,7 @@ func (r *Replica) prefetchPages(row core.Key) core.Prefetch {
 }
 
 // PrefetchHint returns what a read or a write of a key's hint or marker needs.
-func (r *Replica) PrefetchHint(key core.Key) core.Prefetch {
+func (r *Replica) PrefetchHint(key kvstore.Key) core.Prefetch {
 	if !r.hints.mayHave(key) || r.isCached(key.Hint()) {
 		return nil
 	}
@@ -91,7 +92,7 @@ func (r *Replica) PrefetchHint(key core.Key) core.Prefetch {
 }
 
 // PrefetchKeys returns what reading the replicas and hints of some keys needs, up to about a size.
-func (r *Replica) PrefetchKeys(keys []core.Key, maxBytes int) core.Prefetch {
+func (r *Replica) PrefetchKeys(keys []kvstore.Key, maxBytes int) core.Prefetch {
 	var storeKeys [][]byte
 	for _, key := range keys {
 		storeKeys = append(storeKeys, key.Data())
@@ -106,9 +107,9 @@ func (r *Replica) PrefetchKeys(keys []core.Key, maxBytes int) core.Prefetch {
 }
 
 // PrefetchChunk returns what Chunk needs for a partition.
-func (r *Replica) PrefetchChunk(p ring.Partition, after core.Key, limit core.Limit) core.Prefetch {
-	from, to := core.DataRange(r.hints.span(p))
-	return core.PrefetchScan(core.StartAfter(from, after.Data()), to, limit)
+func (r *Replica) PrefetchChunk(p ring.Partition, after kvstore.Key, limit kvstore.Limit) core.Prefetch {
+	from, to := kvstore.DataRange(r.hints.span(p))
+	return core.PrefetchScan(kvstore.StartAfter(from, after.Data()), to, limit)
 }
 
 // PrefetchList returns what List needs for a partition.
@@ -128,7 +129,7 @@ func (r *Replica) PrefetchList(p ring.Partition, m *core.List) core.Prefetch {
 }
 
 // prefetchCollections returns what listCollections needs.
-func prefetchCollections(p ring.Partition, prefix string, after core.Key, limit core.Limit) core.Prefetch {
+func prefetchCollections(p ring.Partition, prefix string, after kvstore.Key, limit kvstore.Limit) core.Prefetch {
 	return func(store core.Reader) {
 		search := collectionSearch{&rowTrees{get: store.Get, cache: new(pageCache)}, p, replicaEntry, prefix}
 		var keys [][]byte
@@ -141,19 +142,19 @@ func prefetchCollections(p ring.Partition, prefix string, after core.Key, limit 
 }
 
 // scanRanges returns the first keys of some ranges that share a limit.
-func scanRanges(store core.Reader, ranges []core.KeyRange, limit core.Limit) (keys [][]byte) {
+func scanRanges(store core.Reader, ranges []kvstore.KeyRange, limit kvstore.Limit) (keys [][]byte) {
 	core.ScanRanges(store, ranges, limit, func(key []byte) { keys = append(keys, key) })
 	return keys
 }
 
 // PrefetchHints returns what HintChunk needs for some partitions. The first one begins at a key, unless that is zero.
-func (r *Replica) PrefetchHints(partitions []ring.Partition, at core.Key, limit core.Limit) core.Prefetch {
+func (r *Replica) PrefetchHints(partitions []ring.Partition, at kvstore.Key, limit kvstore.Limit) core.Prefetch {
 	if len(partitions) == 0 {
 		return nil
 	}
-	ranges := make([]core.KeyRange, len(partitions))
+	ranges := make([]kvstore.KeyRange, len(partitions))
 	for i, p := range partitions {
-		ranges[i].From, ranges[i].To = core.HintRange(r.hints.span(p))
+		ranges[i].From, ranges[i].To = kvstore.HintRange(r.hints.span(p))
 	}
 	if !at.IsZero() && r.hints.partitionOf(at) == partitions[0] {
 		ranges[0].From = at.Hint()
@@ -161,28 +162,28 @@ func (r *Replica) PrefetchHints(partitions []ring.Partition, at core.Key, limit 
 	return func(store core.Reader) {
 		keys := scanRanges(store, ranges, limit)
 		for i, hint := range keys {
-			keys[i] = core.KeyAt(hint).Data() // a marker's data is in the replica
+			keys[i] = kvstore.KeyAt(hint).Data() // a marker's data is in the replica
 		}
 		store.GetAll(keys, 2*limit.Bytes) // the step counts only the sets, which are smaller than their records
 	}
 }
 
 // PrefetchBuckets returns what Bucket needs for some spans.
-func (r *Replica) PrefetchBuckets(p ring.Partition, spans []merkle.Span, after core.Key, limit core.Limit) core.Prefetch {
+func (r *Replica) PrefetchBuckets(p ring.Partition, spans []merkle.Span, after kvstore.Key, limit kvstore.Limit) core.Prefetch {
 	first, last := r.trees.Span(p)
-	var ranges []core.KeyRange
+	var ranges []kvstore.KeyRange
 	for _, span := range spans {
 		a, b := span.Positions(uint64(first), uint64(last))
-		from, to := core.DataRange(ring.Position(a), ring.Position(b))
-		if from = core.StartAfter(from, after.Data()); string(from) < string(to) {
-			ranges = append(ranges, core.KeyRange{From: from, To: to})
+		from, to := kvstore.DataRange(ring.Position(a), ring.Position(b))
+		if from = kvstore.StartAfter(from, after.Data()); string(from) < string(to) {
+			ranges = append(ranges, kvstore.KeyRange{From: from, To: to})
 		}
 	}
 	return core.PrefetchRanges(ranges, limit)
 }
 
 // PrefetchTrees returns what BuildTrees needs.
-func (r *Replica) PrefetchTrees(limit core.Limit) core.Prefetch { return r.trees.Prefetch(limit) }
+func (r *Replica) PrefetchTrees(limit kvstore.Limit) core.Prefetch { return r.trees.Prefetch(limit) }
 
 // PrefetchCopies returns what StoreCopies needs.
 func (r *Replica) PrefetchCopies(copies []core.Copy) core.Prefetch {
@@ -190,5 +191,5 @@ func (r *Replica) PrefetchCopies(copies []core.Copy) core.Prefetch {
 		return nil
 	}
 	end := append(slices.Clip(copies[len(copies)-1].Key.Data()), 0)
-	return core.PrefetchScan(copies[0].Key.Data(), end, core.Limit{Keys: maxOwnKeys, Bytes: maxOwnBytes})
+	return core.PrefetchScan(copies[0].Key.Data(), end, kvstore.Limit{Keys: maxOwnKeys, Bytes: maxOwnBytes})
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -13,7 +14,7 @@ import (
 // recordsOfEntries returns the store keys of the records that some entries of the due index name.
 func recordsOfEntries(entries [][]byte) (keys [][]byte) {
 	for _, entry := range entries {
-		if _, _, _, storeKey, ok := core.ParseDueKey(entry); ok {
+		if _, _, _, storeKey, ok := kvstore.ParseDueKey(entry); ok {
 			keys = append(keys, storeKey)
 		}
 	}
@@ -21,9 +22,9 @@ func recordsOfEntries(entries [][]byte) (keys [][]byte) {
 }
 
 // PrefetchDue returns what DueEntries needs, and DueSet for each of these entries.
-func (*Replica) PrefetchDue(from, to []byte, limit core.Limit) core.Prefetch {
+func (*Replica) PrefetchDue(from, to []byte, limit kvstore.Limit) core.Prefetch {
 	return func(store core.Reader) {
-		store.GetAll(recordsOfEntries(scanRanges(store, []core.KeyRange{{From: from, To: to}}, limit)), 2*limit.Bytes)
+		store.GetAll(recordsOfEntries(scanRanges(store, []kvstore.KeyRange{{From: from, To: to}}, limit)), 2*limit.Bytes)
 	}
 }
 
@@ -33,7 +34,7 @@ func (r *Replica) duePartition(i int) ring.Partition {
 }
 
 // PrefetchExpired returns what DropExpired needs.
-func (r *Replica) PrefetchExpired(until int64, limit core.Limit) core.Prefetch {
+func (r *Replica) PrefetchExpired(until int64, limit kvstore.Limit) core.Prefetch {
 	expiries := r.due.expiries
 	var order []int
 	for i, at := range expiries {
@@ -42,19 +43,19 @@ func (r *Replica) PrefetchExpired(until int64, limit core.Limit) core.Prefetch {
 		}
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(expiries[a], expiries[b]) })
-	var expired, later []core.KeyRange
+	var expired, later []kvstore.KeyRange
 	for _, i := range order[:min(len(order), maxDueScans)] {
-		from, to := core.DueRange(r.duePartition(i), core.DueDrop, expiries[i], until)
-		_, end := core.DueRange(r.duePartition(i), core.DueDrop, 0, never-1)
-		expired = append(expired, core.KeyRange{From: from, To: to})
-		later = append(later, core.KeyRange{From: to, To: end})
+		from, to := kvstore.DueRange(r.duePartition(i), kvstore.DueDrop, expiries[i], until)
+		_, end := kvstore.DueRange(r.duePartition(i), kvstore.DueDrop, 0, never-1)
+		expired = append(expired, kvstore.KeyRange{From: from, To: to})
+		later = append(later, kvstore.KeyRange{From: to, To: end})
 	}
 	return func(store core.Reader) {
 		var keys [][]byte
 		for i := 0; i < len(expired) && len(keys) < limit.Keys; i++ {
-			entries := scanRanges(store, expired[i:i+1], core.Limit{Keys: limit.Keys - len(keys), Bytes: limit.Bytes})
+			entries := scanRanges(store, expired[i:i+1], kvstore.Limit{Keys: limit.Keys - len(keys), Bytes: limit.Bytes})
 			if len(entries) <= 1 { // as in scanExpiries
-				scanRanges(store, later[i:i+1], core.Limit{Keys: 1, Bytes: limit.Bytes})
+				scanRanges(store, later[i:i+1], kvstore.Limit{Keys: 1, Bytes: limit.Bytes})
 			}
 			keys = append(keys, recordsOfEntries(entries)...)
 		}
@@ -63,15 +64,15 @@ func (r *Replica) PrefetchExpired(until int64, limit core.Limit) core.Prefetch {
 }
 
 // PrefetchExpiredRows returns what DropExpiredRows needs. It is nil if that is done.
-func (r *Replica) PrefetchExpiredRows(until int64, limit core.Limit) core.Prefetch {
+func (r *Replica) PrefetchExpiredRows(until int64, limit kvstore.Limit) core.Prefetch {
 	for i := r.due.rowsIn; i < len(r.due.expiries); i++ {
 		from, to := r.expiredRowsRange(i, until)
 		if from == nil {
 			continue
 		}
 		return func(store core.Reader) {
-			entries := scanRanges(store, []core.KeyRange{{From: from, To: to}}, core.Limit{Keys: skippedPerRow * limit.Keys, Bytes: limit.Bytes})
-			rows := slices.DeleteFunc(recordsOfEntries(entries), func(key []byte) bool { return !core.IsRowRecord(key) })
+			entries := scanRanges(store, []kvstore.KeyRange{{From: from, To: to}}, kvstore.Limit{Keys: skippedPerRow * limit.Keys, Bytes: limit.Bytes})
+			rows := slices.DeleteFunc(recordsOfEntries(entries), func(key []byte) bool { return !kvstore.IsRowRecord(key) })
 			store.GetAll(rows[:min(len(rows), limit.Keys)], 2*limit.Bytes)
 		}
 	}
@@ -79,7 +80,7 @@ func (r *Replica) PrefetchExpiredRows(until int64, limit core.Limit) core.Prefet
 }
 
 // PrefetchHidden returns what EvictHidden needs.
-func (r *Replica) PrefetchHidden(until int64, limit core.Limit) core.Prefetch {
+func (r *Replica) PrefetchHidden(until int64, limit kvstore.Limit) core.Prefetch {
 	if _, from, to := r.hiddenRange(until); from != nil {
 		return r.PrefetchDue(from, to, limit)
 	}
@@ -87,10 +88,10 @@ func (r *Replica) PrefetchHidden(until int64, limit core.Limit) core.Prefetch {
 }
 
 // PrefetchBuildDue returns what BuildDue needs.
-func (r *Replica) PrefetchBuildDue(limit core.Limit) core.Prefetch {
+func (r *Replica) PrefetchBuildDue(limit kvstore.Limit) core.Prefetch {
 	var marks [][]byte
 	for _, p := range r.due.toIndex[:min(len(r.due.toIndex), maxDueScans)] {
-		marks = append(marks, core.DueKey(p, core.DueMark, 0, nil))
+		marks = append(marks, kvstore.DueKey(p, kvstore.DueMark, 0, nil))
 	}
 	limit.Keys *= maxDueScans
 	limit.Bytes *= 2 // its last scan begins just below the limit
@@ -98,15 +99,15 @@ func (r *Replica) PrefetchBuildDue(limit core.Limit) core.Prefetch {
 }
 
 // PrefetchBuildRows returns what BuildRows needs.
-func (r *Replica) PrefetchBuildRows(limit core.Limit) core.Prefetch {
+func (r *Replica) PrefetchBuildRows(limit kvstore.Limit) core.Prefetch {
 	return r.prefetchRest(r.rows.toBuild[0], r.rows.cursor, limit)
 }
 
 // prefetchRest returns a scan of a partition's replicas or hints from a cursor, which is nil at the beginning.
-func (r *Replica) prefetchRest(p ring.Partition, cursor []byte, limit core.Limit) core.Prefetch {
-	from, to := core.DataRange(r.hints.span(p))
-	if core.IsHintKey(cursor) {
-		_, to = core.HintRange(r.hints.span(p))
+func (r *Replica) prefetchRest(p ring.Partition, cursor []byte, limit kvstore.Limit) core.Prefetch {
+	from, to := kvstore.DataRange(r.hints.span(p))
+	if kvstore.IsHintKey(cursor) {
+		_, to = kvstore.HintRange(r.hints.span(p))
 	}
 	if cursor != nil {
 		from = cursor

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -21,7 +22,7 @@ const (
 // prefixLogs has the latest changes for each watched prefix, in memory. So the watchers of a prefix neither wake up for the
 // other rows of their collection, nor read them.
 type prefixLogs struct {
-	collections map[core.Collection]*watchedPrefixes
+	collections map[kvstore.Collection]*watchedPrefixes
 	count       int           // of all logs
 	swept       time.Duration // Mono at which unused logs were last removed
 }
@@ -35,12 +36,12 @@ type watchedPrefixes struct {
 // prefixLog has the entries of the kind RowArrival for all changes with one prefix after the number since.
 type prefixLog struct {
 	since   uint64
-	entries []core.Write
+	entries []kvstore.Write
 	used    time.Duration // Mono
 }
 
-func numberOfEntry(e core.Write) uint64 {
-	_, _, number, _ := core.ParseRowIndexKey(e.Key)
+func numberOfEntry(e kvstore.Write) uint64 {
+	_, _, number, _ := kvstore.ParseRowIndexKey(e.Key)
 	return number
 }
 
@@ -62,7 +63,7 @@ func (l *prefixLogs) watch(now core.Now, m *core.Follow, last uint64) {
 		return
 	}
 	if l.collections == nil {
-		l.collections = make(map[core.Collection]*watchedPrefixes)
+		l.collections = make(map[kvstore.Collection]*watchedPrefixes)
 	}
 	c := l.collections[m.Collection]
 	if c == nil {
@@ -77,7 +78,7 @@ func (l *prefixLogs) watch(now core.Now, m *core.Follow, last uint64) {
 }
 
 // matching yields the prefixes of a row's sort key that have a log.
-func (l *prefixLogs) matching(row core.Key) iter.Seq2[[]byte, *prefixLog] {
+func (l *prefixLogs) matching(row kvstore.Key) iter.Seq2[[]byte, *prefixLog] {
 	return func(yield func([]byte, *prefixLog) bool) {
 		if l.count == 0 {
 			return
@@ -98,19 +99,19 @@ func (l *prefixLogs) matching(row core.Key) iter.Seq2[[]byte, *prefixLog] {
 }
 
 // note adds the entry for the change of a row.
-func (l *prefixLogs) note(row core.Key, entry core.Write) {
+func (l *prefixLogs) note(row kvstore.Key, entry kvstore.Write) {
 	for _, log := range l.matching(row) {
 		if len(log.entries) == prefixChanges {
 			// The log drops its oldest change, and then serves only watchers that have it. The others would miss it.
 			log.since = numberOfEntry(log.entries[0])
 			log.entries = slices.Delete(log.entries, 0, 1)
 		}
-		log.entries = append(log.entries, core.Write{Key: entry.Key, Value: slices.Clone(entry.Value)})
+		log.entries = append(log.entries, kvstore.Write{Key: entry.Key, Value: slices.Clone(entry.Value)})
 	}
 }
 
 // after returns the entries for all changes that m asks for. ok is false if no log has them.
-func (l *prefixLogs) after(m *core.Follow) (entries []core.Write, ok bool) {
+func (l *prefixLogs) after(m *core.Follow) (entries []kvstore.Write, ok bool) {
 	log := l.find(m)
 	if log == nil || m.After.Number < log.since {
 		return nil, false
@@ -129,7 +130,7 @@ func (r *Replica) KnowsPrefix(m *core.Follow) bool {
 }
 
 // WatchedPrefixes returns the prefixes of a row's sort key that may have watchers, including the empty one.
-func (r *Replica) WatchedPrefixes(row core.Key) [][]byte {
+func (r *Replica) WatchedPrefixes(row kvstore.Key) [][]byte {
 	all := [][]byte{nil}
 	for prefix := range r.rows.prefixes.matching(row) {
 		all = append(all, prefix)
@@ -144,7 +145,7 @@ func (r *Replica) ForgetPrefixes(now core.Now) {
 		return
 	}
 	l.swept, l.count = now.Mono, 0
-	maps.DeleteFunc(l.collections, func(_ core.Collection, c *watchedPrefixes) bool {
+	maps.DeleteFunc(l.collections, func(_ kvstore.Collection, c *watchedPrefixes) bool {
 		maps.DeleteFunc(c.logs, func(_ string, log *prefixLog) bool { return now.Mono-log.used >= prefixLife })
 		l.count += len(c.logs)
 		return len(c.logs) == 0

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -36,10 +37,10 @@ func (r *Replica) checkTally(first, last ring.Position, hints int, out *core.Out
 // countMissingTallies counts the hints of the partitions that have no tally.
 func (r *Replica) countMissingTallies(out *core.Out) {
 	h := &r.hints
-	for from, to := core.AllHints(); from != nil && out.Failed == nil; {
+	for from, to := kvstore.AllHints(); from != nil && out.Failed == nil; {
 		p, exists := ring.Partition(0), false
-		_, err := r.store.base.Scan(from, to, core.Limit{Keys: 1, Bytes: 1}, func(key, _ []byte) bool {
-			p, exists = h.partitionAt(core.DataPosition(key)), true
+		_, err := r.store.base.Scan(from, to, kvstore.Limit{Keys: 1, Bytes: 1}, func(key, _ []byte) bool {
+			p, exists = h.partitionAt(kvstore.DataPosition(key)), true
 			return false
 		})
 		if err != nil {
@@ -51,7 +52,7 @@ func (r *Replica) countMissingTallies(out *core.Out) {
 		if _, found := h.find(p); !found && h.inShard(p, r.config) {
 			r.recount(p, out)
 		}
-		_, from = core.HintRange(h.span(p)) // the start of the next partition
+		_, from = kvstore.HintRange(h.span(p)) // the start of the next partition
 		if string(from) >= string(to) {
 			return
 		}
@@ -62,8 +63,8 @@ func (r *Replica) countMissingTallies(out *core.Out) {
 func (r *Replica) recount(p ring.Partition, out *core.Out) {
 	h := &r.hints
 	t := tally{partition: p}
-	for from, to := core.HintRange(h.span(p)); from != nil; {
-		found, next, _, ok := r.scan(from, to, core.Limit{Keys: recountKeys, Bytes: recountBytes}, out)
+	for from, to := kvstore.HintRange(h.span(p)); from != nil; {
+		found, next, _, ok := r.scan(from, to, kvstore.Limit{Keys: recountKeys, Bytes: recountBytes}, out)
 		if !ok {
 			return
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -31,7 +32,7 @@ func TestHintChunkDetectsLostHint(t *testing.T) {
 	h.commit()
 	h.store.Damage(newKey(keys[0]).Hint())
 	first, last := h.hints.span(h.hints.partitionOf(newKey(keys[0])))
-	items, next := h.HintChunk(first, last, core.Key{}, core.Limit{Keys: 64, Bytes: 1 << 16}, &h.out)
+	items, next := h.HintChunk(first, last, kvstore.Key{}, kvstore.Limit{Keys: 64, Bytes: 1 << 16}, &h.out)
 	if len(items) != 1 || !next.IsZero() || h.out.Failed != nil {
 		t.Fatalf("%d hints, next %q, error %v", len(items), next, h.out.Failed)
 	}
@@ -94,7 +95,7 @@ func TestHintsWithoutTallyAreCounted(t *testing.T) {
 	before := h.Hints()
 	lost := h.hints.tallies
 	for _, i := range []int{0, len(lost) / 2, len(lost) - 1} {
-		h.store.Damage(core.HintTallyKey(lost[i].partition))
+		h.store.Damage(kvstore.HintTallyKey(lost[i].partition))
 	}
 	h.restartHints(2, largeLimit)
 	if after := h.Hints(); after.Bytes != before.Bytes || after.Records != 40 || !slices.Equal(after.Pending, before.Pending) {
@@ -102,7 +103,7 @@ func TestHintsWithoutTallyAreCounted(t *testing.T) {
 	}
 	h.commit()
 	for _, tally := range lost {
-		if _, err := h.store.Get(core.HintTallyKey(tally.partition)); err != nil {
+		if _, err := h.store.Get(kvstore.HintTallyKey(tally.partition)); err != nil {
 			t.Errorf("the tally of partition %d: %v", tally.partition, err)
 		}
 	}
@@ -118,7 +119,7 @@ func TestShardsCountTheirOwnHints(t *testing.T) {
 	h.commit()
 	var records uint64
 	for _, tally := range h.hints.tallies {
-		h.store.Damage(core.HintTallyKey(tally.partition))
+		h.store.Damage(kvstore.HintTallyKey(tally.partition))
 	}
 	for shard := range 2 {
 		h.Replica = New(Config{Self: "f", Start: 2, Shard: shard, Shards: 2, MaxHintBytes: largeLimit}, h.store)

@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -44,7 +45,7 @@ func (l *replacedLists) listOf(hash uint64) *[]replacedWrite { return &l[hash%ui
 // writeHash names a write of the key with this key in the store. Clients may use one ID for several keys.
 func writeHash(dataKey []byte, w version.WriteID) uint64 {
 	var b [len(w) + 8]byte
-	binary.BigEndian.PutUint64(b[copy(b[:], w[:]):], uint64(core.DataPosition(dataKey)))
+	binary.BigEndian.PutUint64(b[copy(b[:], w[:]):], uint64(kvstore.DataPosition(dataKey)))
 	return xxhash.Sum64(b[:])
 }
 
@@ -108,7 +109,7 @@ func (r *Replica) ForgetReplaced(now core.Now) {
 // FindReplaced returns the dots of the versions of a write that were replaced here lately, or nil if there are none. c is
 // the clock of the key's replica or hint. Dots that it does not cover are left out: W nodes will vote for that set, and
 // their votes would not make the write or its replacement durable.
-func (r *Replica) FindReplaced(key core.Key, write version.WriteID, c version.Clock) (dots *version.Clock) {
+func (r *Replica) FindReplaced(key kvstore.Key, write version.WriteID, c version.Clock) (dots *version.Clock) {
 	if write.IsZero() {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -53,7 +54,7 @@ type Watcher interface {
 	NeedsWhole(at ring.Position) bool
 	// Dropped returns the clock entries that this node has recently removed from a key
 	// with Drop. Peers and clients may still send them, and the replica ignores them.
-	Dropped(key core.Key) version.Clock
+	Dropped(key kvstore.Key) version.Clock
 }
 
 // Replica has the replicas and hints of one shard.
@@ -76,10 +77,10 @@ type Replica struct {
 }
 
 // New returns a Replica for the content of base.
-func New(c Config, base core.Store) *Replica {
+func New(c Config, base kvstore.Store) *Replica {
 	r := &Replica{config: c, store: newOverlay(base, c)}
 	r.trees = forest.New(forest.Config{
-		Kind: core.OrdinaryTrees, Start: c.Start, Shard: c.Shard, Shards: c.Shards, JournalBytes: c.JournalBytes, SmallTreeKeys: c.SmallTreeKeys,
+		Kind: kvstore.OrdinaryTrees, Start: c.Start, Shard: c.Shard, Shards: c.Shards, JournalBytes: c.JournalBytes, SmallTreeKeys: c.SmallTreeKeys,
 		Scan: r.scanHashes, OnWrong: r.repairLoss,
 	}, base)
 	r.rows = newRowIndex(base, c)
@@ -124,13 +125,13 @@ func (r *Replica) Durable(n uint64) {
 
 // Read returns the siblings of a key, and the batch that makes them durable. The set is
 // empty if the key is missing. If the store fails, it sets out.Failed.
-func (r *Replica) Read(key core.Key, out *core.Out) (set version.Siblings, batch uint64) {
+func (r *Replica) Read(key kvstore.Key, out *core.Out) (set version.Siblings, batch uint64) {
 	rec, batch := r.readRecord(key, out)
 	return rec.set, batch
 }
 
 // readRecord returns the record of a key, and the batch that must be durable before an answer shows it.
-func (r *Replica) readRecord(key core.Key, out *core.Out) (record, uint64) {
+func (r *Replica) readRecord(key kvstore.Key, out *core.Out) (record, uint64) {
 	rec, _, batch, _ := r.load(key.Data(), out)
 
 	// If the answer did not wait for the batch, a client could read a value that no node has after a power loss.
@@ -138,7 +139,7 @@ func (r *Replica) readRecord(key core.Key, out *core.Out) (record, uint64) {
 }
 
 // dropped returns the clock entries that the replica of a key must ignore.
-func (r *Replica) dropped(key core.Key) version.Clock {
+func (r *Replica) dropped(key kvstore.Key) version.Clock {
 	if r.config.Watch == nil {
 		return version.Clock{}
 	}
@@ -149,13 +150,13 @@ func (r *Replica) dropped(key core.Key) version.Clock {
 // makes the result durable. It may be repeated. It refuses the set, and changes
 // nothing, if the set breaks an invariant or the node has no space for it. If the store
 // fails, it sets out.Failed and refuses nothing.
-func (r *Replica) Apply(key core.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal) {
+func (r *Replica) Apply(key kvstore.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal) {
 	_, batch, why = r.Merge(key, set, out)
 	return batch, why
 }
 
 // Merge is Apply, and also returns the set that the replica had.
-func (r *Replica) Merge(key core.Key, set version.Siblings, out *core.Out) (had version.Siblings, batch uint64, why core.Refusal) {
+func (r *Replica) Merge(key kvstore.Key, set version.Siblings, out *core.Out) (had version.Siblings, batch uint64, why core.Refusal) {
 	rec, _, batch, ok := r.load(key.Data(), out)
 	if !ok {
 		return had, 0, 0
@@ -166,7 +167,7 @@ func (r *Replica) Merge(key core.Key, set version.Siblings, out *core.Out) (had 
 
 // Complete returns the whole set of a message that may have only a difference; see core.Apply. ok is false if the replica
 // lacks the rest, or has more.
-func (r *Replica) Complete(key core.Key, set version.Siblings, digest uint64, out *core.Out) (whole version.Siblings, ok bool) {
+func (r *Replica) Complete(key kvstore.Key, set version.Siblings, digest uint64, out *core.Out) (whole version.Siblings, ok bool) {
 	if digest == 0 {
 		return set, true
 	}
@@ -181,7 +182,7 @@ func (r *Replica) Complete(key core.Key, set version.Siblings, digest uint64, ou
 }
 
 // merge merges a set into the record that a key has. batch makes that record durable.
-func (r *Replica) merge(key core.Key, rec record, batch uint64, set version.Siblings, out *core.Out) (uint64, core.Refusal) {
+func (r *Replica) merge(key kvstore.Key, rec record, batch uint64, set version.Siblings, out *core.Out) (uint64, core.Refusal) {
 	set = set.Without(r.dropped(key))
 	dataKey := key.Data()
 	had := rec.set
@@ -307,7 +308,7 @@ func (r *Replica) freshEpoch(stored, seen version.Clock) version.Epoch {
 // removed actors. The caller must know from a round of contributing/design.md,
 // "Removing tombstones", that no node has a version that these entries cover. If the node's own
 // entry is removed, the record loses its actor too (scenario removed-own-entry).
-func (r *Replica) RemoveClockEntries(key core.Key, set version.Siblings, out *core.Out) int {
+func (r *Replica) RemoveClockEntries(key kvstore.Key, set version.Siblings, out *core.Out) int {
 	dataKey := key.Data()
 	rec, found, batch, _ := r.load(dataKey, out)
 	unused := rec.set.Unused()
@@ -337,7 +338,7 @@ func (r *Replica) putShortened(dataKey []byte, rec record, shortened version.Sib
 // does so even if the key has changed. It returns the number of removed actors. The
 // caller must know that these actors mint no more versions, and from a round of
 // contributing/design.md, "Removing tombstones", that no node has a version of them.
-func (r *Replica) Drop(key core.Key, entries version.Clock, out *core.Out) int {
+func (r *Replica) Drop(key kvstore.Key, entries version.Clock, out *core.Out) int {
 	dataKey := key.Data()
 	rec, found, _, _ := r.load(dataKey, out)
 	shortened := rec.set.Without(entries)
@@ -351,7 +352,7 @@ func (r *Replica) Drop(key core.Key, entries version.Clock, out *core.Out) int {
 // Remove removes the replica of a key if its set is durable and equal to the given one.
 // It reports whether the key is gone. The caller must know that all current owners have
 // durably stored the set.
-func (r *Replica) Remove(key core.Key, set version.Siblings, out *core.Out) bool {
+func (r *Replica) Remove(key kvstore.Key, set version.Siblings, out *core.Out) bool {
 	dataKey := key.Data()
 	rec, found, batch, ok := r.load(dataKey, out)
 	if !found {
@@ -371,13 +372,13 @@ func (r *Replica) Remove(key core.Key, set version.Siblings, out *core.Out) bool
 // Chunk returns the replicas at the positions first to last, up to the limit. It starts
 // behind the key after, or at first if after is zero. done is true if there are no
 // more; otherwise there is at least one item. batch makes the items durable.
-func (r *Replica) Chunk(first, last ring.Position, after core.Key, limit core.Limit, out *core.Out) (items []core.Item, done bool, batch uint64) {
+func (r *Replica) Chunk(first, last ring.Position, after kvstore.Key, limit kvstore.Limit, out *core.Out) (items []core.Item, done bool, batch uint64) {
 	found, done, batch := r.scanChunk(first, last, after, limit, out)
 	return itemsOf(found), done, batch
 }
 
 // CachedChunk is Chunk, and adds the records to the cache. So Remove need not read each of them again.
-func (r *Replica) CachedChunk(first, last ring.Position, after core.Key, limit core.Limit, out *core.Out) (items []core.Item, done bool, batch uint64) {
+func (r *Replica) CachedChunk(first, last ring.Position, after kvstore.Key, limit kvstore.Limit, out *core.Out) (items []core.Item, done bool, batch uint64) {
 	found, done, batch := r.scanChunk(first, last, after, limit, out)
 	for _, e := range found {
 		if r.store.cache.find(e.key) == nil {
@@ -387,8 +388,8 @@ func (r *Replica) CachedChunk(first, last ring.Position, after core.Key, limit c
 	return itemsOf(found), done, batch
 }
 
-func (r *Replica) scanChunk(first, last ring.Position, after core.Key, limit core.Limit, out *core.Out) (found []keyedRecord, done bool, batch uint64) {
-	from, to := core.DataRange(first, last)
+func (r *Replica) scanChunk(first, last ring.Position, after kvstore.Key, limit kvstore.Limit, out *core.Out) (found []keyedRecord, done bool, batch uint64) {
+	from, to := kvstore.DataRange(first, last)
 	if !after.IsZero() {
 		from = append(slices.Clip(after.Data()), 0)
 	}
@@ -400,7 +401,7 @@ func (r *Replica) scanChunk(first, last ring.Position, after core.Key, limit cor
 func itemsOf(found []keyedRecord) (items []core.Item) {
 	items = slices.Grow(items, len(found))
 	for _, e := range found {
-		items = append(items, core.Item{Key: core.KeyAt(e.key), Set: e.record.set})
+		items = append(items, core.Item{Key: kvstore.KeyAt(e.key), Set: e.record.set})
 	}
 	return items
 }
@@ -408,28 +409,28 @@ func itemsOf(found []keyedRecord) (items []core.Item) {
 // Holds reports whether there is a replica at the positions first to last. batch makes
 // this answer durable.
 func (r *Replica) Holds(first, last ring.Position, out *core.Out) (held bool, batch uint64) {
-	from, to := core.DataRange(first, last)
+	from, to := kvstore.DataRange(first, last)
 	return r.holds(from, to, out)
 }
 
 // holds reports whether there is a record in [from, to).
 func (r *Replica) holds(from, to []byte, out *core.Out) (held bool, batch uint64) {
-	found, _, batch := r.scanSome(from, to, core.Limit{Keys: 1, Bytes: 1}, out)
+	found, _, batch := r.scanSome(from, to, kvstore.Limit{Keys: 1, Bytes: 1}, out)
 	return len(found) > 0, batch
 }
 
 // scan returns data or hint records, as overlay.scan does. If the store fails, it sets out.Failed.
-func (r *Replica) scan(from, to []byte, limit core.Limit, out *core.Out) (found []keyedRecord, next []byte, batch uint64, ok bool) {
+func (r *Replica) scan(from, to []byte, limit kvstore.Limit, out *core.Out) (found []keyedRecord, next []byte, batch uint64, ok bool) {
 	found, next, batch, err := r.store.scan(from, to, limit)
 	if err != nil {
-		r.failAt(core.DataPosition(from), err, out)
+		r.failAt(kvstore.DataPosition(from), err, out)
 	}
 	return found, next, batch, err == nil
 }
 
 // scanSome scans until it finds a record, because one scan may find only keys whose removal is
 // pending. done means that no more records follow.
-func (r *Replica) scanSome(from, to []byte, limit core.Limit, out *core.Out) (found []keyedRecord, done bool, batch uint64) {
+func (r *Replica) scanSome(from, to []byte, limit kvstore.Limit, out *core.Out) (found []keyedRecord, done bool, batch uint64) {
 	for from != nil && len(found) == 0 {
 		records, next, pending, ok := r.scan(from, to, limit, out)
 		if !ok {

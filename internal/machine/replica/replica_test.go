@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -358,10 +359,10 @@ func TestChunksIncludePendingWrites(t *testing.T) {
 			h.commit()
 		}
 	}
-	var after core.Key
+	var after kvstore.Key
 	for done := false; !done; {
 		var items []core.Item
-		items, done, _ = h.Chunk(0, ^ring.Position(0), after, core.Limit{Keys: 7, Bytes: 1 << 20}, &h.out)
+		items, done, _ = h.Chunk(0, ^ring.Position(0), after, kvstore.Limit{Keys: 7, Bytes: 1 << 20}, &h.out)
 		for _, item := range items {
 			if !want[item.Key.String()] {
 				t.Fatalf("%s is a duplicate or was never written", item.Key)
@@ -383,13 +384,13 @@ func TestChunksSkipPendingRemovals(t *testing.T) {
 		h.put(fmt.Sprintf("key-%d", i), "v", version.Clock{})
 	}
 	h.commit()
-	all, _, _ := h.Chunk(0, ^ring.Position(0), core.Key{}, core.Limit{Keys: 10, Bytes: 1 << 20}, &h.out)
+	all, _, _ := h.Chunk(0, ^ring.Position(0), kvstore.Key{}, kvstore.Limit{Keys: 10, Bytes: 1 << 20}, &h.out)
 	for _, item := range all[:9] {
 		if !h.Remove(item.Key, item.Set, &h.out) {
 			t.Fatalf("%s was not removed", item.Key)
 		}
 	}
-	items, done, _ := h.Chunk(0, ^ring.Position(0), core.Key{}, core.Limit{Keys: 2, Bytes: 1 << 20}, &h.out)
+	items, done, _ := h.Chunk(0, ^ring.Position(0), kvstore.Key{}, kvstore.Limit{Keys: 2, Bytes: 1 << 20}, &h.out)
 	if len(items) != 1 || !items[0].Key.Equal(all[9].Key) || !done {
 		t.Errorf("%d items, done %v; want the only key that remains", len(items), done)
 	}
@@ -420,7 +421,7 @@ func TestHoldsSkipsPendingRemovals(t *testing.T) {
 		h.put(fmt.Sprint(i), "v", version.Clock{})
 	}
 	h.commit()
-	items, _, _ := h.Chunk(first, last, core.Key{}, core.Limit{Keys: 5, Bytes: 1 << 20}, &h.out)
+	items, _, _ := h.Chunk(first, last, kvstore.Key{}, kvstore.Limit{Keys: 5, Bytes: 1 << 20}, &h.out)
 	for i, item := range items {
 		if held, _ := h.Holds(first, last, &h.out); !held {
 			t.Fatalf("Holds returns false when %d of 5 keys are removed", i)
@@ -477,4 +478,4 @@ func (w *watcher) Changed(at ring.Position, _ version.Siblings) { *w = append(*w
 
 func (*watcher) NeedsWhole(ring.Position) bool { return true }
 
-func (w *watcher) Dropped(core.Key) version.Clock { return version.Clock{} }
+func (w *watcher) Dropped(kvstore.Key) version.Clock { return version.Clock{} }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -20,7 +21,7 @@ const (
 // pageCacheShare says which part of the memory for cached records the pages may use in addition.
 const pageCacheShare = 4
 
-// rowIndex is the index of this shard's rows (core.RowIndexKind). It changes in the batch of each record. Only the records say
+// rowIndex is the index of this shard's rows (kvstore.RowIndexKind). It changes in the batch of each record. Only the records say
 // what a row has, so an entry without a record does no harm.
 type rowIndex struct {
 	trees    rowTrees
@@ -28,15 +29,15 @@ type rowIndex struct {
 	durable  uint64                       // the latest batch that is durable
 	prefixes prefixLogs
 
-	written map[string]int // where out.Writes has the pages and counts of the current batch
-	arrived []core.Write   // its entries of the kind RowArrival, which scans do not find yet
-	holding bool           // a step stores many rows, and writes their pages at its end
+	written map[string]int  // where out.Writes has the pages and counts of the current batch
+	arrived []kvstore.Write // its entries of the kind RowArrival, which scans do not find yet
+	holding bool            // a step stores many rows, and writes their pages at its end
 
 	toBuild []ring.Partition // whose index is not complete
 	cursor  []byte           // where the scan of toBuild[0] continues; nil: it has not begun
 }
 
-func newRowIndex(base core.Store, c Config) rowIndex {
+func newRowIndex(base kvstore.Store, c Config) rowIndex {
 	return rowIndex{
 		trees:    rowTrees{get: base.Get, maxKeys: cmp.Or(c.PageKeys, pageKeys), cache: new(pageCache)},
 		arrivals: make(map[ring.Partition]*arrivals), written: make(map[string]int),
@@ -47,9 +48,9 @@ func newRowIndex(base core.Store, c Config) rowIndex {
 func (r *Replica) openRows(out *core.Out) {
 	r.rows = newRowIndex(r.store.base, r.config)
 	var marked []ring.Partition
-	from, to := core.AllReindexKeys()
-	_, err := r.store.base.Scan(from, to, core.Limit{Keys: r.hints.partitions(), Bytes: 1 << 30}, func(key, _ []byte) bool {
-		if p, ok := core.ParseReindexKey(key); ok && r.hints.inShard(p, r.config) {
+	from, to := kvstore.AllReindexKeys()
+	_, err := r.store.base.Scan(from, to, kvstore.Limit{Keys: r.hints.partitions(), Bytes: 1 << 30}, func(key, _ []byte) bool {
+		if p, ok := kvstore.ParseReindexKey(key); ok && r.hints.inShard(p, r.config) {
 			marked = append(marked, p)
 		}
 		return true
@@ -70,7 +71,7 @@ func (x *rowIndex) endBatch(cacheBytes int) {
 }
 
 // write adds a write to the batch, in place of an earlier one of its key.
-func (x *rowIndex) write(w core.Write, out *core.Out) {
+func (x *rowIndex) write(w kvstore.Write, out *core.Out) {
 	if i, ok := x.written[string(w.Key)]; ok && i < len(out.Writes) && slices.Equal(out.Writes[i].Key, w.Key) {
 		out.Writes[i] = w
 		return
@@ -82,28 +83,28 @@ func (x *rowIndex) write(w core.Write, out *core.Out) {
 // writePages adds the pages that have changed to the batch.
 func (x *rowIndex) writePages(out *core.Out) {
 	if !x.holding {
-		x.trees.takeChanged(func(w core.Write) { x.write(w, out) })
+		x.trees.takeChanged(func(w kvstore.Write) { x.write(w, out) })
 	}
 }
 
 // entryOf returns the key of a data record or hint record in its tree.
 func entryOf(storeKey []byte) string {
-	if core.IsHintKey(storeKey) {
-		return hintEntry + string(core.ClientKey(storeKey))
+	if kvstore.IsHintKey(storeKey) {
+		return hintEntry + string(kvstore.ClientKey(storeKey))
 	}
-	return replicaEntry + string(core.ClientKey(storeKey))
+	return replicaEntry + string(kvstore.ClientKey(storeKey))
 }
 
 // updateOrder updates the tree for a change of a data record or hint record, if it is that of a row.
 func (r *Replica) updateOrder(storeKey []byte, before, after version.Siblings, out *core.Out) {
 	addsOrRemoves := before.IsEmpty() != after.IsEmpty()
-	if !addsOrRemoves || !core.IsRowRecord(storeKey) {
+	if !addsOrRemoves || !kvstore.IsRowRecord(storeKey) {
 		return
 	}
 
 	// Hints are indexed too. While no owner can be reached, a row may be only in hints. A get would find it there, and a
 	// range would miss it.
-	p := r.hints.partitionAt(core.DataPosition(storeKey))
+	p := r.hints.partitionAt(kvstore.DataPosition(storeKey))
 	change := r.rows.trees.insert
 	if after.IsEmpty() {
 		change = r.rows.trees.remove
@@ -114,7 +115,7 @@ func (r *Replica) updateOrder(storeKey []byte, before, after version.Siblings, o
 
 // checkIndex handles an error of a partition's index, and reports whether there was none.
 func (r *Replica) checkIndex(p ring.Partition, err error, out *core.Out) bool {
-	if errors.Is(err, core.ErrDamaged) {
+	if errors.Is(err, kvstore.ErrDamaged) {
 		r.reindex(p, out)
 	} else if err != nil {
 		out.Failed = errors.Join(out.Failed, fmt.Errorf("reading the index of the rows in partition %d: %w", p, err))
@@ -127,7 +128,7 @@ func (r *Replica) checkIndex(p ring.Partition, err error, out *core.Out) bool {
 func (r *Replica) HasRowIndex(p ring.Partition) bool { return !slices.Contains(r.rows.toBuild, p) }
 
 // firstRows returns the first rows of a range that have a replica, or else a hint.
-func (t *rowTrees) firstRows(p ring.Partition, of *core.RowRange, hints bool, most int) ([]core.Key, error) {
+func (t *rowTrees) firstRows(p ring.Partition, of *kvstore.RowRange, hints bool, most int) ([]kvstore.Key, error) {
 	prefix := replicaEntry
 	if hints {
 		prefix = hintEntry
@@ -135,10 +136,10 @@ func (t *rowTrees) firstRows(p ring.Partition, of *core.RowRange, hints bool, mo
 	prefix += string(of.Collection.Bytes())
 	w := keyWalk{from: prefix + string(of.From), to: prefix + string(of.To), reverse: of.Reverse, most: most}
 	if len(of.To) == 0 {
-		w.to = string(core.PrefixEnd([]byte(prefix)))
+		w.to = string(kvstore.PrefixEnd([]byte(prefix)))
 	}
 	err := t.walk(pageName{p, rootPage}, 0, &w)
-	rows := make([]core.Key, len(w.keys))
+	rows := make([]kvstore.Key, len(w.keys))
 	for i, entry := range w.keys {
 		rows[i] = of.Collection.Row([]byte(entry[len(prefix):]))
 	}
@@ -146,11 +147,11 @@ func (t *rowTrees) firstRows(p ring.Partition, of *core.RowRange, hints bool, mo
 }
 
 // listRows is List for a range of rows.
-func (r *Replica) listRows(of *core.RowRange, hints bool, limit core.Limit, out *core.Out) (page core.Page, batch uint64) {
+func (r *Replica) listRows(of *kvstore.RowRange, hints bool, limit kvstore.Limit, out *core.Out) (page core.Page, batch uint64) {
 	p := r.hints.partitionAt(of.Collection.Position())
-	storeKey := core.Key.Data
+	storeKey := kvstore.Key.Data
 	if hints {
-		storeKey = core.Key.Hint
+		storeKey = kvstore.Key.Hint
 	}
 	rows, err := r.rows.trees.firstRows(p, of, hints, limit.Keys+1)
 	if !r.checkIndex(p, err, out) {
@@ -185,7 +186,7 @@ func (r *Replica) reindex(p ring.Partition, out *core.Out) {
 	case 0: // being built: its scan begins again
 		x.cursor = nil
 	}
-	x.write(core.Write{Key: core.ReindexKey(p)}, out)
+	x.write(kvstore.Write{Key: kvstore.ReindexKey(p)}, out)
 	x.trees.change(pageName{p, rootPage}, new(page))
 	x.writePages(out)
 	r.forgetArrivals(p, out)
@@ -193,12 +194,12 @@ func (r *Replica) reindex(p ring.Partition, out *core.Out) {
 
 // rowIndexDamaged handles a record that the disk has lost, if it belongs to an index of this shard's rows.
 func (r *Replica) rowIndexDamaged(key []byte, out *core.Out) {
-	p, _, _, ok := core.ParseRowIndexKey(key)
+	p, _, _, ok := kvstore.ParseRowIndexKey(key)
 	if !ok {
-		p, ok = core.ParseReindexKey(key)
+		p, ok = kvstore.ParseReindexKey(key)
 	}
 	if ok && r.hints.inShard(p, r.config) {
-		r.rows.write(core.Write{Key: key, Delete: true}, out) // or the engine would report it again
+		r.rows.write(kvstore.Write{Key: key, Delete: true}, out) // or the engine would report it again
 		r.reindex(p, out)
 	}
 }
@@ -207,12 +208,12 @@ func (r *Replica) rowIndexDamaged(key []byte, out *core.Out) {
 func (r *Replica) BuildsRows() bool { return len(r.rows.toBuild) > 0 }
 
 // BuildRows adds the next records to that index, up to the limit. It returns the bytes that it has read.
-func (r *Replica) BuildRows(limit core.Limit, out *core.Out) (bytes int) {
+func (r *Replica) BuildRows(limit kvstore.Limit, out *core.Out) (bytes int) {
 	x := &r.rows
 	p := x.toBuild[0]
-	from, to := core.DataRange(r.hints.span(p))
-	if core.IsHintKey(x.cursor) {
-		_, to = core.HintRange(r.hints.span(p))
+	from, to := kvstore.DataRange(r.hints.span(p))
+	if kvstore.IsHintKey(x.cursor) {
+		_, to = kvstore.HintRange(r.hints.span(p))
 	}
 	if x.cursor != nil {
 		from = x.cursor
@@ -221,7 +222,7 @@ func (r *Replica) BuildRows(limit core.Limit, out *core.Out) (bytes int) {
 	defer x.writePages(out)
 	for i := range found {
 		e := &found[i]
-		if bytes += len(e.key) + e.record.set.Size(); !core.IsRowRecord(e.key) || e.record.set.IsEmpty() {
+		if bytes += len(e.key) + e.record.set.Size(); !kvstore.IsRowRecord(e.key) || e.record.set.IsEmpty() {
 			continue
 		}
 		if !r.checkIndex(p, x.trees.insert(p, entryOf(e.key)), out) {
@@ -233,11 +234,11 @@ func (r *Replica) BuildRows(limit core.Limit, out *core.Out) (bytes int) {
 	case !ok:
 	case next != nil:
 		x.cursor = next
-	case !core.IsHintKey(from):
-		x.cursor, _ = core.HintRange(r.hints.span(p))
+	case !kvstore.IsHintKey(from):
+		x.cursor, _ = kvstore.HintRange(r.hints.span(p))
 	default:
 		x.toBuild, x.cursor = x.toBuild[1:], nil
-		x.write(core.Write{Key: core.ReindexKey(p), Delete: true}, out)
+		x.write(kvstore.Write{Key: kvstore.ReindexKey(p), Delete: true}, out)
 		if x.arrivals[p].last > 0 {
 			r.resetWatchers(p, out)
 		}
@@ -246,11 +247,11 @@ func (r *Replica) BuildRows(limit core.Limit, out *core.Out) (bytes int) {
 }
 
 // StoredRowIndex checks a record of the index for dynamo doctor. Of a page it returns the number of rows, or else its children.
-func StoredRowIndex(kind core.RowIndexKind, value []byte) (rows int, children []uint64, err error) {
+func StoredRowIndex(kind kvstore.RowIndexKind, value []byte) (rows int, children []uint64, err error) {
 	switch kind {
-	case core.RowArrival:
-		_, err = core.ParseRow(value)
-	case core.RowPage:
+	case kvstore.RowArrival:
+		_, err = kvstore.ParseRow(value)
+	case kvstore.RowPage:
 		var pg *page
 		if pg, err = decodePage(value); err == nil {
 			rows, children = len(pg.keys)-len(pg.children), pg.children

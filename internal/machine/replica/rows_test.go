@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -24,7 +25,7 @@ func TestRowScenarios(t *testing.T) { coretest.RunScenarios(t, rowScenarios()) }
 // rangeSetAside: a node sets its disk aside, and keeps a new row as a hint. A range must find it there.
 func rangeSetAside(t *testing.T) string {
 	t.Helper()
-	h, c := newHintHarness(t, largeLimit), core.NewCollection(hintPartitions, "inbox")
+	h, c := newHintHarness(t, largeLimit), kvstore.NewCollection(hintPartitions, "inbox")
 	h.Write(core.LocalWrite{Key: c.Row([]byte("1")), Write: version.Write{ID: version.WriteID{1}, Data: []byte("x")}}, &h.out)
 	h.commit()
 	layout, err := ring.Form(hintPartitions, 1, []ring.Member{{ID: "b", Weight: 1}})
@@ -32,7 +33,7 @@ func rangeSetAside(t *testing.T) string {
 		t.Fatal(err)
 	}
 	fresh := coretest.NewStore()
-	if err = CarryOver(h.store, "f", 1, []*ring.Layout{layout}, func(batch []core.Write) error { fresh.Commit(batch); return nil }); err != nil {
+	if err = CarryOver(h.store, "f", 1, []*ring.Layout{layout}, func(batch []kvstore.Write) error { fresh.Commit(batch); return nil }); err != nil {
 		t.Fatal(err)
 	}
 	h.store = fresh
@@ -40,7 +41,7 @@ func rangeSetAside(t *testing.T) string {
 	for limit := followLimit(); h.BuildsRows(); h.commit() {
 		h.BuildRows(limit, &h.out)
 	}
-	if page, _ := h.listRows(&core.RowRange{Collection: c}, true, followLimit(), &h.out); len(page.Items) != 1 {
+	if page, _ := h.listRows(&kvstore.RowRange{Collection: c}, true, followLimit(), &h.out); len(page.Items) != 1 {
 		return fmt.Sprintf("the range has %d hints", len(page.Items))
 	}
 	return ""
@@ -59,7 +60,7 @@ func TestRowTreeIsSorted(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		commit := func() { trees.takeChanged(func(w core.Write) { store.Commit([]core.Write{w}) }) }
+		commit := func() { trees.takeChanged(func(w kvstore.Write) { store.Commit([]kvstore.Write{w}) }) }
 		for range 150 {
 			switch key := keys.Draw(t, "key"); rapid.IntRange(0, 5).Draw(t, "step") {
 			case 0:
@@ -86,7 +87,7 @@ func TestRowTreeIsSorted(t *testing.T) {
 			must(trees.remove(0, key))
 		}
 		commit()
-		from, to := core.RowIndexRange(0)
+		from, to := kvstore.RowIndexRange(0)
 		_, err := store.Scan(from, to, followLimit(), func(key, _ []byte) bool { t.Errorf("the empty tree has the page %x", key); return false })
 		must(err)
 	})
@@ -94,9 +95,9 @@ func TestRowTreeIsSorted(t *testing.T) {
 
 // TestDamagedIndexRecords checks that no change of a stored record makes its decoder panic.
 func TestDamagedIndexRecords(t *testing.T) {
-	whole := map[core.RowIndexKind][]byte{
-		core.RowPage:    (&page{keys: []string{"", "ab", "ac"}, children: []uint64{1, 2, 3}, next: 3}).encode(),
-		core.RowHistory: (&arrivals{runs: []run{{1, 1}, {2, 5}}, floors: make([]uint64, floors)}).encodeHistory(),
+	whole := map[kvstore.RowIndexKind][]byte{
+		kvstore.RowPage:    (&page{keys: []string{"", "ab", "ac"}, children: []uint64{1, 2, 3}, next: 3}).encode(),
+		kvstore.RowHistory: (&arrivals{runs: []run{{1, 1}, {2, 5}}, floors: make([]uint64, floors)}).encodeHistory(),
 	}
 	for kind, value := range whole {
 		if _, _, err := StoredRowIndex(kind, value); err != nil {

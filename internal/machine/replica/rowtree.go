@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -17,7 +17,7 @@ const rootPage = 0
 const maxPageDepth = 64
 
 // errNoPage means that the disk has lost a page.
-var errNoPage = fmt.Errorf("%w: a page of rows is missing", core.ErrDamaged)
+var errNoPage = fmt.Errorf("%w: a page of rows is missing", kvstore.ErrDamaged)
 
 type pageName struct {
 	partition ring.Partition
@@ -37,9 +37,9 @@ func (t *rowTrees) load(name pageName) (*page, error) {
 	if pg := t.cache.get(name); pg != nil {
 		return pg, nil
 	}
-	value, err := t.get(core.RowIndexKey(name.partition, core.RowPage, name.number))
+	value, err := t.get(kvstore.RowIndexKey(name.partition, kvstore.RowPage, name.number))
 	pg := new(page)
-	switch missing := errors.Is(err, core.ErrNotFound); {
+	switch missing := errors.Is(err, kvstore.ErrNotFound); {
 	case missing && name.number == rootPage:
 	case missing:
 		return nil, errNoPage
@@ -47,7 +47,7 @@ func (t *rowTrees) load(name pageName) (*page, error) {
 		return nil, err
 	default:
 		if pg, err = decodePage(value); err != nil {
-			return nil, fmt.Errorf("%w: %w", core.ErrDamaged, err)
+			return nil, fmt.Errorf("%w: %w", kvstore.ErrDamaged, err)
 		}
 	}
 	t.cache.put(name, pg)
@@ -61,12 +61,12 @@ func (t *rowTrees) change(name pageName, pg *page) {
 }
 
 // takeChanged calls f with the write for each page that has changed.
-func (t *rowTrees) takeChanged(f func(core.Write)) {
+func (t *rowTrees) takeChanged(f func(kvstore.Write)) {
 	slices.SortFunc(t.changed, func(a, b pageName) int {
 		return cmp.Or(cmp.Compare(a.partition, b.partition), cmp.Compare(a.number, b.number))
 	})
 	for _, name := range slices.Compact(t.changed) {
-		w := core.Write{Key: core.RowIndexKey(name.partition, core.RowPage, name.number), Delete: true}
+		w := kvstore.Write{Key: kvstore.RowIndexKey(name.partition, kvstore.RowPage, name.number), Delete: true}
 		if pg := t.cache.get(name); len(pg.keys) > 0 {
 			w.Value, w.Delete = pg.encode(), false
 		}

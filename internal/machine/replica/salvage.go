@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -16,25 +17,25 @@ type KeptRecord struct {
 }
 
 // LoadKept decodes a discarded record, and reads its key from the store.
-func LoadKept(store core.Store, storeKey, value []byte) (k KeptRecord, err error) {
+func LoadKept(store kvstore.Store, storeKey, value []byte) (k KeptRecord, err error) {
 	if k.kept, err = decodeRecord(value); err != nil {
 		return k, err
 	}
 	k.stored, err = recordIn(store, storeKey)
 	k.known = k.stored.set.Clock
-	if err != nil || !core.IsHintKey(storeKey) {
+	if err != nil || !kvstore.IsHintKey(storeKey) {
 		return k, err
 	}
-	own, err := recordIn(store, core.KeyAt(storeKey).Data())
+	own, err := recordIn(store, kvstore.KeyAt(storeKey).Data())
 	k.known = k.known.Join(own.set.Clock)
 	return k, err
 }
 
 // recordIn returns a record of a store, or the zero record if there is none.
-func recordIn(store core.Store, storeKey []byte) (record, error) {
+func recordIn(store kvstore.Store, storeKey []byte) (record, error) {
 	value, err := store.Get(storeKey)
 	switch {
-	case errors.Is(err, core.ErrNotFound):
+	case errors.Is(err, kvstore.ErrNotFound):
 		return record{}, nil
 	case err != nil:
 		return record{}, err

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -11,7 +12,7 @@ func (r *Replica) Scrub(p ring.Partition) { r.trees.Scrub(p) }
 
 // verifyIndexed builds the index of a partition's rows again if it lacks the row of a record.
 func (r *Replica) verifyIndexed(p ring.Partition, e *keyedRecord, out *core.Out) {
-	if !core.IsRowRecord(e.key) || e.record.set.IsEmpty() || !r.HasRowIndex(p) {
+	if !kvstore.IsRowRecord(e.key) || e.record.set.IsEmpty() || !r.HasRowIndex(p) {
 		return
 	}
 	_, found, err := r.rows.trees.find(pageName{p, rootPage}, entryOf(e.key))
@@ -26,7 +27,7 @@ func (r *Replica) verifyIndexed(p ring.Partition, e *keyedRecord, out *core.Out)
 func (r *Replica) repairLoss(p ring.Partition, out *core.Out) {
 	r.store.cache.dropPacked()
 	for _, key := range r.store.keysInMemory() {
-		if !core.IsDataKey(key) || r.trees.PartitionAt(core.DataPosition(key)) != p {
+		if !kvstore.IsDataKey(key) || r.trees.PartitionAt(kvstore.DataPosition(key)) != p {
 			continue
 		}
 		rec, batch, found := r.store.inMemory(key)

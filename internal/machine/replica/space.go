@@ -2,6 +2,7 @@ package replica
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -9,7 +10,7 @@ const (
 	// pairsPerKey is the number of pairs that a client's key may need: its record, its due entry, and its entry in the index of rows or
 	// of a cache. pairBytes is the size of each beside the key and the versions.
 	pairsPerKey = 3
-	pairBytes   = core.PairBytes + 32
+	pairBytes   = kvstore.PairBytes + 32
 
 	// A tombstone can be larger than the value that it replaces, because it may add an actor to the clock. The difference is usually
 	// below tombstoneGrowth, and with long node IDs below maxTombstoneGrowth.
@@ -51,7 +52,7 @@ func (r *Replica) HasSpace() bool { return r.space.has(0) }
 func (r *Replica) IsFull() bool { return r.space.State == core.SpaceFull }
 
 // Reserve reports whether a record of a guarded key may be written, and counts its bytes. Without space it asks needed.
-func (r *Replica) Reserve(key core.GuardedKey, bytes int, needed func() bool) bool {
+func (r *Replica) Reserve(key kvstore.GuardedKey, bytes int, needed func() bool) bool {
 	need := footprint(len(key.Data()), bytes)
 	if !r.space.has(need) && !needed() {
 		r.space.refused++
@@ -101,7 +102,7 @@ func (s *space) fits(bytes uint64) bool {
 }
 
 // reserve reports whether a key's set may change from before to after, and counts the bytes that this needs.
-func (s *space) reserve(key core.Key, before, after version.Siblings) bool {
+func (s *space) reserve(key kvstore.Key, before, after version.Siblings) bool {
 	if s.Allowance == core.UnlimitedSpace && s.State != core.SpaceFull {
 		return true
 	}
@@ -116,19 +117,19 @@ func (s *space) reserve(key core.Key, before, after version.Siblings) bool {
 
 // fitsDelete reports whether a change removes values, and a full node has space for what it adds instead. There cannot be many such
 // changes, because each removes a value.
-func (s *space) fitsDelete(key core.Key, before, after version.Siblings) bool {
+func (s *space) fitsDelete(key kvstore.Key, before, after version.Siblings) bool {
 	growth, left := after.Size()-before.Size(), len(after.Live())
 	if left >= len(before.Live()) || growth > maxTombstoneGrowth {
 		return false
 	}
 	if left == 0 {
-		growth += core.DueEntryBytes(key.Data())
+		growth += kvstore.DueEntryBytes(key.Data())
 	}
 	// The tombstone of a small value needs more space than the value. Without this limit, deleting many of them would stop the node.
 	return s.KeepsHeadroom || growth <= 0 || s.fits(uint64(growth))
 }
 
-// headroom returns the core.Write.Headroom of a replica.
+// headroom returns the kvstore.Write.Headroom of a replica.
 func (s *space) headroom(dataKey []byte, set version.Siblings) int {
 	if !s.KeepsHeadroom {
 		return 0
@@ -139,7 +140,7 @@ func (s *space) headroom(dataKey []byte, set version.Siblings) int {
 	}
 	growth := tombstoneGrowth
 	if live[0].Expires == 0 { // otherwise the tombstone takes over its due entry
-		growth += core.DueEntryBytes(dataKey)
+		growth += kvstore.DueEntryBytes(dataKey)
 	}
 	for i := 0; i < len(live) && growth > 0; i++ {
 		growth -= len(live[i].Data)
@@ -148,7 +149,7 @@ func (s *space) headroom(dataKey []byte, set version.Siblings) int {
 }
 
 // take counts the bytes of a record, if there is space for them.
-func (s *space) take(key core.Key, size int) bool {
+func (s *space) take(key kvstore.Key, size int) bool {
 	need := footprint(key.Len(), size)
 	if !s.has(need) {
 		return false

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -127,7 +128,7 @@ func TestStoredBytesUseUpTheReserve(t *testing.T) {
 	h := newHarness(t)
 	const size = 6000
 	h.SetSpace(&core.Space{State: core.SpaceFull, Allowance: 10_000, Measurement: 1})
-	key := core.NewGuardedKey(1, core.NewKey("k"))
+	key := kvstore.NewGuardedKey(1, kvstore.NewKey("k"))
 	for i, want := range []bool{true, false} {
 		if got := h.Reserve(key, size, func() bool { return h.FitsReserve(size) }); got != want {
 			t.Errorf("record %d is stored: %v", i, got)
@@ -137,7 +138,7 @@ func TestStoredBytesUseUpTheReserve(t *testing.T) {
 
 func TestRewritesArePacedWithoutReserve(t *testing.T) {
 	h := newHarness(t)
-	key := core.NewGuardedKey(1, core.NewKey("k"))
+	key := kvstore.NewGuardedKey(1, kvstore.NewKey("k"))
 	rewrite := func(bytes int) bool {
 		return h.Reserve(key, bytes, func() bool { return h.MayRewrite(bytes, false) })
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -33,7 +34,7 @@ func (r *Replica) hash(key []byte, set version.Siblings) merkle.Hash {
 }
 
 // Hash returns the hash of a key and its set, as the hash trees have it.
-func (r *Replica) Hash(key core.Key, set version.Siblings) core.TreeHash {
+func (r *Replica) Hash(key kvstore.Key, set version.Siblings) core.TreeHash {
 	return core.TreeHash(r.hash(key.Bytes(), set))
 }
 
@@ -78,7 +79,7 @@ func (r *Replica) updateTree(dataKey []byte, before, after record, out *core.Out
 		delete(r.lostKeys, string(dataKey)) // it may be lost again later
 	}
 	r.trees.Update(dataKey, out, func() (oldHash, _ merkle.Hash) {
-		key := core.ClientKey(dataKey)
+		key := kvstore.ClientKey(dataKey)
 		oldHash = before.hash
 		if oldHash.IsZero() {
 			oldHash = r.hash(key, before.set)
@@ -102,7 +103,7 @@ func (r *Replica) Trees() core.TreeReport { return r.trees.Report() }
 func (r *Replica) LargestPartition() uint64 { return r.trees.LargestPartition() }
 
 // BuildTrees is forest.Forest.Build.
-func (r *Replica) BuildTrees(limit core.Limit, out *core.Out) (left int) {
+func (r *Replica) BuildTrees(limit kvstore.Limit, out *core.Out) (left int) {
 	return r.trees.Build(limit, out)
 }
 
@@ -110,13 +111,13 @@ func (r *Replica) BuildTrees(limit core.Limit, out *core.Out) (left int) {
 func (r *Replica) SaveTrees(out *core.Out) (more bool) { return r.trees.Save(out) }
 
 // scanHashes is the forest.Scan of the replicas.
-func (r *Replica) scanHashes(from, to []byte, limit core.Limit, out *core.Out) (records []forest.Record, next []byte) {
+func (r *Replica) scanHashes(from, to []byte, limit kvstore.Limit, out *core.Out) (records []forest.Record, next []byte) {
 	found, next, _, _ := r.scan(from, to, limit, out)
 	records = make([]forest.Record, len(found))
 	for i := range found {
 		e := &found[i]
-		records[i] = forest.Record{Key: e.key, Hash: r.hash(core.ClientKey(e.key), e.record.set), Bytes: e.record.set.Size()}
-		r.verifyIndexed(r.trees.PartitionAt(core.DataPosition(e.key)), e, out)
+		records[i] = forest.Record{Key: e.key, Hash: r.hash(kvstore.ClientKey(e.key), e.record.set), Bytes: e.record.set.Size()}
+		r.verifyIndexed(r.trees.PartitionAt(kvstore.DataPosition(e.key)), e, out)
 	}
 	return records, next
 }
@@ -125,10 +126,10 @@ func (r *Replica) scanHashes(from, to []byte, limit core.Limit, out *core.Out) (
 // or at the first one if after is zero. It reduces limit by what it reads. more is true
 // if the span has further keys. If the hashes do not add up to those of its leaf or cell, the
 // tree is wrong. Then it is rebuilt, but used until the new one is complete.
-func (r *Replica) Bucket(p ring.Partition, span merkle.Span, after core.Key, limit *core.Limit, out *core.Out) (keys []core.KeyHash, more bool) {
+func (r *Replica) Bucket(p ring.Partition, span merkle.Span, after kvstore.Key, limit *kvstore.Limit, out *core.Out) (keys []core.KeyHash, more bool) {
 	first, last := r.trees.Span(p)
 	a, b := span.Positions(uint64(first), uint64(last))
-	from, to := core.DataRange(ring.Position(a), ring.Position(b))
+	from, to := kvstore.DataRange(ring.Position(a), ring.Position(b))
 	fromStart := bytes.Compare(after.Data(), from) < 0
 	if !fromStart {
 		from = append(bytes.Clone(after.Data()), 0)
@@ -145,7 +146,7 @@ func (r *Replica) Bucket(p ring.Partition, span merkle.Span, after core.Key, lim
 		cell merkle.Cell
 	)
 	for i := range found {
-		key := core.KeyAt(found[i].key)
+		key := kvstore.KeyAt(found[i].key)
 		limit.Keys--
 		limit.Bytes -= len(found[i].key) + found[i].record.set.Size()
 		h := r.hash(key.Bytes(), found[i].record.set)

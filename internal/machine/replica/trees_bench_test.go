@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -22,10 +23,10 @@ func (a *uniformStore) Get(key []byte) ([]byte, error) {
 	if _, ok := slices.BinarySearchFunc(a.keys, key, bytes.Compare); ok {
 		return a.record, nil
 	}
-	return nil, core.ErrNotFound
+	return nil, kvstore.ErrNotFound
 }
 
-func (a *uniformStore) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+func (a *uniformStore) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	i := sort.Search(len(a.keys), func(i int) bool { return bytes.Compare(a.keys[i], from) >= 0 })
 	size := 0
 	for n := 0; i < len(a.keys) && (to == nil || bytes.Compare(a.keys[i], to) < 0); i, n = i+1, n+1 {
@@ -45,18 +46,18 @@ func (a *uniformStore) Scan(from, to []byte, limit core.Limit, f func(key, value
 func newUniformStore(b *testing.B, h *treeHarness, n int) *uniformStore {
 	b.Helper()
 	key := h.keys()[0]
-	w := core.LocalWrite{Key: core.NewKey(key), Write: version.Write{Data: make([]byte, 100)}}
+	w := core.LocalWrite{Key: kvstore.NewKey(key), Write: version.Write{Data: make([]byte, 100)}}
 	if r := h.Write(w, &h.out); r.Code != contract.CodeOK {
 		b.Fatal(r.Code)
 	}
 	h.commit(true)
-	a := &uniformStore{record: h.log.pairs[string(core.NewKey(key).Data())]}
+	a := &uniformStore{record: h.log.pairs[string(kvstore.NewKey(key).Data())]}
 	if len(a.record) == 0 {
 		b.Fatal("the record is missing")
 	}
 	for i := 0; len(a.keys) < n; i++ {
 		if k := fmt.Append(nil, "user", i); int(h.layout.Partition(k))%h.shards == h.shard {
-			a.keys = append(a.keys, core.NewKey(k).Data())
+			a.keys = append(a.keys, kvstore.NewKey(k).Data())
 		}
 	}
 	slices.SortFunc(a.keys, bytes.Compare)
@@ -77,7 +78,7 @@ func BenchmarkMerkleTreeBuild(b *testing.B) {
 				h.out.Reset()
 				h.Replica = New(Config{Self: "a", Start: h.starts, Shard: h.shard, Shards: h.shards}, store)
 				h.setLayouts(h.layout)
-				for h.BuildTrees(core.Limit{Keys: 256, Bytes: 64 << 10}, &h.out) > 0 { // the limit of a shard
+				for h.BuildTrees(kvstore.Limit{Keys: 256, Bytes: 64 << 10}, &h.out) > 0 { // the limit of a shard
 				}
 			}
 			if r := h.Trees(); r.Building != 0 || r.Built != 4 {

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -22,12 +23,12 @@ import (
 // ones.
 type logStore struct {
 	pairs   map[string][]byte
-	batches [][]core.Write
+	batches [][]kvstore.Write
 }
 
 func newLogStore() *logStore { return &logStore{pairs: map[string][]byte{}} }
 
-func (l *logStore) commit(batch []core.Write) {
+func (l *logStore) commit(batch []kvstore.Write) {
 	l.batches = append(l.batches, slices.Clone(batch))
 	for _, w := range batch {
 		if w.Delete {
@@ -51,10 +52,10 @@ func (l *logStore) Get(key []byte) ([]byte, error) {
 	if v, ok := l.pairs[string(key)]; ok {
 		return v, nil
 	}
-	return nil, core.ErrNotFound
+	return nil, kvstore.ErrNotFound
 }
 
-func (l *logStore) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+func (l *logStore) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	size, n := 0, 0
 	for _, k := range slices.Sorted(maps.Keys(l.pairs)) {
 		if k < string(from) || to != nil && k >= string(to) {
@@ -137,7 +138,7 @@ func (h *treeHarness) keys() (keys []string) {
 func (h *treeHarness) expectedTree(tb rapid.TB, p ring.Partition) *merkle.Tree {
 	tree := merkle.New(h.Tree(p).Depth())
 	first, last := h.layout.Range(p)
-	items, done, _ := h.Chunk(first, last, core.Key{}, core.Limit{Keys: 1000, Bytes: 1 << 20}, &h.out)
+	items, done, _ := h.Chunk(first, last, kvstore.Key{}, kvstore.Limit{Keys: 1000, Bytes: 1 << 20}, &h.out)
 	if !done {
 		tb.Fatal("a partition has more than 1000 keys")
 	}
@@ -173,12 +174,12 @@ func requireSavedCorrect(tb rapid.TB, l *logStore, layout *ring.Layout) (saved i
 	tb.Helper()
 	var journals forest.Journals
 	for k, v := range l.pairs {
-		if key, ok := core.ParseJournalKey([]byte(k)); ok && journals.Add(key, v) != nil {
+		if key, ok := kvstore.ParseJournalKey([]byte(k)); ok && journals.Add(key, v) != nil {
 			tb.Fatalf("the record %+v of the journal is invalid", key)
 		}
 	}
 	for k, v := range l.pairs {
-		p, ok := core.TreePartition([]byte(k))
+		p, ok := kvstore.TreePartition([]byte(k))
 		if !ok {
 			continue
 		}
@@ -189,14 +190,14 @@ func requireSavedCorrect(tb rapid.TB, l *logStore, layout *ring.Layout) (saved i
 		}
 		want := merkle.New(tree.Depth())
 		for k, v := range l.pairs {
-			if !core.IsDataKey([]byte(k)) || layout.At(core.DataPosition([]byte(k))) != p {
+			if !kvstore.IsDataKey([]byte(k)) || layout.At(kvstore.DataPosition([]byte(k))) != p {
 				continue
 			}
 			set, err := StoredSet(v)
 			if err != nil {
 				tb.Fatal(err)
 			}
-			want.Add(merkle.Offset(uint64(core.DataPosition([]byte(k))), 3), merkle.HashOf(HashInput(nil, core.ClientKey([]byte(k)), set)))
+			want.Add(merkle.Offset(uint64(kvstore.DataPosition([]byte(k))), 3), merkle.HashOf(HashInput(nil, kvstore.ClientKey([]byte(k)), set)))
 		}
 		if !tree.Agrees(want) {
 			tb.Fatalf("the saved tree of partition %d does not match the data", p)
@@ -233,7 +234,7 @@ func (h *treeHarness) randomStep(t *rapid.T, keys []string) {
 	case 8:
 		h.commit(rapid.Bool().Draw(t, "durable"))
 	default:
-		h.BuildTrees(core.Limit{Keys: rapid.IntRange(1, 5).Draw(t, "build"), Bytes: 1 << 20}, &h.out)
+		h.BuildTrees(kvstore.Limit{Keys: rapid.IntRange(1, 5).Draw(t, "build"), Bytes: 1 << 20}, &h.out)
 	}
 }
 
@@ -260,7 +261,7 @@ func TestTreesMatchTheData(t *testing.T) {
 			requireSavedCorrect(t, h.log, h.layout)
 			h.restart()
 		}
-		for h.BuildTrees(core.Limit{Keys: 100, Bytes: 1 << 20}, &h.out) > 0 {
+		for h.BuildTrees(kvstore.Limit{Keys: 100, Bytes: 1 << 20}, &h.out) > 0 {
 			t.Log("building")
 		}
 		h.requireCorrect(t)
@@ -281,7 +282,7 @@ func (h *treeHarness) put(tb testing.TB, key string) {
 
 func (h *treeHarness) build(tb testing.TB) {
 	tb.Helper()
-	for i := 0; h.BuildTrees(core.Limit{Keys: 100, Bytes: 1 << 20}, &h.out) > 0; i++ {
+	for i := 0; h.BuildTrees(kvstore.Limit{Keys: 100, Bytes: 1 << 20}, &h.out) > 0; i++ {
 		if i > 100 {
 			tb.Fatal("the trees are never complete")
 		}
@@ -378,7 +379,7 @@ func TestDamagedSavedTreeIsRebuilt(t *testing.T) {
 			h.putAndBuild(t, h.keys()...)
 			h.shutdown()
 			for k, v := range h.log.pairs {
-				if _, ok := core.TreePartition([]byte(k)); ok {
+				if _, ok := kvstore.TreePartition([]byte(k)); ok {
 					h.log.pairs[k] = damage(v)
 				}
 			}
@@ -406,14 +407,14 @@ func TestWrongTreeIsRebuilt(t *testing.T) {
 	leaf := merkle.SpanAt(h.trees.Offset(newKey(keys[0]).Data()), 0)
 	h.Tree(p).Add(leaf.First, merkle.Hash{7, 7})
 
-	limit := core.Limit{Keys: 100, Bytes: 1 << 20}
-	if found, more := h.Bucket(p, leaf, core.Key{}, &limit, &h.out); len(found) != 1 || more || limit.Keys != 99 {
+	limit := kvstore.Limit{Keys: 100, Bytes: 1 << 20}
+	if found, more := h.Bucket(p, leaf, kvstore.Key{}, &limit, &h.out); len(found) != 1 || more || limit.Keys != 99 {
 		t.Fatalf("%d keys, more %v, limit %+v", len(found), more, limit)
 	}
 	if h.Trees().Building != 1 || h.Tree(p) == nil {
 		t.Fatal("the tree is not rebuilt, or not used meanwhile")
 	}
-	h.Bucket(p, leaf, core.Key{}, &limit, &h.out) // does not rebuild it twice
+	h.Bucket(p, leaf, kvstore.Key{}, &limit, &h.out) // does not rebuild it twice
 	h.put(t, keys[0])
 	h.build(t)
 	if r := h.Trees(); r.Wrong != 1 || r.Building != 0 {
@@ -476,9 +477,9 @@ func TestBucketContinues(t *testing.T) {
 	p := h.layout.Partition([]byte(keys[0]))
 	listed := 0
 	for leaf := range uint32(merkle.Leaves) {
-		var after core.Key
+		var after kvstore.Key
 		for {
-			limit := core.Limit{Keys: 1, Bytes: 1}
+			limit := kvstore.Limit{Keys: 1, Bytes: 1}
 			found, more := h.Bucket(p, merkle.LeafSpan(leaf), after, &limit, &h.out)
 			listed += len(found)
 			if !more {
@@ -496,7 +497,7 @@ func TestBucketContinues(t *testing.T) {
 	if listed != want {
 		t.Errorf("%d keys are listed, want %d", listed, want)
 	}
-	limit := core.Limit{Keys: 1, Bytes: 1}
+	limit := kvstore.Limit{Keys: 1, Bytes: 1}
 	if found, more := h.Bucket(p, merkle.LeafSpan(0), newKey("\xff"), &limit, &h.out); len(found) > 1 || more && len(found) == 0 {
 		t.Errorf("%d keys after a key behind the leaf", len(found))
 	}
@@ -510,12 +511,12 @@ func TestTreesStopTheNodeWhenTheStoreFails(t *testing.T) {
 	}
 	h.SetView(&core.View{Self: "a", Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}})
 	h.store.Broken = fmt.Errorf("broken")
-	if h.BuildTrees(core.Limit{Keys: 1, Bytes: 1}, &h.out); h.out.Failed == nil {
+	if h.BuildTrees(kvstore.Limit{Keys: 1, Bytes: 1}, &h.out); h.out.Failed == nil {
 		t.Error("BuildTrees ignores the error of the store")
 	}
 	h.out.Reset()
-	limit := core.Limit{Keys: 1, Bytes: 1}
-	if h.Bucket(0, merkle.LeafSpan(0), core.Key{}, &limit, &h.out); h.out.Failed == nil {
+	limit := kvstore.Limit{Keys: 1, Bytes: 1}
+	if h.Bucket(0, merkle.LeafSpan(0), kvstore.Key{}, &limit, &h.out); h.out.Failed == nil {
 		t.Error("Bucket ignores the error of the store")
 	}
 }

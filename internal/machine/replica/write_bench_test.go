@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -41,17 +42,17 @@ func benchmarkWrite(b *testing.B, size int) {
 	names := make([][]byte, keys)
 	for i := range names {
 		names[i] = fmt.Appendf(nil, "key-%06d", i*7919%keys)
-		if _, why := r.Apply(core.NewKey(names[i]), set, &out); why != 0 {
+		if _, why := r.Apply(kvstore.NewKey(names[i]), set, &out); why != 0 {
 			b.Fatal(why)
 		}
 		commit()
 	}
-	for r.BuildTrees(core.Limit{Keys: 1000, Bytes: 1 << 20}, &out) > 0 {
+	for r.BuildTrees(kvstore.Limit{Keys: 1000, Bytes: 1 << 20}, &out) > 0 {
 	}
 	value := make([]byte, size)
 	b.ReportAllocs()
 	for n := 0; b.Loop(); n++ {
-		w := core.LocalWrite{Key: core.NewKey(names[n%keys]), Overwrite: true, Write: version.Write{Data: value}}
+		w := core.LocalWrite{Key: kvstore.NewKey(names[n%keys]), Overwrite: true, Write: version.Write{Data: value}}
 		if res := r.Write(w, &out); res.Code != contract.CodeOK {
 			b.Fatal(res.Code)
 		}

@@ -2,8 +2,8 @@ package core
 
 import (
 	"bytes"
-	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -12,11 +12,6 @@ import (
 
 // MaxListCollections limits the collections that a node lists in one step. Each may need two reads of the disk.
 const MaxListCollections = 32
-
-// compareCollections orders two rows by their collections, as the index does. The zero Key comes first.
-func compareCollections(a, b Key) int {
-	return strings.Compare(a.Collection().prefix, b.Collection().prefix)
-}
 
 // laterRow merges the last rows that two nodes have of one collection.
 func laterRow(a, b Item) Item {
@@ -31,16 +26,16 @@ func laterRow(a, b Item) Item {
 }
 
 // ListsCollections reports whether a page has collections of a partition that have a prefix, in order, behind that of a row.
-func (p *Page) ListsCollections(l *ring.Layout, partition ring.Partition, prefix []byte, after Key) bool {
+func (p *Page) ListsCollections(l *ring.Layout, partition ring.Partition, prefix []byte, after kvstore.Key) bool {
 	for i := range p.Items {
 		row := p.Items[i].Key
 		wanted := row.IsRow() && l.At(row.Position()) == partition && bytes.HasPrefix(row.Name(), prefix)
-		if !wanted || compareCollections(after, row) >= 0 {
+		if !wanted || kvstore.CompareCollections(after, row) >= 0 {
 			return false
 		}
 		after = row
 	}
-	return p.Done || len(p.Items) > 0 && compareCollections(p.Through, after) == 0
+	return p.Done || len(p.Items) > 0 && kvstore.CompareCollections(p.Through, after) == 0
 }
 
 // ListsCollections reports whether a request asks for a list of collections.

@@ -7,15 +7,9 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
-
-// ErrNotFound is the error of Store.Get for a key that the store does not have.
-var ErrNotFound = errors.New("key not found")
-
-// ErrDamaged is the error of Store.Get for a key whose record is damaged on the disk. The store
-// still works, and the key can be written again.
-var ErrDamaged = errors.New("stored record is damaged")
 
 // Damage tells a shard which damaged records the store has found. They may belong to other
 // shards, or be overwritten already.
@@ -38,116 +32,6 @@ var ErrReverted = errors.New("this process was set back with its machine")
 // aside. It can join again with an empty disk.
 var ErrRemoved = errors.New("this node's data directory was removed from the cluster")
 
-// Store is the storage engine as a machine reads it. Reads are synchronous, and include the
-// batches of this event loop that are not yet complete. A returned slice is immutable and stays
-// valid.
-type Store interface {
-	// Get returns the value of a key. It returns ErrNotFound, an ErrDamaged, or an error of the
-	// engine, which stops the node.
-	Get(key []byte) ([]byte, error)
-	// Scan calls f for the keys in [from, to) in order, until f returns false or the limit is
-	// reached. It returns the key at which to continue, or nil at the end. It skips damaged
-	// records.
-	Scan(from, to []byte, limit Limit, f func(key, value []byte) bool) (next []byte, err error)
-}
-
-// EachGetter is a Store that reads neighbouring keys faster together than one by one.
-type EachGetter interface {
-	// GetEach calls f with what Get would return for each key, until f returns false or the engine fails. There must be a key,
-	// and f must not use the store.
-	GetEach(keys [][]byte, f func(i int, value []byte, err error) bool)
-}
-
-// GetEach is EachGetter.GetEach for any store. Sorted keys are the fastest.
-func GetEach(s Store, keys [][]byte, f func(i int, value []byte, err error) bool) {
-	if g, ok := s.(EachGetter); ok {
-		g.GetEach(keys, f)
-		return
-	}
-	for i, key := range keys {
-		if value, err := s.Get(key); !f(i, value, err) {
-			return
-		}
-	}
-}
-
-// Limit ends a scan at a number of keys or bytes, whichever is reached first. A scan returns at
-// least one key if there is one.
-type Limit struct {
-	Keys  int
-	Bytes int
-	// Only lets the engine skip the records that it does not match. The scan may still pass some of them, even outdated or
-	// removed ones, so the caller must use only their keys, as a position.
-	Only KeyFilter
-	// Borrows says that the callback keeps no part of a value, so the engine need not copy it.
-	Borrows bool
-}
-
-// KeyFilter selects data records, hints and guarded records by the client's key. The zero value matches all records.
-type KeyFilter struct {
-	Prefix   string
-	Database uint8 // of guarded keys; 0: any
-}
-
-// Matches reports whether the filter selects the record at a store key.
-func (f KeyFilter) Matches(storeKey []byte) bool {
-	if f.Database != 0 && (!IsGuardedKey(storeKey) || GuardedKeyAt(storeKey).Database() != f.Database) {
-		return false
-	}
-	client := storeKey[HeaderLen(storeKey):]
-	return len(client) >= len(f.Prefix) && string(client[:len(f.Prefix)]) == f.Prefix
-}
-
-// Durability is what the completion of a commit guarantees.
-type Durability uint8
-
-// The durabilities.
-const (
-	// Sync: the commit completes when a crash of the machine cannot lose the batch.
-	Sync Durability = iota
-	// NoSync: the commit completes at once. A crash of the machine may lose the latest batches.
-	NoSync
-	// Bulk is for Out.Ingest. Only some engines have it.
-	Bulk
-)
-
-// Write is one change of the store.
-type Write struct {
-	Key    []byte
-	Value  []byte
-	Delete bool
-	// Frees is about how many bytes of the replaced value are not needed any more.
-	Frees int
-	// Kept is the length of the key's previous value, if Value continues it in the same memory. An engine may then log only the rest.
-	Kept int
-	// Headroom is about by how many bytes a delete of the client's key, or a change of its TTL, would make the store grow. It is set
-	// only with Space.KeepsHeadroom, and lasts until the next write of Key.
-	Headroom int
-}
-
-// JoinAppends removes the writes of a batch that a later one continues. Otherwise an engine that ignores Kept would write a large record
-// once for each of its changes. It modifies the batch.
-func JoinAppends(batch []Write) []Write {
-	var continued map[string]*Write // the latest write of each key, while it continues an earlier one
-	for i := len(batch) - 1; i >= 0; i-- {
-		w := &batch[i]
-		switch later := continued[string(w.Key)]; {
-		case later != nil && later.Kept > 0:
-			later.Kept, later.Frees = w.Kept, later.Frees+w.Frees
-			w.Key = nil
-		case w.Kept > 0:
-			if continued == nil {
-				continued = make(map[string]*Write)
-			}
-			continued[string(w.Key)] = w
-		}
-	}
-	if continued == nil {
-		return batch
-	}
-	return slices.DeleteFunc(batch, func(w Write) bool { return w.Key == nil })
-}
-
 // Out collects the effects of one batch of inputs. The event loop that owns it reuses its
 // slices, but not the memory that they point to.
 //
@@ -155,11 +39,11 @@ func JoinAppends(batch []Write) []Write {
 // It sends Sends and Replies at once, and SendsHeld and RepliesHeld when this batch and
 // all earlier ones are durable.
 type Out struct {
-	Writes []Write
+	Writes []kvstore.Write
 	// Ingest has records of keys that the store lacks, in its order. The engine writes them as a whole, after this batch is
 	// durable and beside later ones. Until they are durable, each read or write between their first and last key waits. Then
 	// the shard is told. It has one ingest at a time, as the last effect of a drain.
-	Ingest []Write
+	Ingest []kvstore.Write
 	// Fence, from Control, makes releases up to 0.9 refuse the data directory. That must be durable before any other effect.
 	Fence bool
 	// Sync says that the batch must be committed with Sync, whatever the settings say.

@@ -1,20 +1,11 @@
 package core
 
 import (
-	"bytes"
-	"encoding/binary"
-	"fmt"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-)
-
-// Guarded keys are in the databases 1 to MaxDatabase. Database 0 has the ordinary keys.
-const (
-	DefaultDatabase = 1
-	MaxDatabase     = 15
 )
 
 const (
@@ -25,88 +16,6 @@ const (
 	// SmallGuardedBytes is the size above which a value is large. Nodes announce its transfer, and wait longer for it.
 	SmallGuardedBytes = 1 << 20
 )
-
-// GuardedKey is a client's key in a database of guarded keys, in the format of a store key. It has the same position in
-// all databases. The zero GuardedKey stands for no key.
-type GuardedKey struct{ data []byte }
-
-// NewGuardedKey returns a key in a database from 1 to MaxDatabase.
-func NewGuardedKey(database uint8, key Key) GuardedKey {
-	b := make([]byte, guardedHeaderBytes, guardedHeaderBytes+key.Len())
-	copy(b, key.data[:KeyHeaderBytes])
-	b[0], b[KeyHeaderBytes] = prefixGuarded, database
-	return GuardedKey{append(b, key.Bytes()...)}
-}
-
-// ParseGuardedKey checks a database and the length of a client's key. It copies the bytes.
-func ParseGuardedKey(database uint64, client []byte) (GuardedKey, error) {
-	if database < 1 || database > MaxDatabase {
-		return GuardedKey{}, fmt.Errorf("the database is %d; guarded keys are in 1 to %d", database, MaxDatabase)
-	}
-	key, err := ParseKey(client)
-	if err != nil {
-		return GuardedKey{}, err
-	}
-	return NewGuardedKey(uint8(database), key), nil
-}
-
-// GuardedKeyAt returns the GuardedKey of a store key for which IsGuardedKey holds. It shares its memory.
-func GuardedKeyAt(storeKey []byte) GuardedKey { return GuardedKey{storeKey} }
-
-// IsZero reports whether k is no key.
-func (k GuardedKey) IsZero() bool { return k.data == nil }
-
-// Database returns the database, or 0 for the zero key.
-func (k GuardedKey) Database() uint8 {
-	if k.data == nil {
-		return 0
-	}
-	return k.data[KeyHeaderBytes]
-}
-
-// Bytes returns the client's key, or nil for the zero key.
-func (k GuardedKey) Bytes() []byte {
-	if k.data == nil {
-		return nil
-	}
-	return k.data[guardedHeaderBytes:]
-}
-
-// Position returns the ring position of the key.
-func (k GuardedKey) Position() ring.Position { return DataPosition(k.data) }
-
-// Compare orders keys like the store: by position, database and bytes.
-func (k GuardedKey) Compare(o GuardedKey) int { return bytes.Compare(k.data, o.data) }
-
-// Data returns the store key. It must not be changed.
-func (k GuardedKey) Data() []byte { return k.data }
-
-// String returns the database and the client's key, for traces.
-func (k GuardedKey) String() string { return fmt.Sprintf("%d/%s", k.Database(), k.Bytes()) }
-
-// guardedHeaderBytes is the length of the prefix, the position and the database.
-const guardedHeaderBytes = KeyHeaderBytes + 1
-
-// IsGuardedKey reports whether a store key is that of a guarded key's record.
-func IsGuardedKey(storeKey []byte) bool {
-	return len(storeKey) > guardedHeaderBytes && len(storeKey) <= guardedHeaderBytes+id.MaxKeyBytes && storeKey[0] == prefixGuarded
-}
-
-// GuardedRange returns the range [from, to) of the records of guarded keys from position first to last, both included.
-func GuardedRange(first, last ring.Position) (from, to []byte) {
-	from, to = DataRange(first, last)
-	from[0] = prefixGuarded
-	to[0] += prefixGuarded - prefixData // after the last position, to[0] is prefixData+1
-	return from, to
-}
-
-// TenureKey returns the store key of what an owner of guarded keys keeps about a partition.
-func TenureKey(p ring.Partition) []byte {
-	return binary.BigEndian.AppendUint32([]byte{prefixTenure}, uint32(p))
-}
-
-// IsTenureKey reports whether a store key is a TenureKey.
-func IsTenureKey(storeKey []byte) bool { return len(storeKey) == 1+4 && storeKey[0] == prefixTenure }
 
 // GuardedValue is what a guarded key has. It is immutable.
 type GuardedValue struct {
@@ -193,19 +102,19 @@ type Guarded struct {
 	ForDelete bool
 	// After is the key behind which an OpGuardedList continues in the partition of Request.Range; zero: from the beginning.
 	// Request.List has the other options.
-	After GuardedKey
+	After kvstore.GuardedKey
 }
 
 // GuardedPage is the result of an OpGuardedList: the keys that exist, in the order of the store. It shows or omits each key
 // as a read during the request could.
 type GuardedPage struct {
 	Items   []GuardedItem
-	Through GuardedKey // the last key that the page covers; it need not be among the items, nor in their database
-	Done    bool       // the partition has no more keys
+	Through kvstore.GuardedKey // the last key that the page covers; it need not be among the items, nor in their database
+	Done    bool               // the partition has no more keys
 }
 
 // GuardedItem is a guarded key with its value. The value has its data only with ListOptions.Data.
 type GuardedItem struct {
-	Key   GuardedKey
+	Key   kvstore.GuardedKey
 	Value GuardedValue
 }

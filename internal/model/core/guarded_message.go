@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -31,7 +32,7 @@ type (
 	// Propose asks a node to run a client's request in its next round for the key. It may be repeated, also to other nodes.
 	// Reply: Proposed.
 	Propose struct {
-		Key   GuardedKey
+		Key   kvstore.GuardedKey
 		Write *GuardedWrite // nil: a read, or a step that cleans up
 		Step  *GuardedStep  // nil unless the request is part of a transaction
 		// Serial names a write among those of the sender's process, Envelope.Start. All its writes of this key with a serial
@@ -65,7 +66,7 @@ type (
 	// are 0, it only reads. Reply: Prepared.
 	Prepare struct {
 		Guard       ring.Name
-		Key         GuardedKey
+		Key         kvstore.GuardedKey
 		First, Last Ballot
 		// Cleans says that the round reads, deletes or erases a key that an owner has a record of. Then a full disk promises too.
 		Cleans bool
@@ -91,7 +92,7 @@ type (
 	// Accept asks an owner to store a state, unless it has promised a higher ballot. Reply: Accepted.
 	Accept struct {
 		Guard  ring.Name
-		Key    GuardedKey
+		Key    kvstore.GuardedKey
 		Ballot Ballot
 		State  []byte
 		Lived  time.Duration // the age of its value, for an owner that lacks it
@@ -122,15 +123,15 @@ type (
 	// record. There is no reply.
 	Erase struct {
 		Guard  ring.Name
-		Key    GuardedKey
+		Key    kvstore.GuardedKey
 		Ballot Ballot
 	}
 
 	// Scan asks an owner for its accepted states in the envelope's partition, in the order of the store. Reply: Scanned.
 	Scan struct {
 		Guard    ring.Name
-		After    GuardedKey // zero: from the beginning
-		Database uint8      // 0: all
+		After    kvstore.GuardedKey // zero: from the beginning
+		Database uint8              // 0: all
 		ListOptions
 		// Spans, unless it is empty, limits the scan to these parts of the partition. They ascend.
 		Spans []TreeSpan
@@ -142,7 +143,7 @@ type (
 	Scanned struct {
 		Disk    uint64
 		States  []AcceptedState
-		Through GuardedKey // the last key that the answer covers; zero with Done
+		Through kvstore.GuardedKey // the last key that the answer covers; zero with Done
 		Done    bool
 		// Cells has the sums that Scan.Parts asks for. It is empty if the owner's tree is not ready, or has no such small cells.
 		Cells []TreeCell
@@ -155,7 +156,7 @@ const MaxSpanParts = MaxTreeCells / MaxBucketLeaves
 
 // AcceptedState is the latest state of a guarded key that an owner has accepted.
 type AcceptedState struct {
-	Key    GuardedKey
+	Key    kvstore.GuardedKey
 	Ballot Ballot
 	State  []byte
 	Lived  time.Duration // as in Prepared

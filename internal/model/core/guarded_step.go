@@ -1,6 +1,10 @@
 package core
 
-import "time"
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+)
 
 const (
 	// MaxTransactionKeys limits the guarded keys of a transaction.
@@ -37,9 +41,9 @@ type GuardedStep struct {
 	Large bool
 
 	// The other keys are in the same database.
-	Last      Key    // of HoldStep: the key whose write is the commit
-	LastStamp uint64 // of HoldStep: the condition of that write
-	Held      []Key  // of CommitStep
+	Last      kvstore.Key   // of HoldStep: the key whose write is the commit
+	LastStamp uint64        // of HoldStep: the condition of that write
+	Held      []kvstore.Key // of CommitStep
 }
 
 // TimePerLoss is the age of a transaction that raises its priority as much as a loss. An attempt takes about so long.

@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // HintItem is a key with a hint or markers.
 type HintItem struct {
-	Key    Key
+	Key    kvstore.Key
 	Owners []HintOwner
 	// Set is what an owner must durably store before it can be removed from the item: the
 	// siblings of the hint and, if the owner has a marker, this node's replica. It is empty if

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -19,18 +20,18 @@ const (
 // ListOptions says which sibling sets an OpList reads. Its Range names the partition, by First, and the
 // key After which to continue.
 type ListOptions struct {
-	Prefix []byte // of the keys; empty: all keys
-	Limit  Limit  // 0 means the largest one
-	Data   bool   // whether the sets have their values
+	Prefix []byte        // of the keys; empty: all keys
+	Limit  kvstore.Limit // 0 means the largest one
+	Data   bool          // whether the sets have their values
 	// Rows, unless it is nil, has the keys of an OpRange and their order.
-	Rows *RowRange
+	Rows *kvstore.RowRange
 	// Collections asks for the last row of each collection whose name has the prefix. After is then any row of the collection
 	// behind which the list continues.
 	Collections bool
 }
 
 // ScanLimit returns the limit with which a scan reads a page. It skips keys without the prefix.
-func (o *ListOptions) ScanLimit() Limit {
+func (o *ListOptions) ScanLimit() kvstore.Limit {
 	limit := o.Bounded().Limit
 	limit.Only.Prefix = string(o.Prefix)
 	if !o.Data {
@@ -60,12 +61,12 @@ func (o *ListOptions) UsesRowIndex() bool {
 }
 
 // compare orders two keys as they are listed.
-func (o *ListOptions) compare(a, b Key) int {
+func (o *ListOptions) compare(a, b kvstore.Key) int {
 	if o.Rows != nil {
-		return o.Rows.compare(a, b)
+		return o.Rows.Compare(a, b)
 	}
 	if o.Collections {
-		return compareCollections(a, b)
+		return kvstore.CompareCollections(a, b)
 	}
 	return a.Compare(b)
 }
@@ -87,8 +88,8 @@ func (o ListOptions) Bounded() ListOptions {
 // the store, and may have only tombstones.
 type Page struct {
 	Items   []Item
-	Through Key  // the last key that the page covers; it need not be among the items
-	Done    bool // there are no more keys in the range
+	Through kvstore.Key // the last key that the page covers; it need not be among the items
+	Done    bool        // there are no more keys in the range
 }
 
 // The messages of an OpList.
@@ -96,7 +97,7 @@ type (
 	// List asks a node for its sibling sets in the envelope's partition, in the order of the store.
 	// Reply: Listed.
 	List struct {
-		After Key // continue after this key; none: from the beginning
+		After kvstore.Key // continue after this key; none: from the beginning
 		// Hints asks a fallback for its hints instead of its replicas.
 		Hints bool
 		// Root is the root of the sender's hash tree for the partition; zero: there is none.
@@ -117,7 +118,7 @@ func (*List) message()   {}
 func (*Listed) message() {}
 
 // Continues reports whether a page is about a partition, and goes on after a key.
-func (p *Page) Continues(l *ring.Layout, partition ring.Partition, after Key) bool {
+func (p *Page) Continues(l *ring.Layout, partition ring.Partition, after kvstore.Key) bool {
 	last := after
 	for i := range p.Items {
 		key := p.Items[i].Key
@@ -130,10 +131,10 @@ func (p *Page) Continues(l *ring.Layout, partition ring.Partition, after Key) bo
 }
 
 // Begins reports whether a page has the first rows of a range.
-func (p *Page) Begins(r *RowRange) bool {
+func (p *Page) Begins(r *kvstore.RowRange) bool {
 	for i := range p.Items {
 		key := p.Items[i].Key
-		if !r.Has(key) || i > 0 && r.compare(p.Items[i-1].Key, key) >= 0 || !p.Done && r.compare(key, p.Through) > 0 {
+		if !r.Has(key) || i > 0 && r.Compare(p.Items[i-1].Key, key) >= 0 || !p.Done && r.Compare(key, p.Through) > 0 {
 			return false
 		}
 	}
@@ -175,7 +176,7 @@ func (o *ListOptions) MergePages(a, b *Page) (*Page, error) {
 }
 
 // SetOf returns the set of a key in a page. It is empty if the page lacks the key.
-func (o *ListOptions) SetOf(p *Page, key Key) version.Siblings {
+func (o *ListOptions) SetOf(p *Page, key kvstore.Key) version.Siblings {
 	if items := o.upTo(p.Items, key); len(items) > 0 && items[len(items)-1].Key.Equal(key) {
 		return items[len(items)-1].Set
 	}
@@ -183,10 +184,13 @@ func (o *ListOptions) SetOf(p *Page, key Key) version.Siblings {
 }
 
 // upTo returns the items whose keys are not after last.
-func (o *ListOptions) upTo(items []Item, last Key) []Item {
-	n, found := slices.BinarySearchFunc(items, last, func(it Item, key Key) int { return o.compare(it.Key, key) })
+func (o *ListOptions) upTo(items []Item, last kvstore.Key) []Item {
+	n, found := slices.BinarySearchFunc(items, last, func(it Item, key kvstore.Key) int { return o.compare(it.Key, key) })
 	if found {
 		n++
 	}
 	return items[:n]
 }
+
+// MaxRangeRows limits the rows that a node reads in one step. Each needs a read of the store.
+const MaxRangeRows = 128

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -12,7 +13,7 @@ import (
 // LocalWrite is the coordinator's write to the replica of its own node, which mints the
 // version.
 type LocalWrite struct {
-	Key Key
+	Key kvstore.Key
 	// Context covers the versions that the client has seen. It is empty for a blind write.
 	Context version.Clock
 	// Overwrite joins the replica's stored clock into the context. Context is then the clock

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -68,7 +69,7 @@ type (
 	// Apply asks a replica to merge a sibling set into its own, and to make the result durable.
 	// It may be repeated. Reply: Applied.
 	Apply struct {
-		Key Key
+		Key kvstore.Key
 		Set version.Siblings
 		// Compare asks for a ReadReply instead of Applied if the replica had anything that Set lacks. It has the
 		// replica's set from before the merge.
@@ -94,7 +95,7 @@ type (
 	// Hint asks a fallback to store a sibling set for an owner that cannot be reached, and to
 	// make it durable. It may be repeated. Reply: Hinted.
 	Hint struct {
-		Key   Key
+		Key   kvstore.Key
 		Set   version.Siblings
 		Owner id.Node
 	}
@@ -106,7 +107,7 @@ type (
 	// Relay gives a sibling set to an owner in another datacentre. The receiver merges it, and passes it on to the other
 	// owners there. It may be repeated. Reply: Relayed.
 	Relay struct {
-		Key     Key
+		Key     kvstore.Key
 		Set     version.Siblings
 		Whole   uint64           // as in Apply
 		Summary *version.Summary // as in Apply
@@ -117,7 +118,7 @@ type (
 
 	// Read asks a node for its sibling set of a key. Reply: ReadReply.
 	Read struct {
-		Key Key
+		Key kvstore.Key
 		// Hints asks a fallback for the hint that it has of the key, instead of its replica.
 		Hints bool
 		// Write asks whether a version of this write was replaced lately. It is zero except for repeated writes.
@@ -159,7 +160,7 @@ type (
 		Attempt  uint32        // grows with each try; an attempt that was refused is never executed
 		Fallback bool          // no owner can be reached: the receiver mints the version into its hints
 		Op       Op            // OpPut, OpDelete, OpRestore or OpUpdate
-		Key      Key
+		Key      kvstore.Key
 		Value    []byte        // of OpPut
 		Update   *types.Update // of OpUpdate
 		Restore  *Restore      // of OpRestore
@@ -175,13 +176,13 @@ type (
 	// Pull asks an owner for the next part of a partition. The receiver must already have
 	// adopted the sender's layout. Reply: PullReply.
 	Pull struct {
-		Layout ring.Name // the sender's newest layout
-		After  Key       // continue after this key; none: from the beginning
+		Layout ring.Name   // the sender's newest layout
+		After  kvstore.Key // continue after this key; none: from the beginning
 		// Known has the first half of the TreeHash of each key that the sender has after After,
 		// up to Until. The receiver omits these sets from its reply. Until is the zero key at
 		// the end of the partition.
 		Known []uint64
-		Until Key
+		Until kvstore.Key
 		// Hints asks any member for its hints instead of its replicas. It refuses while it coordinates a request for the
 		// partition that is older than the sender's first Pull.
 		Hints bool
@@ -193,7 +194,7 @@ type (
 		Items []Item
 		Done  bool // the partition has no more keys
 		// Through is the last key that the reply covers. It need not be among the items.
-		Through  Key
+		Through  kvstore.Key
 		Unfilled bool // as in ReadReply
 		// Kept says that the sender keeps discarded records of the partition, which may have further versions.
 		Kept bool
@@ -245,7 +246,7 @@ func (*Vote) message()        {}
 func (*Voted) message()       {}
 
 // KeyOf returns the key of a message that is about one key, otherwise no key.
-func KeyOf(m Message) Key {
+func KeyOf(m Message) kvstore.Key {
 	switch m := m.(type) {
 	case *Forward:
 		return m.Key
@@ -258,11 +259,11 @@ func KeyOf(m Message) Key {
 	case *Read:
 		return m.Key
 	}
-	return Key{}
+	return kvstore.Key{}
 }
 
 // EachKey calls f for each Key in a message, also for zero ones. The order is part of the protocol.
-func EachKey(m Message, f func(*Key)) {
+func EachKey(m Message, f func(*kvstore.Key)) {
 	each := func(items []Item) {
 		for i := range items {
 			f(&items[i].Key)
@@ -327,7 +328,7 @@ func RateOf(m Message) int64 {
 
 // Item is one key with its sibling set.
 type Item struct {
-	Key Key
+	Key kvstore.Key
 	Set version.Siblings
 }
 

@@ -1,9 +1,9 @@
 package core
 
 import (
-	"bytes"
-	"slices"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Prefetch reads what a later step of a machine will read, so that the step does not wait for the disk. It runs on another
@@ -13,12 +13,12 @@ type Prefetch func(r Reader)
 
 // Reader is the store as a Prefetch reads it. It may miss writes that are not durable. The callback of a scan must not use it.
 type Reader interface {
-	Store
+	kvstore.Store
 	// GetAll reads keys concurrently. It skips the rest when the first ones have about maxBytes of values. It may reorder keys.
 	GetAll(keys [][]byte, maxBytes int)
 }
 
-// PrefetchKeys returns a Prefetch for Store.Get of some store keys, or nil if there are none.
+// PrefetchKeys returns a Prefetch for kvstore.Store.Get of some store keys, or nil if there are none.
 func PrefetchKeys(keys ...[]byte) Prefetch {
 	if len(keys) == 0 {
 		return nil
@@ -29,25 +29,14 @@ func PrefetchKeys(keys ...[]byte) Prefetch {
 // maxPrefetchBytes limits PrefetchKeys. Further values might push the first ones out of the caches.
 const maxPrefetchBytes = 4 << 20
 
-// PrefetchScan returns a Prefetch for one Store.Scan.
-func PrefetchScan(from, to []byte, limit Limit) Prefetch {
+// PrefetchScan returns a Prefetch for one kvstore.Store.Scan.
+func PrefetchScan(from, to []byte, limit kvstore.Limit) Prefetch {
 	limit.Borrows = true
 	return func(r Reader) { _, _ = r.Scan(from, to, limit, func(_, _ []byte) bool { return true }) }
 }
 
-// KeyRange is the range [From, To) of store keys. The bounds need not be valid keys.
-type KeyRange struct{ From, To []byte }
-
-// StartAfter returns where a scan that begins at from continues after a store key.
-func StartAfter(from, after []byte) []byte {
-	if bytes.Compare(after, from) < 0 {
-		return from
-	}
-	return append(slices.Clip(after), 0)
-}
-
 // PrefetchRanges returns a Prefetch for scans of some ranges that share a limit, or nil if there are none.
-func PrefetchRanges(ranges []KeyRange, limit Limit) Prefetch {
+func PrefetchRanges(ranges []kvstore.KeyRange, limit kvstore.Limit) Prefetch {
 	if len(ranges) == 0 {
 		return nil
 	}
@@ -56,7 +45,7 @@ func PrefetchRanges(ranges []KeyRange, limit Limit) Prefetch {
 }
 
 // ScanRanges scans one range after the other for a Prefetch, until they have used up a limit together. It calls f with each key.
-func ScanRanges(r Reader, ranges []KeyRange, limit Limit, f func(key []byte)) {
+func ScanRanges(r Reader, ranges []kvstore.KeyRange, limit kvstore.Limit, f func(key []byte)) {
 	for i := 0; i < len(ranges) && limit.Keys > 0 && limit.Bytes > 0; i++ {
 		next, err := r.Scan(ranges[i].From, ranges[i].To, limit, func(key, value []byte) bool {
 			f(key)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // RoundKind says what a removal round removes. The numbers are part of Track.
@@ -70,7 +71,7 @@ func (*Forgotten) message() {}
 // KeyDigest is a key with a digest of the clock and the dots of its sibling set. Different sets
 // of a key have different digests.
 type KeyDigest struct {
-	Key    Key
+	Key    kvstore.Key
 	Digest uint64
 }
 

@@ -6,6 +6,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
 // TestReqIDParts checks that a ReqID returns the parts that it was made of, and only the low

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -15,7 +16,7 @@ type Request struct {
 	Req ReqID          // for the shell; machines ignore it
 	To  ResultReceiver // gets the result from the shell; machines ignore it
 	Op  Op
-	Key Key
+	Key kvstore.Key
 	// Prefetched is set by the shell when it has read the record of the key in advance. Machines ignore it.
 	Prefetched bool
 
@@ -65,7 +66,7 @@ func (q *Request) Position() ring.Position {
 }
 
 // Collection returns the collection that a request is about, or none. Of a slice it returns that of any row.
-func (q *Request) Collection() Collection {
+func (q *Request) Collection() kvstore.Collection {
 	if q.Op == OpRange {
 		return q.List.Rows.Collection
 	}
@@ -82,7 +83,7 @@ func (q *Request) Collection() Collection {
 
 // Confirmation returns a write that changes nothing. It succeeds when W nodes store a state of the key that covers what a read has
 // found. It is a transaction without steps.
-func Confirmation(key Key, found version.Clock) *Request {
+func Confirmation(key kvstore.Key, found version.Clock) *Request {
 	return &Request{Op: OpUpdate, Key: key, Update: &types.Update{Transaction: &types.Transaction{}}, Context: found, HasContext: true}
 }
 
@@ -143,16 +144,16 @@ type Reply struct {
 // Range is a part of a partition.
 type Range struct {
 	First, Last ring.Position // both included
-	After       Key           // continue after this key; the zero key means the start
+	After       kvstore.Key   // continue after this key; the zero key means the start
 	Keys        bool          // whether the reply lists the keys
 }
 
 // RangeSum is the sum of a node's durable replicas in a Range, as far as one step reads.
 type RangeSum struct {
 	Sum   TreeHash // of the keys' hashes in the hash trees
-	Keys  []Key
-	After Key  // the last key that was read
-	More  bool // whether the range has keys after that one
+	Keys  []kvstore.Key
+	After kvstore.Key // the last key that was read
+	More  bool        // whether the range has keys after that one
 }
 
 // Result is the result of a request.
@@ -251,3 +252,11 @@ func (o Outcome) String() string {
 
 // NotExecuted returns the result of a request that has had no effect.
 func NotExecuted(code contract.Code) Result { return Result{Code: code, Outcome: NotWritten} }
+
+// Database returns the database of the request's key, which is 0 unless the key is guarded.
+func (q *Request) Database() uint8 {
+	if q.Guarded == nil {
+		return 0
+	}
+	return q.Guarded.Database
+}

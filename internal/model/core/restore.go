@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -26,7 +27,7 @@ const MaxSliceKeys = 8192
 
 // RestoredKey is a key of an OpRestoreSlice.
 type RestoredKey struct {
-	Key    Key
+	Key    kvstore.Key
 	Writes []version.Write // as in a Restore
 }
 

@@ -23,24 +23,6 @@ func (s SpaceState) String() string {
 	return "unknown"
 }
 
-// SpaceReport is a measurement of the disk, which the shell sends to Control.
-type SpaceReport struct {
-	Left, Total uint64 // free and total bytes for the storage engine
-	// Need is the number of bytes that the engine itself may need temporarily, for its logs and
-	// to free space.
-	Need uint64
-	// Reusable is the free space in the engine's files. Left does not include it.
-	Reusable uint64
-	// KeepsHeadroom says that Left does not include the Write.Headroom of the stored keys. Engines with a disk do not know it.
-	KeepsHeadroom bool
-}
-
-// PairBytes is the most that an engine needs for a stored pair, beside its key and value.
-const PairBytes = 112
-
-// DueEntryBytes returns the space that a record's entry in a due index needs.
-func DueEntryBytes(storeKey []byte) int { return PairBytes + dueHeaderBytes + len(storeKey) }
-
 // UnlimitedSpace is the Allowance of a shard without a limit.
 const UnlimitedSpace = ^uint64(0)
 
@@ -54,7 +36,7 @@ type Space struct {
 	Allowance uint64
 	// ForDeletes is the last part of the Allowance, which only deletes may use. It is half of the whole reserve.
 	ForDeletes uint64
-	// KeepsHeadroom is as in SpaceReport.
+	// KeepsHeadroom is as in kvstore.SpaceReport.
 	KeepsHeadroom bool
 	// Measurement is the number of the measurement. A shard takes each Allowance once.
 	Measurement uint64

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -190,5 +191,19 @@ func TestNamesAreUnique(t *testing.T) {
 			}
 			seen[n.String()] = true
 		}
+	}
+}
+
+func TestHintReportsAddUp(t *testing.T) {
+	a := core.HintReport{Bytes: 1, Limit: 10, Records: 1, Pending: []core.HintsPending{{Target: "a", Keys: 1}, {Target: "c", Keys: 2}}, Stored: 5}
+	b := core.HintReport{Bytes: 2, Limit: 10, Records: 2, Pending: []core.HintsPending{{Target: "b", Keys: 4}, {Target: "c", Keys: 1}}, Delivered: 3, Refused: 1, Expired: 2}
+	sum := a.Plus(b)
+	want := []core.HintsPending{{Target: "a", Keys: 1}, {Target: "b", Keys: 4}, {Target: "c", Keys: 3}}
+	if !slices.Equal(sum.Pending, want) || sum.Bytes != 3 || sum.Limit != 20 || sum.Records != 3 ||
+		sum.Stored != 5 || sum.Delivered != 3 || sum.Refused != 1 || sum.Expired != 2 {
+		t.Errorf("%+v", sum)
+	}
+	if a.Pending[1].Keys != 2 {
+		t.Error("Plus has changed its receiver")
 	}
 }

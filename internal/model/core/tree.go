@@ -1,10 +1,9 @@
 package core
 
 import (
-	"encoding/binary"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // TreeHash is a hash of package merkle in a message.
@@ -59,9 +58,9 @@ type (
 	// BucketAsk asks for the keys in some leaves of the partition's tree, or in some spans, in the order of the
 	// store. Reply: BucketReply.
 	BucketAsk struct {
-		Leaves []uint32   // ascending
-		Spans  []TreeSpan // ascending, and without overlaps
-		After  Key        // continue after this key; none: from the beginning
+		Leaves []uint32    // ascending
+		Spans  []TreeSpan  // ascending, and without overlaps
+		After  kvstore.Key // continue after this key; none: from the beginning
 	}
 	// BucketReply has keys with the hashes of their sibling sets.
 	BucketReply struct {
@@ -81,7 +80,7 @@ func (*BucketReply) message() {}
 
 // KeyHash is a key with the hash of its sibling set.
 type KeyHash struct {
-	Key  Key
+	Key  kvstore.Key
 	Hash TreeHash
 }
 
@@ -99,28 +98,6 @@ const (
 	// event loop.
 	MaxBucketKeys = 256
 )
-
-// TreeKey returns the store key of the saved hash tree of a partition.
-func TreeKey(p ring.Partition) []byte {
-	return binary.BigEndian.AppendUint32([]byte{prefixTree}, uint32(p))
-}
-
-// SavedTrees returns the range [from, to) of all saved hash trees.
-func SavedTrees() (from, to []byte) { return []byte{prefixTree}, []byte{prefixTree + 1} }
-
-// TreePartition returns the partition of a saved hash tree's store key. ok is false for other
-// keys.
-func TreePartition(key []byte) (p ring.Partition, ok bool) {
-	if len(key) != 1+4 || key[0] != prefixTree {
-		return 0, false
-	}
-	return ring.Partition(binary.BigEndian.Uint32(key[1:])), true
-}
-
-// DataPosition returns the ring position of a data key.
-func DataPosition(dataKey []byte) ring.Position {
-	return ring.Position(binary.BigEndian.Uint64(dataKey[1:]))
-}
 
 // TreeReport is the progress of anti-entropy at a shard or a node.
 type TreeReport struct {

@@ -1,12 +1,10 @@
 package core_test
 
 import (
-	"bytes"
 	"testing"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 func TestTreeReportsAddUp(t *testing.T) {
@@ -24,26 +22,5 @@ func TestTreeReportsAddUp(t *testing.T) {
 	none := core.TreeReport{}
 	if b.Plus(none) != b || none.Plus(b) != b {
 		t.Error("an empty report changes another")
-	}
-}
-
-func TestKeysOfTreesAndData(t *testing.T) {
-	from, to := core.SavedTrees()
-	for _, p := range []ring.Partition{0, 1, 1<<16 - 1} {
-		key := core.TreeKey(p)
-		if got, ok := core.TreePartition(key); !ok || got != p {
-			t.Errorf("the tree key of partition %d belongs to partition %d, ok is %v", p, got, ok)
-		}
-		if bytes.Compare(key, from) < 0 || bytes.Compare(key, to) >= 0 || core.IsDataKey(key) {
-			t.Errorf("the tree key of partition %d is not in the range of trees", p)
-		}
-	}
-	key := []byte("some key")
-	data := core.NewKey(key).Data()
-	if _, ok := core.TreePartition(data); ok || !core.IsDataKey(data) || core.DataPosition(data) != ring.Hash(key) {
-		t.Error("a data key is not recognized or has the wrong position")
-	}
-	if control := core.ControlKey("identity"); core.IsDataKey(control) {
-		t.Error("a record of Control is taken for data")
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"math"
 	"strconv"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // MaxVoteNumber is the highest valid VoteClock.Number, in the year 2116.
@@ -31,9 +33,9 @@ func (c VoteClock) After(d time.Duration) VoteClock {
 }
 
 // Write returns the change that stores the clock for a shard: the format 1, and both parts in 8 bytes each.
-func (c VoteClock) Write(shard int) Write {
+func (c VoteClock) Write(shard int) kvstore.Write {
 	value := binary.BigEndian.AppendUint64(append(make([]byte, 0, 1+8+8), 1), uint64(c.Run))
-	return Write{Key: ControlKey(voteClockRecords + strconv.Itoa(shard)), Value: binary.BigEndian.AppendUint64(value, c.Number)}
+	return kvstore.Write{Key: kvstore.ControlKey(voteClockRecords + strconv.Itoa(shard)), Value: binary.BigEndian.AppendUint64(value, c.Number)}
 }
 
 // DecodeVoteClock decodes the value of a record for which IsVoteClockKey holds.
@@ -48,14 +50,14 @@ func DecodeVoteClock(b []byte) (VoteClock, error) {
 
 // IsVoteClockKey reports whether a store key is that of a VoteClock.
 func IsVoteClockKey(storeKey []byte) bool {
-	return bytes.HasPrefix(storeKey, ControlKey(voteClockRecords))
+	return bytes.HasPrefix(storeKey, kvstore.ControlKey(voteClockRecords))
 }
 
 // LoadVoteClock returns the highest values that any shard has stored. It skips records that the disk has lost.
-func LoadVoteClock(store Store) (highest VoteClock, err error) {
+func LoadVoteClock(store kvstore.Store) (highest VoteClock, err error) {
 	var malformed error
-	for from := ControlKey(voteClockRecords); from != nil && err == nil; {
-		from, err = store.Scan(from, ControlKey(voteClockRecords+"\xff"), Limit{Keys: 256, Bytes: 1 << 20}, func(_, value []byte) bool {
+	for from := kvstore.ControlKey(voteClockRecords); from != nil && err == nil; {
+		from, err = store.Scan(from, kvstore.ControlKey(voteClockRecords+"\xff"), kvstore.Limit{Keys: 256, Bytes: 1 << 20}, func(_, value []byte) bool {
 			c, err := DecodeVoteClock(value)
 			highest, malformed = VoteClock{max(highest.Run, c.Run), max(highest.Number, c.Number)}, errors.Join(malformed, err)
 			return true

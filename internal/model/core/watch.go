@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -53,7 +54,7 @@ type Cursor struct {
 
 // Watch is the argument of an OpWatch.
 type Watch struct {
-	Collection Collection
+	Collection kvstore.Collection
 	Prefix     []byte // of the sort keys
 	Cursor     Cursor
 	// Idle says that nothing has changed for WatchInterval. Then other owners are compared with the source.
@@ -62,11 +63,6 @@ type Watch struct {
 	OnlyCurrent bool
 	// Resumes says that such a watcher has connected again. It may have got rows after Cursor, from any of its sources.
 	Resumes bool
-}
-
-// PrefixTopic returns the topic of the notices for the rows with a prefix, which may be empty.
-func (c Collection) PrefixTopic(prefix []byte) ring.Position {
-	return ring.Hash(append(c.Bytes(), prefix...))
 }
 
 // Events is the result of an OpWatch.
@@ -108,7 +104,7 @@ type Mark struct {
 type (
 	// Follow asks an owner for the next durable states of rows, and leaves a lease on the collection. Reply: Followed.
 	Follow struct {
-		Collection Collection
+		Collection kvstore.Collection
 		Prefix     []byte
 		// Continues says that the sender has all changes up to After, of the rows up to Listed if that is not empty.
 		Continues bool

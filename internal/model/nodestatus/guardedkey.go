@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -49,7 +50,7 @@ type GuardedValue struct {
 }
 
 // GuardedKeyOf returns who decides on a guarded key. The cluster must have a layout.
-func GuardedKeyOf(st *core.ClusterStatus, key core.GuardedKey) GuardedKey {
+func GuardedKeyOf(st *core.ClusterStatus, key kvstore.GuardedKey) GuardedKey {
 	p := st.Layouts.Newest().At(key.Position())
 	out := GuardedKey{
 		Database: key.Database(), Node: string(st.Self), Position: fmt.Sprintf("%016x", uint64(key.Position())), Partition: int(p),

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -58,7 +59,7 @@ func TestGuardedKeys(t *testing.T) {
 	} {
 		st := guardedCluster(t)
 		c.change(st)
-		key := nodestatus.GuardedKeyOf(st, core.NewGuardedKey(2, core.NewKey("lock")))
+		key := nodestatus.GuardedKeyOf(st, kvstore.NewGuardedKey(2, kvstore.NewKey("lock")))
 		if g := key.Groups[0]; g.Reachable != c.reachable || g.Majority != 2 || len(g.Owners) != 3 || key.Available != (c.reachable > 1) {
 			t.Errorf("%s: %+v; want %d reachable owners", name, key, c.reachable)
 		}
@@ -76,7 +77,7 @@ func TestClusterWithoutGuardedKeys(t *testing.T) {
 	if g := nodestatus.Of(*st, time.UTC).Guarded; g != nil {
 		t.Errorf("the status has %+v", g)
 	}
-	if key := nodestatus.GuardedKeyOf(st, core.NewGuardedKey(1, core.NewKey("lock"))); len(key.Groups) > 0 {
+	if key := nodestatus.GuardedKeyOf(st, kvstore.NewGuardedKey(1, kvstore.NewKey("lock"))); len(key.Groups) > 0 {
 		t.Errorf("the key has the owners %+v", key.Groups)
 	}
 }

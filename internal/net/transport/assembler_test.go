@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -29,7 +30,7 @@ func newPartSender(t *testing.T) *partSender {
 // encoded returns a message with a deadline of one second. Mono is 0 when it is sent.
 func encoded(key []byte) []byte {
 	var enc wire.Encoder
-	e := core.Envelope{From: "n1", To: "n2", Deadline: time.Second, Msg: &core.Read{Key: core.NewKey(key)}}
+	e := core.Envelope{From: "n1", To: "n2", Deadline: time.Second, Msg: &core.Read{Key: kvstore.NewKey(key)}}
 	return enc.Encode(0, []core.Envelope{e}, func(size int) []byte { return make([]byte, size) })
 }
 

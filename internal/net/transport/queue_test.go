@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
@@ -17,7 +18,7 @@ import (
 func envelope(n uint64, size int, deadline time.Duration) *core.Envelope {
 	return &core.Envelope{
 		From: "a", To: "b", Cluster: 1, Req: core.ReqID(n), Deadline: deadline,
-		Msg: &core.Read{Key: core.NewKey(make([]byte, size))},
+		Msg: &core.Read{Key: kvstore.NewKey(make([]byte, size))},
 	}
 }
 

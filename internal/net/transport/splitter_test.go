@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 )
@@ -179,9 +180,9 @@ func TestRepeatedIsSentOnce(t *testing.T) {
 			{1, &core.ReadReply{Set: set}, 1},
 			{1, &core.ReadReply{Set: other}, 1},
 			{2, &core.ReadReply{Set: set}, 2},
-			{3, &core.Apply{Key: core.NewKey("k"), Set: set}, 3},
-			{3, &core.Apply{Key: core.NewKey("k"), Set: set}, 3},
-			{3, &core.Apply{Key: core.NewKey("k"), Set: other}, 4}, // it may have other data
+			{3, &core.Apply{Key: kvstore.NewKey("k"), Set: set}, 3},
+			{3, &core.Apply{Key: kvstore.NewKey("k"), Set: set}, 3},
+			{3, &core.Apply{Key: kvstore.NewKey("k"), Set: other}, 4}, // it may have other data
 			{core.NewReqID(0, core.MachineHandoff, 1, 1), &core.ReadReply{Set: set}, 5},
 			{core.NewReqID(0, core.MachineHandoff, 1, 1), &core.ReadReply{Set: set}, 6},
 		} {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decode"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -19,7 +19,7 @@ import (
 
 // Record is a key with its values.
 type Record struct {
-	Key      core.Key
+	Key      kvstore.Key
 	Database uint8 // of a guarded key; 0 for an ordinary one
 	// Digest tells apart the states of a key in one cluster; see Digest. That of a guarded key is its version. It is 0 if
 	// the key is gone.
@@ -52,7 +52,7 @@ func (b *Block) Last() bool { return b.Through.IsZero() }
 
 // RecordOf returns the values that a set has at a time, in Unix nanoseconds. There are none if the key
 // is deleted. If the set lacks the data of its versions, the digest is right, and the values are not.
-func RecordOf(key core.Key, set version.Siblings, at int64) Record {
+func RecordOf(key kvstore.Key, set version.Siblings, at int64) Record {
 	r := Record{Key: key, Digest: Digest(set, at)}
 	if set.CountParts() > 0 {
 		values, typ := types.AsValues(set, at) // a counter is a value with its number
@@ -278,11 +278,11 @@ func (d *decoder) name(k kind) Name {
 		return Name{}
 	}
 	isRow := k == kindRows && database == rowDatabase
-	key, err := core.ParseKeyOrRow(b, isRow)
+	key, err := kvstore.ParseKeyOrRow(b, isRow)
 	if isRow {
 		database = 0
 	}
-	if err != nil || database > core.MaxDatabase {
+	if err != nil || database > kvstore.MaxDatabase {
 		d.Check(errMalformed)
 		return Name{}
 	}

@@ -11,14 +11,14 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
 // equal compares records and blocks. An empty value equals a missing one.
 func equal() cmp.Option {
-	return cmp.Options{cmpopts.EquateEmpty(), cmp.Comparer(core.Key.Equal), cmpopts.IgnoreUnexported(Block{})}
+	return cmp.Options{cmpopts.EquateEmpty(), cmp.Comparer(kvstore.Key.Equal), cmpopts.IgnoreUnexported(Block{})}
 }
 
 func TestBlockRoundTrip(t *testing.T) {
@@ -73,7 +73,7 @@ func TestDigest(t *testing.T) {
 		t.Error("the digest depends on the clock or the data")
 	}
 	want := []Value{{Data: []byte("v"), Expires: 10}, {Data: []byte("v")}}
-	if r := RecordOf(core.NewKey("k"), two, 5); !reflect.DeepEqual(r.Values, want) || r.Digest != Digest(two, 5) {
+	if r := RecordOf(kvstore.NewKey("k"), two, 5); !reflect.DeepEqual(r.Values, want) || r.Digest != Digest(two, 5) {
 		t.Errorf("the record is %v", r)
 	}
 }
@@ -82,11 +82,11 @@ func TestDigest(t *testing.T) {
 // accepts is encoded again. The checksums are corrected first, so that the input reaches the decoder.
 func FuzzReadBlock(f *testing.F) {
 	c := NewCodec(1 << 16)
-	key := core.NewKey("key")
+	key := kvstore.NewKey("key")
 	for _, b := range []Block{
 		{},
 		{Partition: 3, Through: Name{Key: key}, Records: []Record{{Key: key, Digest: 7, Values: []Value{{Data: []byte("value"), Timestamp: 1}}}}},
-		{Records: []Record{{Key: key}, {Key: core.NewKey("\xff"), Digest: 1, Values: make([]Value, 3)}}},
+		{Records: []Record{{Key: key}, {Key: kvstore.NewKey("\xff"), Digest: 1, Values: make([]Value, 3)}}},
 		{Through: Name{2, key}, Records: []Record{{Key: key}, {Key: key, Database: 1, Digest: 1, Values: make([]Value, 1)}}},
 	} {
 		frame, err := readFrame(bytes.NewReader(c.AppendBlock(nil, &b)))

@@ -18,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -121,7 +122,7 @@ func (c *cluster) count(op core.Op) int {
 	return c.asked[op]
 }
 
-func (c *cluster) Refuses(core.Connection, core.Op, core.Key, time.Duration) contract.Code {
+func (c *cluster) Refuses(core.Connection, core.Op, kvstore.Key, time.Duration) contract.Code {
 	return contract.CodeOK
 }
 
@@ -161,7 +162,7 @@ func (c *cluster) Do(_ context.Context, q *core.Request, _ time.Duration) core.R
 }
 
 // mint stores the writes of a key, unless it has them.
-func (c *cluster) mint(key core.Key, context version.Clock, writes []version.Write) {
+func (c *cluster) mint(key kvstore.Key, context version.Clock, writes []version.Write) {
 	set, actor := c.sets[key.String()], version.Actor{Node: "n1", Epoch: version.Epoch{Start: c.status.Cluster, Seq: 1}}
 	if _, repeated := set.Find(writes[0].ID); repeated {
 		return
@@ -209,7 +210,7 @@ func (c *cluster) restoreSlice(q *core.Request) core.Result {
 func (c *cluster) list(q *core.Request) *core.Page {
 	page := &core.Page{Done: true}
 	for key, set := range c.sets {
-		if k := core.NewKey(key); k.Position() >= q.Range.First && k.Position() <= q.Range.Last && k.Compare(q.Range.After) > 0 {
+		if k := kvstore.NewKey(key); k.Position() >= q.Range.First && k.Position() <= q.Range.Last && k.Compare(q.Range.After) > 0 {
 			if !q.List.Data {
 				set = set.Shape()
 			}
@@ -244,7 +245,7 @@ func (c *cluster) values() map[string][]string {
 	defer c.mu.Unlock()
 	out := map[string][]string{}
 	for key, set := range c.sets {
-		for _, v := range backup.RecordOf(core.NewKey(key), set, time.Now().UnixNano()).Values {
+		for _, v := range backup.RecordOf(kvstore.NewKey(key), set, time.Now().UnixNano()).Values {
 			text := string(v.Data)
 			if len(text) > 100 {
 				text = fmt.Sprintf("%d bytes with the hash %x", len(text), sha256.Sum256(v.Data))

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -34,7 +34,7 @@ func contents(t testing.TB, c *Codec, damaged func(Damage), paths ...string) sta
 	}()
 	out := state{}
 	for p := range ring.Partition(testPartitions) {
-		last := core.Key{}
+		last := kvstore.Key{}
 		m := files.records(p, Name{}, false, damaged)
 		for r, ok := m.next(); ok; r, ok = m.next() {
 			if r.Key.Compare(last) <= 0 {
@@ -78,7 +78,7 @@ func TestChain(t *testing.T) {
 func example() state {
 	s := state{}
 	for i := 0; len(s) < 2*testPartitions; i++ {
-		r := Record{Key: core.NewKey(fmt.Sprint("k", i)), Digest: 1, Values: []Value{{Data: []byte("value")}}}
+		r := Record{Key: kvstore.NewKey(fmt.Sprint("k", i)), Digest: 1, Values: []Value{{Data: []byte("value")}}}
 		if len(s.of(partitionOf(r.Key, testPartitions))) < 2 {
 			s[r.Key.String()] = r
 		}
@@ -285,7 +285,7 @@ func TestFormats(t *testing.T) {
 	c := NewCodec(1 << 20)
 	fields := appendBytes(appendBytes(nil, []byte("a")), nil)
 	for want, typ := range map[byte]types.Type{formatValues: types.None, formatTypes: types.Set} {
-		key := core.NewKey("k")
+		key := kvstore.NewKey("k")
 		s := state{"k": {Key: key, Digest: 1, Values: []Value{{Type: typ, Data: fields}}}}
 		path := writeFile(t, c, testHead(""), s.blocks(1))
 		whole := readAll(t, path)

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -25,7 +25,7 @@ const testPartitions = 4
 
 // drawRecord returns a record of one of a few keys. Its digest is 0 if the key is gone.
 func drawRecord(t *rapid.T, mayBeGone bool) Record {
-	r := Record{Key: core.NewKey(fmt.Sprint("key-", rapid.IntRange(0, 40).Draw(t, "key")))}
+	r := Record{Key: kvstore.NewKey(fmt.Sprint("key-", rapid.IntRange(0, 40).Draw(t, "key")))}
 	least := 1
 	if mayBeGone {
 		least = 0

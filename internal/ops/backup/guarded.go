@@ -6,17 +6,20 @@ import (
 	"strconv"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // Name names an ordinary or a guarded key. The zero Name stands for no key.
 type Name struct {
 	Database uint8 // of a guarded key; 0 for an ordinary one
-	Key      core.Key
+	Key      kvstore.Key
 }
 
 // GuardedName returns the name of a guarded key.
-func GuardedName(key core.GuardedKey) Name { return Name{key.Database(), core.NewKey(key.Bytes())} }
+func GuardedName(key kvstore.GuardedKey) Name {
+	return Name{key.Database(), kvstore.NewKey(key.Bytes())}
+}
 
 // IsZero reports whether n is no key.
 func (n Name) IsZero() bool { return n.Key.IsZero() }

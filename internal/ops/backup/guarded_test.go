@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 )
@@ -33,7 +34,7 @@ func (c *cluster) doGuarded(q *core.Request) core.Result {
 	if q.Op == core.OpGuardedList {
 		return core.Result{Code: contract.CodeOK, GuardedPage: c.listGuarded(q)}
 	}
-	key, w := string(core.NewGuardedKey(q.Guarded.Database, q.Key).Data()), q.Guarded.Write
+	key, w := string(kvstore.NewGuardedKey(q.Guarded.Database, q.Key).Data()), q.Guarded.Write
 	v := c.guarded[key]
 	switch {
 	case q.Op == core.OpGuardedGet && v.Exists():
@@ -63,7 +64,7 @@ func (c *cluster) doGuarded(q *core.Request) core.Result {
 func (c *cluster) listGuarded(q *core.Request) *core.GuardedPage {
 	page := &core.GuardedPage{Done: true}
 	for _, stored := range slices.Sorted(maps.Keys(c.guarded)) {
-		key := core.GuardedKeyAt([]byte(stored))
+		key := kvstore.GuardedKeyAt([]byte(stored))
 		if key.Position() < q.Range.First || key.Position() > q.Range.Last || key.Compare(q.Guarded.After) <= 0 {
 			continue
 		}
@@ -77,7 +78,7 @@ func (c *cluster) listGuarded(q *core.Request) *core.GuardedPage {
 }
 
 func guardedKey(database uint8, key string) string {
-	return string(core.NewGuardedKey(database, core.NewKey(key)).Data())
+	return string(kvstore.NewGuardedKey(database, kvstore.NewKey(key)).Data())
 }
 
 // putGuarded writes a guarded key, and gives the cluster a guard.
@@ -96,7 +97,7 @@ func text(s string) core.GuardedValue { return core.GuardedValue{Type: types.Val
 // fillGuarded writes guarded keys of all kinds, also with the names of ordinary ones.
 func (c *cluster) fillGuarded() {
 	for i := range 60 {
-		c.putGuarded(uint8(1+i%core.MaxDatabase), fmt.Sprint("key-", i/2), text(fmt.Sprint("guarded-", i)))
+		c.putGuarded(uint8(1+i%kvstore.MaxDatabase), fmt.Sprint("key-", i/2), text(fmt.Sprint("guarded-", i)))
 	}
 	c.putGuarded(1, "\xff\x00", core.GuardedValue{Type: types.Value})
 	c.putGuarded(2, "set", core.GuardedValue{Type: types.Set, Data: []byte("only Redis reads this")})
@@ -114,7 +115,7 @@ func wantRestored(t *testing.T, want, got *cluster) {
 	}
 	for key, v := range got.guarded {
 		if before := want.guarded[key].Version; v.Version <= before {
-			t.Errorf("%s has the version %d, and had %d", core.GuardedKeyAt([]byte(key)), v.Version, before)
+			t.Errorf("%s has the version %d, and had %d", kvstore.GuardedKeyAt([]byte(key)), v.Version, before)
 		}
 	}
 }

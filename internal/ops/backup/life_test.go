@@ -3,7 +3,7 @@ package backup
 import (
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -14,7 +14,7 @@ func TestRecordHasTheExpiryOfItsLife(t *testing.T) {
 	value, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Data: []byte("x"), Expires: 100})
 	add := types.Update{Type: types.Set, Changes: []types.Change{{Action: types.Put, Field: []byte("x")}}}
 	members, _ := add.Apply(version.Siblings{}, types.Stamp{Actor: actor, Wall: 1})
-	key, expire := core.NewKey("k"), types.Update{Changes: []types.Change{{Action: types.Expire}}}
+	key, expire := kvstore.NewKey("k"), types.Update{Changes: []types.Change{{Action: types.Expire}}}
 	for name, before := range map[string]version.Siblings{"value": value, "set": members.Set} {
 		after, _ := expire.Apply(before, types.Stamp{Actor: actor, Wall: 2, Expires: 200})
 		if r := RecordOf(key, after.Set, 150); len(r.Values) != 1 || r.Values[0].Expires != 200 {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math/bits"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -37,6 +37,6 @@ func (p *part) add(b *Block, own ring.Partition, partitions int) error {
 }
 
 // partitionOf returns the partition of a key in a cluster with this number of partitions, a power of two.
-func partitionOf(key core.Key, partitions int) ring.Partition {
+func partitionOf(key kvstore.Key, partitions int) ring.Partition {
 	return ring.Partition(uint64(key.Position()) >> (64 - bits.TrailingZeros(uint(partitions)))) // a shift by 64 gives 0
 }

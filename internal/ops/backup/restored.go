@@ -3,7 +3,7 @@ package backup
 import (
 	"unicode/utf8"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // RestorePath is the path of the HTTP API that writes the records of a block.
@@ -54,5 +54,5 @@ func (f *FailedKey) Name() Name {
 	if sortKey != "" {
 		return Name{Key: RowOf([]byte(key), []byte(sortKey))}
 	}
-	return Name{f.Database, core.NewKey(key)}
+	return Name{f.Database, kvstore.NewKey(key)}
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // rowDatabase stands in place of the database of a row. A row has the bytes that it has in its cluster, and the node that
@@ -23,8 +23,8 @@ func StoresRows(format string) bool {
 }
 
 // RowOf returns a row outside of a cluster. The lengths were already checked.
-func RowOf(collection, sortKey []byte) core.Key {
-	return core.NewCollection(1, collection).Row(sortKey)
+func RowOf(collection, sortKey []byte) kvstore.Key {
+	return kvstore.NewCollection(1, collection).Row(sortKey)
 }
 
 // ID returns bytes that only this name has, whatever cluster it is from.

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/forest"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -68,7 +69,7 @@ func (c *checker) reportCluster() {
 	}
 }
 
-func controlRecordName(control string) string { return recordName(core.ControlKey(control)) }
+func controlRecordName(control string) string { return recordName(kvstore.ControlKey(control)) }
 
 // newest returns the newest live layout, or nil if there is none or it is unreadable.
 func (c *checker) newest() *ring.Layout { return c.stored.Layouts.Newest() }
@@ -94,7 +95,7 @@ func (c *checker) compareTrees() {
 	for _, p := range slices.Sorted(maps.Keys(c.trees)) {
 		tree, bits, err := c.journals.Tree(p, c.trees[p])
 		if err != nil && !errors.Is(err, forest.ErrJournalGap) {
-			c.addRecordDamage(core.TreeKey(p), Damage{What: err.Error()})
+			c.addRecordDamage(kvstore.TreeKey(p), Damage{What: err.Error()})
 			continue
 		}
 		if c.report.Trees.Saved++; err != nil {
@@ -108,7 +109,7 @@ func (c *checker) compareTrees() {
 		case sum.sum == tree.Root() && (tree.Depth() == 0 || tree.Weighted() == c.weighted[1<<bits+p]):
 			c.report.Trees.Equal++
 		case !intact:
-			c.note("%s still includes lost keys; the node rebuilds it when it finds the damage", recordName(core.TreeKey(p)))
+			c.note("%s still includes lost keys; the node rebuilds it when it finds the damage", recordName(kvstore.TreeKey(p)))
 		default:
 			c.addTreeDamage(p, "it does not match the data, so anti-entropy would miss differences from the other owners")
 		}
@@ -116,7 +117,7 @@ func (c *checker) compareTrees() {
 }
 
 func (c *checker) addTreeDamage(p ring.Partition, what string) {
-	c.add(Damage{Record: recordName(core.TreeKey(p)), Partition: new(uint32(p)), What: what, Cost: CostRecord})
+	c.add(Damage{Record: recordName(kvstore.TreeKey(p)), Partition: new(uint32(p)), What: what, Cost: CostRecord})
 }
 
 // reportHints adds the hints and the owners that they are for to the report.
@@ -158,7 +159,7 @@ func (c *checker) comparePartitions() {
 		sum, _ := c.sumSlots(p, uint8(bits.TrailingZeros(uint(l.Partitions()))))
 		if t := c.tallies[p]; t != (savedTally{sum.hints, sum.hintBytes}) {
 			c.add(Damage{
-				Record: recordName(core.HintTallyKey(p)), Partition: new(uint32(p)), Cost: CostStore,
+				Record: recordName(kvstore.HintTallyKey(p)), Partition: new(uint32(p)), Cost: CostStore,
 				What: fmt.Sprintf("it counts %d hints of %d bytes, but there are %d of %d", t.records, t.bytes, sum.hints, sum.hintBytes),
 			})
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -70,7 +71,7 @@ func newSiblings(values ...string) (set version.Siblings) {
 }
 
 func (s store) data(key string, set version.Siblings) {
-	s[string(core.NewKey(key).Data())] = record(set)
+	s[string(kvstore.NewKey(key).Data())] = record(set)
 }
 
 func (s store) control(name string, parts ...any) {
@@ -85,7 +86,7 @@ func (s store) control(name string, parts ...any) {
 			b = append(b, p)
 		}
 	}
-	s[string(core.ControlKey(name))] = b
+	s[string(kvstore.ControlKey(name))] = b
 }
 
 func partitionOf(key string) ring.Partition {
@@ -100,8 +101,8 @@ func (s store) addDerived() {
 	for _, k := range slices.Sorted(maps.Keys(s)) {
 		key := []byte(k)
 		switch {
-		case core.IsDataKey(key):
-			p := partitionOf(string(core.ClientKey(key)))
+		case kvstore.IsDataKey(key):
+			p := partitionOf(string(kvstore.ClientKey(key)))
 			if trees[p] == nil {
 				trees[p] = merkle.New(uint8(p % 3))
 			}
@@ -109,20 +110,20 @@ func (s store) addDerived() {
 			if err != nil {
 				panic(err)
 			}
-			h := merkle.HashOf(replica.HashInput(nil, core.ClientKey(key), set))
-			trees[p].Add(merkle.Offset(uint64(core.DataPosition(key)), partitionBits), h)
-		case core.IsHintKey(key):
-			p := partitionOf(string(core.ClientKey(key)))
+			h := merkle.HashOf(replica.HashInput(nil, kvstore.ClientKey(key), set))
+			trees[p].Add(merkle.Offset(uint64(kvstore.DataPosition(key)), partitionBits), h)
+		case kvstore.IsHintKey(key):
+			p := partitionOf(string(kvstore.ClientKey(key)))
 			t := tallies[p]
 			tallies[p] = [2]uint64{t[0] + uint64(len(k)+len(s[k])), t[1] + 1}
 		}
 	}
 	for p, t := range trees {
-		s[string(core.TreeKey(p))] = t.AppendBinary([]byte{1, partitionBits})
+		s[string(kvstore.TreeKey(p))] = t.AppendBinary([]byte{1, partitionBits})
 	}
 	for p, t := range tallies {
 		b := binary.AppendUvarint(binary.AppendUvarint([]byte{1}, t[0]), t[1])
-		s[string(core.HintTallyKey(p))] = append(b, 0)
+		s[string(kvstore.HintTallyKey(p))] = append(b, 0)
 	}
 }
 
@@ -146,8 +147,8 @@ func completeStore(t testing.TB) store {
 	s.data("two", newSiblings("one", "another"))
 	s.data("gone", newSiblings(""))
 	kept, marked := core.HintOwner{Node: "n2", Data: true}, core.HintOwner{Node: "n3", Since: 5}
-	s[string(core.NewKey("kept").Hint())] = record(newSiblings("for n2"), kept, marked)
-	s[string(core.NewKey("marked").Hint())] = record(version.Siblings{}, marked)
+	s[string(kvstore.NewKey("kept").Hint())] = record(newSiblings("for n2"), kept, marked)
+	s[string(kvstore.NewKey("marked").Hint())] = record(version.Siblings{}, marked)
 	s.addDerived()
 	return s
 }
@@ -167,12 +168,12 @@ func writeStore(t testing.TB, s store, o storage.Options) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var batch []core.Write
+	var batch []kvstore.Write
 	for _, k := range slices.Sorted(maps.Keys(s)) {
-		batch = append(batch, core.Write{Key: []byte(k), Value: s[k]})
+		batch = append(batch, kvstore.Write{Key: []byte(k), Value: s[k]})
 	}
 	done := make(chan error, 1)
-	e.Commit(batch, core.Sync, func(err error) { done <- err })
+	e.Commit(batch, kvstore.Sync, func(err error) { done <- err })
 	if err := errors.Join(<-done, e.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -222,8 +223,8 @@ func TestHealthy(t *testing.T) {
 func TestDividedCluster(t *testing.T) {
 	s := completeStore(t)
 	decided := decision.State{Number: 1, Format: uint32(core.FormatOldest), Home: "us", Replicas: 1, Quorums: ring.Majority(1)}
-	s.control("sites", "", 1, "us", string(s[string(core.ControlKey("layouts"))]), string(decided.AppendBinary(nil)), 0)
-	s[string(core.NewKey("missed").Hint())] = record(version.Siblings{}, core.HintOwner{Node: core.DatacentreOwner("us"), Since: 5})
+	s.control("sites", "", 1, "us", string(s[string(kvstore.ControlKey("layouts"))]), string(decided.AppendBinary(nil)), 0)
+	s[string(kvstore.NewKey("missed").Hint())] = record(version.Siblings{}, core.HintOwner{Node: core.DatacentreOwner("us"), Since: 5})
 	s.addDerived()
 	r := runCheck(t, s)
 	if want := (doctor.Pending{Target: "datacentre us", Keys: 1, Marked: 1}); !r.Healthy || !slices.Contains(r.Hints.Pending, want) {
@@ -243,8 +244,8 @@ func TestEmptyStore(t *testing.T) {
 
 // TestDamage damages one record at a time, and checks the report.
 func TestDamage(t *testing.T) {
-	key0 := string(core.NewKey("key 0").Data())
-	kept := string(core.NewKey("kept").Hint())
+	key0 := string(kvstore.NewKey("key 0").Data())
+	kept := string(kvstore.NewKey("kept").Hint())
 	tests := []struct {
 		name   string
 		change func(s store)
@@ -270,21 +271,21 @@ func TestDamage(t *testing.T) {
 			s.addDerived()
 		}, `the hint of the key "kept"`, "without a sibling set", doctor.CostStore},
 		{"a missing hint", func(s store) { delete(s, kept) }, "the hint tally", "but there are 0 of 0", doctor.CostStore},
-		{"a missing tally", func(s store) { delete(s, string(core.HintTallyKey(partitionOf("kept")))) }, "the hint tally", "it counts 0 hints", doctor.CostStore},
+		{"a missing tally", func(s store) { delete(s, string(kvstore.HintTallyKey(partitionOf("kept")))) }, "the hint tally", "it counts 0 hints", doctor.CostStore},
 		{"a missing key", func(s store) { delete(s, key0) }, fmt.Sprintf("the hash tree of partition %d", partitionOf("key 0")), "does not match the data", doctor.CostRecord},
 		{"a changed key", func(s store) { s[key0] = record(newSiblings("a", "b")) }, fmt.Sprintf("the hash tree of partition %d", partitionOf("key 0")), "does not match the data", doctor.CostRecord},
 		{"a wrong cell", func(s store) {
-			tree, _ := merkle.Decode(s[string(core.TreeKey(1))][2:])
+			tree, _ := merkle.Decode(s[string(kvstore.TreeKey(1))][2:])
 			for leaf := range uint32(merkle.Leaves) {
 				tree.Apply(merkle.ChangeOf(merkle.LeafSpan(leaf).First, merkle.Hash{}, merkle.Hash{1}))
 				tree.Apply(merkle.ChangeOf(merkle.LeafSpan(leaf).Last, merkle.Hash{1}, merkle.Hash{}))
 			}
-			s[string(core.TreeKey(1))] = tree.AppendBinary([]byte{1, partitionBits})
+			s[string(kvstore.TreeKey(1))] = tree.AppendBinary([]byte{1, partitionBits})
 		}, "the hash tree of partition 1", "does not match the data", doctor.CostRecord},
-		{"a broken tree", func(s store) { s[string(core.TreeKey(3))][9] ^= 1 }, "the hash tree of partition 3", "checksum", doctor.CostNothing},
-		{"a tree of no partition", func(s store) { s[string(core.TreeKey(9))] = s[string(core.TreeKey(3))] }, "the hash tree of partition 9", "bits", doctor.CostRecord},
-		{"no layouts", func(s store) { delete(s, string(core.ControlKey("layouts"))) }, `the control record "layouts"`, "missing", doctor.CostStore},
-		{"no identity", func(s store) { delete(s, string(core.ControlKey("identity"))) }, `the control record "identity"`, "the cluster of", doctor.CostStore},
+		{"a broken tree", func(s store) { s[string(kvstore.TreeKey(3))][9] ^= 1 }, "the hash tree of partition 3", "checksum", doctor.CostNothing},
+		{"a tree of no partition", func(s store) { s[string(kvstore.TreeKey(9))] = s[string(kvstore.TreeKey(3))] }, "the hash tree of partition 9", "bits", doctor.CostRecord},
+		{"no layouts", func(s store) { delete(s, string(kvstore.ControlKey("layouts"))) }, `the control record "layouts"`, "missing", doctor.CostStore},
+		{"no identity", func(s store) { delete(s, string(kvstore.ControlKey("identity"))) }, `the control record "identity"`, "the cluster of", doctor.CostStore},
 		{"broken members", func(s store) { s.control("members", 2, "n1") }, `the control record "members"`, "within a number", doctor.CostStore},
 		{"an unknown control record", func(s store) { s.control("plans") }, `the control record "plans"`, "a newer version", doctor.CostStore},
 		{"an unknown record", func(s store) { s["zebra"] = nil }, `the record "zebra"`, "a newer program", doctor.CostStore},
@@ -312,7 +313,7 @@ func TestManyDamagedKeys(t *testing.T) {
 	s := completeStore(t)
 	const many = doctor.MaxDamage + 50
 	for i := range many {
-		s[string(core.NewKey(fmt.Appendf(nil, "\x00key\n%d", i)).Data())] = []byte("nonsense")
+		s[string(kvstore.NewKey(fmt.Appendf(nil, "\x00key\n%d", i)).Data())] = []byte("nonsense")
 	}
 	r := runCheck(t, s)
 	if len(r.Damage) != doctor.MaxDamage || r.MoreDamage != 50 {
@@ -455,7 +456,7 @@ func TestFlippedBytesOfBolt(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	key := core.NewKey("key 1").Data()
+	key := kvstore.NewKey("key 1").Data()
 	for what, bytesOf := range map[string][]byte{"key": key, "value": s[string(key)]} {
 		at := bytes.Index(original, bytesOf)
 		if at < 0 || bytes.Contains(original[at+1:], bytesOf) {

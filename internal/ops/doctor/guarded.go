@@ -6,18 +6,18 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // checkGuarded checks the record of a guarded key, and adds it to the report.
-func (c *checker) checkGuarded(key core.GuardedKey, value []byte) error {
+func (c *checker) checkGuarded(key kvstore.GuardedKey, value []byte) error {
 	promised, accepted, v, err := guarded.Inspect(value)
 	switch {
 	case err != nil:
 		return err
-	case key.Database() < 1 || key.Database() > core.MaxDatabase:
-		return fmt.Errorf("its database must be between 1 and %d", core.MaxDatabase)
+	case key.Database() < 1 || key.Database() > kvstore.MaxDatabase:
+		return fmt.Errorf("its database must be between 1 and %d", kvstore.MaxDatabase)
 	case ring.Hash(key.Bytes()) != key.Position():
 		return errors.New("its position does not match the hash of its key")
 	case accepted > promised:

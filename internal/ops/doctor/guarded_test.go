@@ -8,13 +8,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/ops/doctor"
 )
 
 func lockIn(database uint8) string {
-	return string(core.NewGuardedKey(database, core.NewKey("lock")).Data())
+	return string(kvstore.NewGuardedKey(database, kvstore.NewKey("lock")).Data())
 }
 
 // guardedRecord returns a record with the promised ballot 9, and a state of this type.
@@ -34,7 +35,7 @@ func guardedStore(t *testing.T) store {
 	s := completeStore(t)
 	s[string(out.Writes[0].Key)] = out.Writes[0].Value
 	s[lockIn(1)], s[lockIn(2)] = guardedRecord(9, types.Value), guardedRecord(8, types.None)
-	s[string(core.TenureKey(5))] = []byte{1, 0, 7, 0}
+	s[string(kvstore.TenureKey(5))] = []byte{1, 0, 7, 0}
 	return s
 }
 
@@ -52,8 +53,8 @@ func TestDamageOfGuardedKeys(t *testing.T) {
 		`the guarded key "lock" in database 1: it has accepted`:          func(s store) { s[lock] = guardedRecord(10, types.Value) },
 		`the guarded key "lock" in database 16: its database`:            func(s store) { s[lockIn(16)] = s[lock] },
 		`the guarded key "locks" in database 1: its position`:            func(s store) { s[lock+"s"] = s[lock] },
-		`the record of the guarded keys of partition 5: `:                func(s store) { s[string(core.TenureKey(5))] = []byte{1, 0} },
-		`the control record "guard": it is missing, although the node h`: func(s store) { delete(s, string(core.ControlKey("guard"))) },
+		`the record of the guarded keys of partition 5: `:                func(s store) { s[string(kvstore.TenureKey(5))] = []byte{1, 0} },
+		`the control record "guard": it is missing, although the node h`: func(s store) { delete(s, string(kvstore.ControlKey("guard"))) },
 	} {
 		s := guardedStore(t)
 		change(s)

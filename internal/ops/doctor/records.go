@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -35,24 +36,24 @@ func (c *checker) Pair(key, value []byte) {
 
 // checkRecord checks the record of a key.
 func (c *checker) checkRecord(key, value []byte) error {
-	partition, isTree := core.TreePartition(key)
-	journal, isJournal := core.ParseJournalKey(key)
-	switch name, isControl := core.ControlName(key); {
-	case core.IsDataKey(key):
+	partition, isTree := kvstore.TreePartition(key)
+	journal, isJournal := kvstore.ParseJournalKey(key)
+	switch name, isControl := kvstore.ControlName(key); {
+	case kvstore.IsDataKey(key):
 		return c.checkData(key, value)
-	case core.IsHintKey(key):
+	case kvstore.IsHintKey(key):
 		return c.checkHint(key, value)
-	case core.IsTallyKey(key):
+	case kvstore.IsTallyKey(key):
 		return c.checkTally(key, value)
-	case core.IsDueKey(key):
+	case kvstore.IsDueKey(key):
 		return checkDue(key)
-	case core.IsGuardedKey(key):
-		return c.checkGuarded(core.GuardedKeyAt(key), value)
-	case core.IsTenureKey(key):
+	case kvstore.IsGuardedKey(key):
+		return c.checkGuarded(kvstore.GuardedKeyAt(key), value)
+	case kvstore.IsTenureKey(key):
 		return guarded.CheckTenure(value)
-	case core.IsGuardedIndexKey(key):
+	case kvstore.IsGuardedIndexKey(key):
 		return nil // a node builds these again if it cannot use them
-	case core.IsCacheIndexKey(key):
+	case kvstore.IsCacheIndexKey(key):
 		return guarded.CheckCacheIndex(key, value)
 	case isRowIndex(key):
 		return c.checkRowIndex(key, value)
@@ -61,9 +62,9 @@ func (c *checker) checkRecord(key, value []byte) error {
 		return nil
 	case isJournal:
 		return c.journals.Add(journal, bytes.Clone(value))
-	case core.IsPullKey(key):
+	case kvstore.IsPullKey(key):
 		return handoff.CheckProgress(value)
-	case core.IsReleaseKey(key):
+	case kvstore.IsReleaseKey(key):
 		return nil // a node ignores the entries that match no member
 	case core.IsVoteClockKey(key):
 		_, err := core.DecodeVoteClock(value)
@@ -78,20 +79,20 @@ func (c *checker) checkRecord(key, value []byte) error {
 
 // checkKey checks the key of a data record or a hint.
 func checkKey(key []byte) error {
-	if len(key) < core.KeyHeaderBytes {
+	if len(key) < kvstore.KeyHeaderBytes {
 		return fmt.Errorf("its key has %d bytes, which is too short", len(key))
 	}
-	client := core.ClientKey(key)
+	client := kvstore.ClientKey(key)
 	switch {
 	case len(client) == 0 || len(client) > id.MaxKeyBytes:
 		return fmt.Errorf("its key has %d bytes; it must have 1 to %d", len(client), id.MaxKeyBytes)
-	case ring.Hash(client) != core.DataPosition(key) && !core.IsRowRecord(key):
+	case ring.Hash(client) != kvstore.DataPosition(key) && !kvstore.IsRowRecord(key):
 		return fmt.Errorf("its position does not match the hash of its key")
 	}
 	return nil
 }
 
-func slotOf(key []byte) uint16 { return uint16(core.DataPosition(key) >> (64 - slotBits)) }
+func slotOf(key []byte) uint16 { return uint16(kvstore.DataPosition(key) >> (64 - slotBits)) }
 
 // checkData checks a sibling set. Decoding already verifies the dots and the clock.
 func (c *checker) checkData(key, value []byte) error {
@@ -111,8 +112,8 @@ func (c *checker) checkData(key, value []byte) error {
 	s.keys++
 	if !set.IsEmpty() {
 		c.countRow(key)
-		c.scratch = replica.HashInput(c.scratch[:0], core.ClientKey(key), set)
-		h, position := merkle.HashOf(c.scratch), uint64(core.DataPosition(key))
+		c.scratch = replica.HashInput(c.scratch[:0], kvstore.ClientKey(key), set)
+		h, position := merkle.HashOf(c.scratch), uint64(kvstore.DataPosition(key))
 		s.sum = s.sum.Plus(h)
 		for bits := range uint8(slotBits + 1) {
 			c.weighted[1<<bits+position>>(64-bits)] += merkle.CellOf(merkle.Offset(position, bits), h).Weighted
@@ -131,7 +132,7 @@ func (c *checker) countKey(key, value []byte, set version.Siblings) {
 		d.Deleted++
 		return
 	}
-	if d.Keys++; core.IsRowRecord(key) {
+	if d.Keys++; kvstore.IsRowRecord(key) {
 		d.Rows++
 	}
 	class := 0
@@ -205,15 +206,15 @@ func (c *checker) checkTally(key, value []byte) error {
 	if err != nil {
 		return err
 	}
-	c.tallies[core.TallyPartition(key)] = savedTally{records, bytes}
+	c.tallies[kvstore.TallyPartition(key)] = savedTally{records, bytes}
 	return nil
 }
 
 // checkDue checks an entry of the due index. One that does not belong to its record any more is no
 // damage, because the node removes it when its time comes.
 func checkDue(key []byte) error {
-	_, kind, _, record, ok := core.ParseDueKey(key)
-	if !ok || kind != core.DueMark && !core.IsDataKey(record) && !core.IsHintKey(record) {
+	_, kind, _, record, ok := kvstore.ParseDueKey(key)
+	if !ok || kind != kvstore.DueMark && !kvstore.IsDataKey(record) && !kvstore.IsHintKey(record) {
 		return fmt.Errorf("it is not a valid entry of the due index")
 	}
 	return nil
@@ -224,33 +225,33 @@ func checkDue(key []byte) error {
 // built again. Other records have no certain copy, so the node stops.
 func (c *checker) addRecordDamage(key []byte, d Damage) {
 	d.Record = recordName(key)
-	data, hint := core.IsDataKey(key), core.IsHintKey(key)
+	data, hint := kvstore.IsDataKey(key), kvstore.IsHintKey(key)
 	if (data || hint) && checkKey(key) == nil {
-		k := core.KeyAt(key)
+		k := kvstore.KeyAt(key)
 		if d.Key, d.position = strconv.Quote(string(k.Name())), new(k.Position()); k.IsRow() {
 			d.Row = strconv.Quote(string(k.SortKey()))
 		}
 	}
-	if core.IsGuardedKey(key) {
-		k := core.GuardedKeyAt(key)
+	if kvstore.IsGuardedKey(key) {
+		k := kvstore.GuardedKeyAt(key)
 		d.Key, d.Database, d.position = strconv.Quote(string(k.Bytes())), k.Database(), new(k.Position())
 	}
-	p, isTree := core.TreePartition(key)
+	p, isTree := kvstore.TreePartition(key)
 	if isTree {
 		d.Partition = new(uint32(p))
 	}
-	if data && len(key) > core.KeyHeaderBytes {
+	if data && len(key) > kvstore.KeyHeaderBytes {
 		c.lostSlots[slotOf(key)] = true
 	}
-	_, isJournal := core.ParseJournalKey(key)
+	_, isJournal := kvstore.ParseJournalKey(key)
 	c.journals.Damaged = c.journals.Damaged || isJournal
-	isProgress := core.IsPullKey(key) || core.IsReleaseKey(key) || core.IsVoteClockKey(key)
-	if isTree || isJournal || core.IsDueKey(key) || isRowIndex(key) || core.IsGuardedIndexKey(key) || core.IsCacheIndexKey(key) || isProgress {
+	isProgress := kvstore.IsPullKey(key) || kvstore.IsReleaseKey(key) || core.IsVoteClockKey(key)
+	if isTree || isJournal || kvstore.IsDueKey(key) || isRowIndex(key) || kvstore.IsGuardedIndexKey(key) || kvstore.IsCacheIndexKey(key) || isProgress {
 		d.Cost = CostNothing
-	} else if d.Cost == CostRecord && !data && !core.IsGuardedKey(key) && !core.IsTenureKey(key) {
+	} else if d.Cost == CostRecord && !data && !kvstore.IsGuardedKey(key) && !kvstore.IsTenureKey(key) {
 		d.Cost = CostStore
 	}
-	if storedName, ok := core.ControlName(key); ok {
+	if storedName, ok := kvstore.ControlName(key); ok {
 		c.controlRecords[storedName] = true // it exists, although it is damaged
 	}
 	c.add(d)
@@ -261,28 +262,28 @@ const maxNameBytes = 64
 
 // recordName returns a description of a record for people.
 func recordName(key []byte) string {
-	partition, isTree := core.TreePartition(key)
-	_, isJournal := core.ParseJournalKey(key)
-	control, isControl := core.ControlName(key)
-	indexed, _, _, isIndex := core.ParseRowIndexKey(key)
+	partition, isTree := kvstore.TreePartition(key)
+	_, isJournal := kvstore.ParseJournalKey(key)
+	control, isControl := kvstore.ControlName(key)
+	indexed, _, _, isIndex := kvstore.ParseRowIndexKey(key)
 	switch {
 	case isIndex:
 		return fmt.Sprintf("the row index in partition %d", indexed)
-	case core.IsDataKey(key) && len(key) > core.KeyHeaderBytes:
-		return core.KeyAt(key).Describe()
-	case core.IsHintKey(key) && len(key) > core.KeyHeaderBytes:
-		return "the hint of " + core.KeyAt(key).Describe()
-	case core.IsTallyKey(key):
-		return fmt.Sprintf("the hint tally of partition %d", core.TallyPartition(key))
-	case core.IsDueKey(key):
+	case kvstore.IsDataKey(key) && len(key) > kvstore.KeyHeaderBytes:
+		return kvstore.KeyAt(key).Describe()
+	case kvstore.IsHintKey(key) && len(key) > kvstore.KeyHeaderBytes:
+		return "the hint of " + kvstore.KeyAt(key).Describe()
+	case kvstore.IsTallyKey(key):
+		return fmt.Sprintf("the hint tally of partition %d", kvstore.TallyPartition(key))
+	case kvstore.IsDueKey(key):
 		return "an entry of the due index"
-	case core.IsCacheIndexKey(key):
+	case kvstore.IsCacheIndexKey(key):
 		return "a record of the cache index"
-	case core.IsGuardedKey(key):
-		return fmt.Sprintf("the guarded key %q in database %d", core.GuardedKeyAt(key).Bytes(), core.GuardedKeyAt(key).Database())
-	case core.IsTenureKey(key):
+	case kvstore.IsGuardedKey(key):
+		return fmt.Sprintf("the guarded key %q in database %d", kvstore.GuardedKeyAt(key).Bytes(), kvstore.GuardedKeyAt(key).Database())
+	case kvstore.IsTenureKey(key):
 		return fmt.Sprintf("the record of the guarded keys of partition %d", binary.BigEndian.Uint32(key[1:]))
-	case core.IsGuardedIndexKey(key):
+	case kvstore.IsGuardedIndexKey(key):
 		return "a record in the indexes of guarded keys"
 	case isTree:
 		return fmt.Sprintf("the hash tree of partition %d", partition)

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -35,28 +35,28 @@ func (c *checker) rowIndexOf(p ring.Partition) *rowIndex {
 
 // countRow counts a data record or hint record with a sibling set, if it is that of a row.
 func (c *checker) countRow(key []byte) {
-	if core.IsRowRecord(key) {
-		partitions := uint(core.KeyAt(key).Collection().Partitions())
-		c.rowIndexOf(ring.Partition(core.DataPosition(key)>>(64-bits.TrailingZeros(partitions)))).records++
+	if kvstore.IsRowRecord(key) {
+		partitions := uint(kvstore.KeyAt(key).Collection().Partitions())
+		c.rowIndexOf(ring.Partition(kvstore.DataPosition(key)>>(64-bits.TrailingZeros(partitions)))).records++
 	}
 }
 
 // isRowIndex reports whether a record belongs to an index of rows, or is its mark.
 func isRowIndex(key []byte) bool {
-	_, _, _, ok := core.ParseRowIndexKey(key)
-	_, isMark := core.ParseReindexKey(key)
+	_, _, _, ok := kvstore.ParseRowIndexKey(key)
+	_, isMark := kvstore.ParseReindexKey(key)
 	return ok || isMark
 }
 
 // checkRowIndex checks such a record.
 func (c *checker) checkRowIndex(key, value []byte) error {
-	if p, ok := core.ParseReindexKey(key); ok {
+	if p, ok := kvstore.ParseReindexKey(key); ok {
 		c.rowIndexOf(p).marked = true
 		return nil
 	}
-	p, kind, number, _ := core.ParseRowIndexKey(key)
+	p, kind, number, _ := kvstore.ParseRowIndexKey(key)
 	rows, children, err := replica.StoredRowIndex(kind, value)
-	if kind == core.RowPage && err == nil {
+	if kind == kvstore.RowPage && err == nil {
 		if c.rowPages++; c.rowPages <= maxPages {
 			c.rowIndexOf(p).pages[number] = rowPage{rows, children}
 		}
@@ -84,7 +84,7 @@ func (c *checker) compareRowIndexes() {
 	}
 	for _, p := range slices.Sorted(maps.Keys(c.rowIndexes)) {
 		x := c.rowIndexes[p]
-		d := Damage{Record: recordName(core.RowIndexKey(p, core.RowCount)), Partition: new(uint32(p)), Cost: CostNothing}
+		d := Damage{Record: recordName(kvstore.RowIndexKey(p, kvstore.RowCount)), Partition: new(uint32(p)), Cost: CostNothing}
 		_, hasRoot := x.pages[0]
 		switch rows, whole := x.count(0); {
 		case x.marked:

@@ -11,7 +11,7 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/osutil/self"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
@@ -56,10 +56,10 @@ type load struct {
 // loads returns the loads, in the order in which they run.
 func loads() []load {
 	return []load{
-		{name: "synced put, 1 writer", workers: 1, run: put(core.Sync)},
-		{name: "synced put, 16 writers", workers: 16, run: put(core.Sync)},
-		{name: "synced put, 64 writers", workers: 64, run: put(core.Sync)},
-		{name: "unsynced put, 1 writer", workers: 1, run: put(core.NoSync)},
+		{name: "synced put, 1 writer", workers: 1, run: put(kvstore.Sync)},
+		{name: "synced put, 16 writers", workers: 16, run: put(kvstore.Sync)},
+		{name: "synced put, 64 writers", workers: 64, run: put(kvstore.Sync)},
+		{name: "unsynced put, 1 writer", workers: 1, run: put(kvstore.NoSync)},
 		{name: "get, 1 reader", workers: 1, run: get},
 		{name: "get, 16 readers", workers: 16, run: get},
 		{name: "scan, pairs", workers: 1, run: scan},
@@ -104,16 +104,16 @@ func (w *worker) value() []byte {
 	return w.pool[at : at+w.o.ValueBytes : at+w.o.ValueBytes]
 }
 
-// commit commits a batch and waits for the result. Without a batch and with core.Sync, it waits until all earlier
+// commit commits a batch and waits for the result. Without a batch and with kvstore.Sync, it waits until all earlier
 // commits are durable.
-func (w *worker) commit(batch []core.Write, d core.Durability) error {
+func (w *worker) commit(batch []kvstore.Write, d kvstore.Durability) error {
 	w.e.Commit(batch, d, w.callback)
 	return <-w.done
 }
 
-func put(d core.Durability) func(*worker) (int, error) {
+func put(d kvstore.Durability) func(*worker) (int, error) {
 	return func(w *worker) (int, error) {
-		return 1, w.commit([]core.Write{{Key: key(w.rng.Uint64N(w.o.Keys)), Value: w.value()}}, d)
+		return 1, w.commit([]kvstore.Write{{Key: key(w.rng.Uint64N(w.o.Keys)), Value: w.value()}}, d)
 	}
 }
 
@@ -124,7 +124,7 @@ func get(w *worker) (int, error) {
 
 func scan(w *worker) (int, error) {
 	pairs := 0
-	next, err := w.e.Scan(w.from, nil, core.Limit{Keys: 256, Bytes: 64 << 10}, func(_, _ []byte) bool {
+	next, err := w.e.Scan(w.from, nil, kvstore.Limit{Keys: 256, Bytes: 64 << 10}, func(_, _ []byte) bool {
 		pairs++
 		return true
 	})
@@ -160,7 +160,7 @@ func Measure(ctx context.Context, o Options, progress func(stage string)) (r Rep
 		}
 		r.Loads = append(r.Loads, f)
 	}
-	if err := w.commit(nil, core.Sync); err != nil {
+	if err := w.commit(nil, kvstore.Sync); err != nil {
 		return r, nil, err
 	}
 	r.Stalled = e.Stats().Stalled.Seconds()
@@ -178,15 +178,15 @@ func fill(ctx context.Context, w *worker) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		var batch []core.Write
+		var batch []kvstore.Write
 		for n := first; n < min(first+chunk, w.o.Keys); n++ {
-			batch = append(batch, core.Write{Key: key(n), Value: w.value()})
+			batch = append(batch, kvstore.Write{Key: key(n), Value: w.value()})
 		}
-		if err := w.commit(batch, core.NoSync); err != nil {
+		if err := w.commit(batch, kvstore.NoSync); err != nil {
 			return err
 		}
 	}
-	return w.commit(nil, core.Sync)
+	return w.commit(nil, kvstore.Sync)
 }
 
 // timedShare is the share of calls whose latency is measured: one in 16. Reading the clock for

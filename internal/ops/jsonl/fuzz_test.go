@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -104,10 +105,10 @@ func TestAnyRecordSurvives(t *testing.T) {
 	data := rapid.OneOf(rapid.String(), rapid.Map(rapid.SliceOf(rapid.Byte()), func(b []byte) string { return string(b) }))
 	times := rapid.Int64Range(1, now.Add(time.Hour).UnixNano())
 	rapid.Check(t, func(t *rapid.T) {
-		r := backup.Record{Key: core.NewKey(data.Draw(t, "key") + "k")}
+		r := backup.Record{Key: kvstore.NewKey(data.Draw(t, "key") + "k")}
 		typ, siblings := rapid.SampledFrom([]types.Type{types.None, types.Set, types.Map}).Draw(t, "type"), 1
 		if rapid.Bool().Draw(t, "guarded") {
-			r.Database, r.Digest = rapid.Uint8Range(1, core.MaxDatabase).Draw(t, "db"), rapid.Uint64Max(core.MaxRestoredVersion).Draw(t, "version")
+			r.Database, r.Digest = rapid.Uint8Range(1, kvstore.MaxDatabase).Draw(t, "db"), rapid.Uint64Max(core.MaxRestoredVersion).Draw(t, "version")
 		} else if typ == types.None {
 			siblings = rapid.IntRange(1, 3).Draw(t, "siblings")
 		}

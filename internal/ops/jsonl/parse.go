@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 )
@@ -88,13 +89,13 @@ func (p *parser) readField(name string, first json.Token) {
 	switch name {
 	case "key", "key_base64":
 		var err error
-		if p.record.Key, err = core.ParseKey(p.bytes(name, first)); err != nil {
+		if p.record.Key, err = kvstore.ParseKey(p.bytes(name, first)); err != nil {
 			p.failf("%w", err)
 		}
 	case "row", "row_base64":
 		p.row = new(p.bytes(name, first))
 	case "db":
-		p.record.Database = uint8(p.number(name, first, core.MaxDatabase))
+		p.record.Database = uint8(p.number(name, first, kvstore.MaxDatabase))
 	case "version":
 		p.record.Digest = p.number(name, first, core.MaxRestoredVersion)
 	case "siblings":

@@ -9,7 +9,7 @@ import (
 	"encoding/hex"
 	"io"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // pair is a key and its value.
@@ -18,10 +18,10 @@ type pair struct{ key, value []byte }
 // reader reads a store in key order, in chunks. It sees concurrent writes only if they
 // are after its position.
 type reader struct {
-	store core.Store // nil when there is no further chunk
-	limit core.Limit // size of a chunk
-	chunk []pair     // pairs that were read, but not processed
-	start []byte     // first key of the next chunk
+	store kvstore.Store // nil when there is no further chunk
+	limit kvstore.Limit // size of a chunk
+	chunk []pair        // pairs that were read, but not processed
+	start []byte        // first key of the next chunk
 }
 
 // peek returns the next pair, or nil at the end.
@@ -53,7 +53,7 @@ type digest struct {
 // compare reads the old engine and the copy in key order, and reports the progress of the
 // phase. It calls differs for each key on which they differ, with nil for a missing pair. A
 // nil copy is empty. compare returns the digest of the old engine.
-func (r *migration) compare(ctx context.Context, phase Phase, copied core.Store, differs func(want, got *pair) error) (d digest, err error) {
+func (r *migration) compare(ctx context.Context, phase Phase, copied kvstore.Store, differs func(want, got *pair) error) (d digest, err error) {
 	report := func() {
 		r.o.Progress(Progress{Phase: phase, Keys: d.keys, Bytes: d.bytes, TotalKeys: r.total.keys, TotalBytes: r.total.bytes})
 	}

@@ -2,12 +2,12 @@
 
 package migrate
 
-import "github.com/dynamo-kv/dynamo/internal/model/core"
+import "github.com/dynamo-kv/dynamo/internal/model/kvstore"
 
 // Small returns the options with such low limits that small stores need many batches
 // and syncs.
 func (o Options) Small() Options {
-	o.limits = limits{batch: core.Limit{Keys: 12, Bytes: 6 << 10}, syncBytes: 20 << 10, progressKeys: 5}
+	o.limits = limits{batch: kvstore.Limit{Keys: 12, Bytes: 6 << 10}, syncBytes: 20 << 10, progressKeys: 5}
 	return o
 }
 

@@ -13,7 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/migrate"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
@@ -62,31 +62,31 @@ func formatOf(engine string) int {
 type data map[string]string
 
 // randomWrites returns random writes, and applies them to d.
-func (d data) randomWrites(rng *rand.Rand, keys int) []core.Write {
-	var batch []core.Write
+func (d data) randomWrites(rng *rand.Rand, keys int) []kvstore.Write {
+	var batch []kvstore.Write
 	for range keys {
 		key := fmt.Sprintf("key/%03d", rng.IntN(4*keys))
 		if rng.IntN(4) == 0 {
 			delete(d, key)
-			batch = append(batch, core.Write{Key: []byte(key), Delete: true})
+			batch = append(batch, kvstore.Write{Key: []byte(key), Delete: true})
 			continue
 		}
 		value := strings.Repeat(fmt.Sprintf("%x,", rng.Uint64()), rng.IntN(60))
 		d[key] = value
-		batch = append(batch, core.Write{Key: []byte(key), Value: []byte(value)})
+		batch = append(batch, kvstore.Write{Key: []byte(key), Value: []byte(value)})
 	}
 	return batch
 }
 
 // edgeCases adds unusual keys and values, and returns the writes for them.
-func (d data) edgeCases() []core.Write {
+func (d data) edgeCases() []kvstore.Write {
 	maps.Copy(d, data{
 		"empty value": "", "\x00": "\x00", "\xff\xff": "\xff", "\xff\xff\x00": "last",
 		strings.Repeat("k", 4096): "a long key", "large": strings.Repeat("large ", 40_000),
 	})
-	var batch []core.Write
+	var batch []kvstore.Write
 	for key, value := range d {
-		batch = append(batch, core.Write{Key: []byte(key), Value: []byte(value)})
+		batch = append(batch, kvstore.Write{Key: []byte(key), Value: []byte(value)})
 	}
 	return batch
 }
@@ -105,7 +105,7 @@ func (n *node) open(engine string) (storage.Engine, storage.Identity, error) {
 }
 
 // commit starts the engine, commits the batches, and stops it.
-func (n *node) commit(t testing.TB, engine string, batches ...[]core.Write) storage.Identity {
+func (n *node) commit(t testing.TB, engine string, batches ...[]kvstore.Write) storage.Identity {
 	t.Helper()
 	e, identity, err := n.open(engine)
 	if err != nil {
@@ -113,7 +113,7 @@ func (n *node) commit(t testing.TB, engine string, batches ...[]core.Write) stor
 	}
 	for _, batch := range batches {
 		done := make(chan error, 1)
-		e.Commit(batch, core.Sync, func(err error) { done <- err })
+		e.Commit(batch, kvstore.Sync, func(err error) { done <- err })
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}
@@ -139,7 +139,7 @@ func (n *node) check(engine string, identity storage.Identity) error {
 
 func (d data) equal(e storage.Engine) error {
 	got := make(data)
-	_, err := e.Scan(nil, nil, core.Limit{Keys: math.MaxInt, Bytes: math.MaxInt}, func(k, v []byte) bool {
+	_, err := e.Scan(nil, nil, kvstore.Limit{Keys: math.MaxInt, Bytes: math.MaxInt}, func(k, v []byte) bool {
 		got[string(k)] = string(v)
 		return true
 	})

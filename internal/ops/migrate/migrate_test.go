@@ -17,7 +17,7 @@ import (
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/migrate"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
@@ -305,7 +305,7 @@ type alteringEngine struct {
 	alter func(key, value []byte, show func(k, v []byte) bool) bool
 }
 
-func (l alteringEngine) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+func (l alteringEngine) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	return l.Engine.Scan(from, to, limit, func(k, v []byte) bool {
 		if string(k) == l.key {
 			return l.alter(k, v, f)
@@ -371,7 +371,7 @@ type batchCounter struct {
 	keys, bytes, syncs *int
 }
 
-func (c batchCounter) Commit(batch []core.Write, d core.Durability, done func(error)) {
+func (c batchCounter) Commit(batch []kvstore.Write, d kvstore.Durability, done func(error)) {
 	size := 0
 	for _, w := range batch {
 		size += len(w.Key) + len(w.Value)
@@ -380,7 +380,7 @@ func (c batchCounter) Commit(batch []core.Write, d core.Durability, done func(er
 	if len(batch) > 1 {
 		*c.bytes = max(*c.bytes, size)
 	}
-	if d == core.Sync {
+	if d == kvstore.Sync {
 		*c.syncs++
 	}
 	c.Engine.Commit(batch, d, done)
@@ -391,15 +391,15 @@ func (c batchCounter) Commit(batch []core.Write, d core.Durability, done func(er
 func TestBounded(t *testing.T) {
 	long.Only(t)
 	n := osNode(t)
-	var batches [][]core.Write
+	var batches [][]kvstore.Write
 	for i := range 160 {
 		key, value := fmt.Sprintf("large/%03d", i), strings.Repeat(string(rune('a'+i%26)), 600_000)
 		n.data[key] = value
-		batch := []core.Write{{Key: []byte(key), Value: []byte(value)}}
+		batch := []kvstore.Write{{Key: []byte(key), Value: []byte(value)}}
 		for j := range 100 {
 			key := fmt.Sprintf("small/%03d/%03d", i, j)
 			n.data[key] = "v"
-			batch = append(batch, core.Write{Key: []byte(key), Value: []byte("v")})
+			batch = append(batch, kvstore.Write{Key: []byte(key), Value: []byte("v")})
 		}
 		batches = append(batches, batch)
 	}

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/osutil/shell"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
@@ -66,13 +66,13 @@ func (r *migration) copy(ctx context.Context) (err error) {
 	_, err = r.compare(ctx, Copying, copied, func(want, got *pair) error {
 		if want == nil {
 			r.result.Deleted++
-			return r.writeError(w.add(core.Write{Key: got.key, Delete: true}))
+			return r.writeError(w.add(kvstore.Write{Key: got.key, Delete: true}))
 		}
 		r.result.Written++
-		return r.writeError(w.add(core.Write{Key: want.key, Value: want.value}))
+		return r.writeError(w.add(kvstore.Write{Key: want.key, Value: want.value}))
 	})
 	// Make the written data durable even after an error, so that the next run can skip it.
-	return cmp.Or(err, r.writeError(w.commit(core.Sync)))
+	return cmp.Or(err, r.writeError(w.commit(kvstore.Sync)))
 }
 
 // checkSpace returns an error if the disk has too little free space for the copy. It
@@ -96,18 +96,18 @@ func (r *migration) checkSpace(taken int64) error {
 type writer struct {
 	engine   storage.Engine
 	limits   limits
-	batch    []core.Write
+	batch    []kvstore.Write
 	bytes    int // of the batch
 	unsynced int // bytes of the batches since the last sync, including this one
 }
 
 // add adds a write to the batch. If the batch is full, it commits it first.
-func (w *writer) add(x core.Write) error {
+func (w *writer) add(x kvstore.Write) error {
 	size := len(x.Key) + len(x.Value)
 	if len(w.batch) == w.limits.batch.Keys || len(w.batch) > 0 && w.bytes+size > w.limits.batch.Bytes {
-		d := core.NoSync
+		d := kvstore.NoSync
 		if w.unsynced >= w.limits.syncBytes {
-			d, w.unsynced = core.Sync, 0
+			d, w.unsynced = kvstore.Sync, 0
 		}
 		if err := w.commit(d); err != nil {
 			return err
@@ -120,7 +120,7 @@ func (w *writer) add(x core.Write) error {
 }
 
 // commit commits the batch, and waits for its completion.
-func (w *writer) commit(d core.Durability) error {
+func (w *writer) commit(d kvstore.Durability) error {
 	batch := w.batch
 	w.batch, w.bytes = nil, 0
 	return storage.Commit(w.engine, d, batch...)

@@ -8,13 +8,14 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 )
 
 // ReadAside calls each with the keys of a store that was set aside, if they were written at the time since or later. It
 // leaves out guarded keys, and keys that are deleted or have expired.
-func ReadAside(ctx context.Context, store core.Store, since time.Time, each func(*backup.Block) error) error {
+func ReadAside(ctx context.Context, store kvstore.Store, since time.Time, each func(*backup.Block) error) error {
 	now := time.Now().UnixNano()
 	isRecent := func(v version.Version) bool { return !time.Unix(0, v.Timestamp).Before(since) }
 	return replica.ScanKeys(store, func(items []core.Item) error {

@@ -10,8 +10,8 @@ import (
 	"math/rand/v2"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
@@ -91,13 +91,13 @@ func open(dir *storage.Offline) (storage.Engine, error) {
 }
 
 // discard implements storage.Options.Discard.
-func (r *Result) discard(e storage.Engine, damaged core.Discarded) (core.Lost, error) {
+func (r *Result) discard(e storage.Engine, damaged kvstore.Discarded) (kvstore.Lost, error) {
 	lost, err := r.on(e).Discard(damaged)
-	return lost, cmp.Or(err, storage.Commit(e, core.Sync))
+	return lost, cmp.Or(err, storage.Commit(e, kvstore.Sync))
 }
 
 // on returns a salvage of an open engine.
 func (r *Result) on(e storage.Engine) *node.Salvage {
-	commit := func(batch ...core.Write) error { return storage.Commit(e, core.NoSync, batch...) }
+	commit := func(batch ...kvstore.Write) error { return storage.Commit(e, kvstore.NoSync, batch...) }
 	return &node.Salvage{Store: e, Commit: commit, Self: r.Node, Name: rand.Uint64() | 1}
 }

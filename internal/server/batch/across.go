@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
@@ -168,7 +169,7 @@ func (q *Across) sortKeys() {
 	for i, k := range q.queues {
 		q.indexes[k] = i
 		q.sharers[i] = jobs[k]
-		q.attempt.keys = append(q.attempt.keys, core.NewKey(k.name.key))
+		q.attempt.keys = append(q.attempt.keys, kvstore.NewKey(k.name.key))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
@@ -26,7 +27,7 @@ const (
 type attempt struct {
 	id              uint64
 	database        uint8
-	keys            []core.Key
+	keys            []kvstore.Key
 	age             uint32 // for its WaitStep
 	losses          uint32
 	hasTurn         bool // it has waited on the waitlist of a key

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -35,7 +36,7 @@ type Limits struct {
 // backlog has the jobs of a key, and ends them. Queue, Across and Ordinary share it.
 type backlog struct {
 	limits Limits
-	key    core.Key
+	key    kvstore.Key
 	random *rand.Rand
 
 	jobs   []*Job // in the order of their arrival

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -35,7 +36,7 @@ func TestSharedWriteFailsOnlyTheJobsToBlame(t *testing.T) {
 		{"1 set k 1, 2 incr k", core.NotExecuted(contract.CodeNoMajority), "no_majority no_majority OK"},
 		{"1 set k 1, 2 exists k, 3 exists k, 3 incr k", unknown, "storage_full storage_full storage_full 0 OK"},
 	} {
-		q := NewQueue(Limits{Timeout: timeout, MaxBytes: 100}, 1, core.NewKey("k"), newRandom())
+		q := NewQueue(Limits{Timeout: timeout, MaxBytes: 100}, 1, kvstore.NewKey("k"), newRandom())
 		var got []string
 		add := func(command string) {
 			q.Add(&Job{Command: parse(command[2:]), Connection: core.Connection(command[0]), Done: func(r Result) { got = append(got, describeResult(r)) }})
@@ -79,7 +80,7 @@ func TestExpiryAtAWrongClockFailsOnlyItsTransaction(t *testing.T) {
 }
 
 func TestStaleReadSparesJobsThatHaveSeenNothing(t *testing.T) {
-	q := NewOrdinary(Limits{Timeout: timeout, MaxBytes: 100}, core.NewKey("k"), newRandom())
+	q := NewOrdinary(Limits{Timeout: timeout, MaxBytes: 100}, kvstore.NewKey("k"), newRandom())
 	set, _ := version.Siblings{}.Put(version.Clock{}, core.NotMinted(), version.Write{})
 	for i, seen := range []version.Clock{{}, set.Clock} {
 		q.Add(&Job{Command: parse("get k"), Connection: core.Connection(i), Seen: seen, Done: func(Result) {}})
@@ -93,7 +94,7 @@ func TestStaleReadSparesJobsThatHaveSeenNothing(t *testing.T) {
 
 func TestAlmostLateJobDoesNotCutOffASharedWrite(t *testing.T) {
 	const writeTime, now = timeout / 5, timeout * 85 / 100
-	q := NewQueue(Limits{Timeout: timeout, MaxBytes: 100}, 1, core.NewKey("k"), newRandom())
+	q := NewQueue(Limits{Timeout: timeout, MaxBytes: 100}, 1, kvstore.NewKey("k"), newRandom())
 	add := func(arrived time.Duration) {
 		q.Add(&Job{Command: parse("set k 1"), Arrived: arrived, Done: func(Result) {}})
 	}

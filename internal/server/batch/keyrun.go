@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // An event loop applies up to maxQuickJobs of one key, if its value has at most maxQuickBytes. The other requests of its shard
@@ -44,9 +45,9 @@ type keyRun struct {
 func (k *keyRun) start() core.Flusher {
 	r := k.runner
 	if k.name.database == 0 {
-		k.queue = NewOrdinary(r.options.Limits, core.NewKey(k.name.key), r.random)
+		k.queue = NewOrdinary(r.options.Limits, kvstore.NewKey(k.name.key), r.random)
 	} else {
-		k.queue = NewQueue(r.options.Limits, k.name.database, core.NewKey(k.name.key), r.random)
+		k.queue = NewQueue(r.options.Limits, k.name.database, kvstore.NewKey(k.name.key), r.random)
 	}
 	k.watch = stopwatch{began: r.began, waitedFor: core.CauseQueue}
 	return k.step()

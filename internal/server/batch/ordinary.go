@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
@@ -49,7 +50,7 @@ type Ordinary struct {
 }
 
 // NewOrdinary returns the queue of a key in database 0.
-func NewOrdinary(l Limits, key core.Key, random *rand.Rand) *Ordinary {
+func NewOrdinary(l Limits, key kvstore.Key, random *rand.Rand) *Ordinary {
 	return &Ordinary{backlog: backlog{limits: l, key: key, random: random}}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -55,7 +56,7 @@ func TestOrdinary(t *testing.T) {
 		"the key is reserved":          {script, []exchange{read, {1, core.NotExecuted(contract.CodeConditionFailed)}, {1, written}}, []string{"1", "exists"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			q, expected := NewOrdinary(Limits{Timeout: time.Second, MaxBytes: 100}, core.NewKey("k"), newRandom()), &types.Snapshot{}
+			q, expected := NewOrdinary(Limits{Timeout: time.Second, MaxBytes: 100}, kvstore.NewKey("k"), newRandom()), &types.Snapshot{}
 			var got []string
 			done := func(r Result) { got = append(got, describeResult(r)) }
 			q.Add(&Job{Command: tt.command, Done: done}, &Job{Command: tt.command, Done: done})

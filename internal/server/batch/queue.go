@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
@@ -33,7 +34,7 @@ type request struct {
 }
 
 // NewQueue returns the queue of a guarded key.
-func NewQueue(l Limits, database uint8, key core.Key, random *rand.Rand) *Queue {
+func NewQueue(l Limits, database uint8, key kvstore.Key, random *rand.Rand) *Queue {
 	return &Queue{backlog: backlog{limits: l, key: key, random: random}, database: database}
 }
 

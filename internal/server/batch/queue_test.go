@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
@@ -25,7 +26,7 @@ type driver struct {
 }
 
 func newDriver() *driver {
-	q := NewQueue(Limits{Timeout: timeout, MaxBytes: 100}, 1, core.NewKey("k"), rand.New(rand.NewPCG(1, 2)))
+	q := NewQueue(Limits{Timeout: timeout, MaxBytes: 100}, 1, kvstore.NewKey("k"), rand.New(rand.NewPCG(1, 2)))
 	return &driver{Queue: q, now: core.Now{Wall: noon}}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
@@ -25,7 +26,7 @@ func TestScriptGetsTheTimeOfAGuardedKey(t *testing.T) {
 		3 * time.Second: {Data: []byte("5"), Time: int64(5 * time.Second)},
 		7 * time.Second: {Data: []byte("7")},
 	} {
-		q := NewQueue(Limits{Timeout: time.Second, MaxBytes: 100}, 1, core.NewKey("k"), newRandom())
+		q := NewQueue(Limits{Timeout: time.Second, MaxBytes: 100}, 1, kvstore.NewKey("k"), newRandom())
 		q.Add(&Job{Command: parse("set k v"), Done: func(Result) {}}, storeTime())
 		q.Next(atFiveSeconds)
 		q.Finish(atFiveSeconds(), core.Result{Code: contract.CodeOK, Guarded: &core.GuardedValue{Version: 1, Time: int64(stored)}})
@@ -37,7 +38,7 @@ func TestScriptGetsTheTimeOfAGuardedKey(t *testing.T) {
 }
 
 func TestScriptGetsTheClockOfTheOwner(t *testing.T) {
-	q := NewOrdinary(Limits{Timeout: time.Second, MaxBytes: 100}, core.NewKey("k"), newRandom())
+	q := NewOrdinary(Limits{Timeout: time.Second, MaxBytes: 100}, kvstore.NewKey("k"), newRandom())
 	q.Add(storeTime())
 	q.Next(atFiveSeconds)
 	q.Finish(atFiveSeconds(), core.Result{Code: contract.CodeOK})

@@ -12,8 +12,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -22,21 +22,21 @@ import (
 const byHand = "by-hand"
 
 // parse decodes and checks the key.
-func (k *Key) parse() (core.Key, error) {
+func (k *Key) parse() (kvstore.Key, error) {
 	switch {
 	case (k.Key == nil) == (k.KeyBase64 == nil):
-		return core.Key{}, errors.New("the key must be in either key or key_base64")
+		return kvstore.Key{}, errors.New("the key must be in either key or key_base64")
 	case k.Key != nil && strings.ContainsRune(*k.Key, utf8.RuneError):
 		// JSON decoders replace half of a surrogate pair by U+FFFD.
-		return core.Key{}, errors.New("the key has U+FFFD or half of a surrogate pair; use key_base64")
+		return kvstore.Key{}, errors.New("the key has U+FFFD or half of a surrogate pair; use key_base64")
 	case k.Key != nil:
-		return core.ParseKey(*k.Key)
+		return kvstore.ParseKey(*k.Key)
 	}
 	key, err := base64.StdEncoding.DecodeString(*k.KeyBase64)
 	if err != nil {
-		return core.Key{}, fmt.Errorf("key_base64 is not base64 with padding: %w", err)
+		return kvstore.Key{}, fmt.Errorf("key_base64 is not base64 with padding: %w", err)
 	}
-	return core.ParseKey(key)
+	return kvstore.ParseKey(key)
 }
 
 // KeyOf returns a key for a request.

@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/httpjson"
@@ -29,7 +30,7 @@ type Backend interface {
 	// Ask processes a message in the same way as one from a peer. It returns the reply when
 	// its effects are durable. key is empty for Gossip. If there is no reply, the code says
 	// why.
-	Ask(ctx context.Context, from id.Node, key core.Key, m core.Message, timeout time.Duration) (core.Message, contract.Code)
+	Ask(ctx context.Context, from id.Node, key kvstore.Key, m core.Message, timeout time.Duration) (core.Message, contract.Code)
 	// Sum returns the hash of what the node stores at the positions first to last. If most
 	// is above 0, it also lists about as many keys, in the order of their positions.
 	Sum(ctx context.Context, first, last ring.Position, most int, timeout time.Duration) (core.RangeSum, contract.Code)
@@ -124,16 +125,16 @@ func decode(raw []byte, q any, example string) error {
 }
 
 // parseGet returns the key of the request.
-func parseGet(raw []byte) (core.Key, error) {
+func parseGet(raw []byte) (kvstore.Key, error) {
 	var q GetRequest
 	if err := decode(raw, &q, `{"key": "cart"}`); err != nil {
-		return core.Key{}, err
+		return kvstore.Key{}, err
 	}
 	return q.parse()
 }
 
 // get answers with the node's own replica of a key.
-func (h *Handler) get(ctx context.Context, key core.Key) answer {
+func (h *Handler) get(ctx context.Context, key kvstore.Key) answer {
 	result := h.backend.Do(ctx, &core.Request{Op: core.OpInspect, Key: key}, localTimeout)
 	if result.Code != contract.CodeOK && result.Code != contract.CodeNotFound {
 		return failed(result.Code)
@@ -164,7 +165,7 @@ func unavailable(message string) answer {
 // change is a checked put or hint.
 type change struct {
 	original id.Node // owner that a hint is for
-	key      core.Key
+	key      kvstore.Key
 	set      version.Siblings
 }
 
@@ -213,7 +214,7 @@ func (h *Handler) hint(ctx context.Context, c change) answer {
 }
 
 // store passes a message to the node and answers when its effects are durable.
-func (h *Handler) store(ctx context.Context, key core.Key, m core.Message) answer {
+func (h *Handler) store(ctx context.Context, key kvstore.Key, m core.Message) answer {
 	reply, code := h.backend.Ask(ctx, h.backend.Status().Self, key, m, localTimeout)
 	switch reply := reply.(type) {
 	case *core.Applied, *core.Hinted:
@@ -300,7 +301,7 @@ func (h *Handler) gossip(ctx context.Context, q gossipUpdate) answer {
 	}
 	if len(q.members) > 0 {
 		m := &core.Gossip{State: core.GossipState{Cluster: q.cluster, Format: q.format, Members: q.members}}
-		if _, code := h.backend.Ask(ctx, q.from, core.Key{}, m, localTimeout); code != contract.CodeOK {
+		if _, code := h.backend.Ask(ctx, q.from, kvstore.Key{}, m, localTimeout); code != contract.CodeOK {
 			return failed(code)
 		}
 		st = h.backend.Status()

@@ -22,6 +22,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -48,7 +49,7 @@ func (b *backend) Do(_ context.Context, q *core.Request, _ time.Duration) core.R
 	return b.result
 }
 
-func (b *backend) Ask(_ context.Context, from id.Node, _ core.Key, m core.Message, _ time.Duration) (core.Message, contract.Code) {
+func (b *backend) Ask(_ context.Context, from id.Node, _ kvstore.Key, m core.Message, _ time.Duration) (core.Message, contract.Code) {
 	b.from, b.message = from, m
 	if _, ok := m.(*core.Gossip); ok {
 		b.status.Members = slices.Clone(b.status.Members)
@@ -285,7 +286,7 @@ func TestGossipOfAnotherCluster(t *testing.T) {
 func TestSync(t *testing.T) {
 	sum := core.RangeSum{Sum: core.TreeHash{0x1f, 0x2e}}
 	const root = "000000000000002e000000000000001f"
-	listed := core.RangeSum{Sum: sum.Sum, Keys: []core.Key{core.NewKey("a"), core.NewKey("\xff"), core.NewKey("\ufffd"), core.NewKey("b")}}
+	listed := core.RangeSum{Sum: sum.Sum, Keys: []kvstore.Key{kvstore.NewKey("a"), kvstore.NewKey("\xff"), kvstore.NewKey("\ufffd"), kvstore.NewKey("b")}}
 	for _, tt := range []struct {
 		name, body, want string
 		sums             []core.RangeSum
@@ -328,8 +329,8 @@ func TestSync(t *testing.T) {
 // If there are more keys than one answer can have, the next range starts after these keys,
 // and no key is missing.
 func TestSyncContinues(t *testing.T) {
-	keys := []core.Key{core.NewKey("a"), core.NewKey("b"), core.NewKey("c")}
-	slices.SortFunc(keys, core.Key.Compare)
+	keys := []kvstore.Key{kvstore.NewKey("a"), kvstore.NewKey("b"), kvstore.NewKey("c")}
+	slices.SortFunc(keys, kvstore.Key.Compare)
 	var reply SyncReply
 	reply.list(&core.RangeSum{Keys: keys, More: true})
 	if want := digits(uint64(keys[2].Position())); reply.Next != want || len(reply.Differences) != 2 || reply.Differences[1] != keys[1].String() {

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
@@ -17,11 +18,11 @@ import (
 
 // TestChanged compares the result with that of maps.
 func TestChanged(t *testing.T) {
-	keys := make([]core.Key, 20)
+	keys := make([]kvstore.Key, 20)
 	for i := range keys {
-		keys[i] = core.NewKey(fmt.Sprint(i))
+		keys[i] = kvstore.NewKey(fmt.Sprint(i))
 	}
-	slices.SortFunc(keys, core.Key.Compare)
+	slices.SortFunc(keys, kvstore.Key.Compare)
 	rapid.Check(t, func(t *rapid.T) {
 		draw := func(what string) map[int]uint64 {
 			return rapid.MapOfN(rapid.IntRange(0, len(keys)-1), rapid.Uint64Range(1, 2), 0, len(keys)).Draw(t, what)
@@ -44,7 +45,7 @@ func TestChanged(t *testing.T) {
 				want = append(want, fmt.Sprint(keys[i], now[i] == 0))
 			}
 		}
-		var first, last core.Key
+		var first, last kvstore.Key
 		if after >= 0 {
 			first = keys[after]
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -74,7 +75,7 @@ func (r *Reader) Next(ctx context.Context) (*backup.Block, core.Result) {
 	}
 }
 
-func (r *Reader) hasPrefix(key core.Key) bool {
+func (r *Reader) hasPrefix(key kvstore.Key) bool {
 	return bytes.HasPrefix(key.Name(), []byte(r.query.Prefix))
 }
 
@@ -95,7 +96,7 @@ func (r *Reader) endBlock() bool {
 		if key == nil {
 			return false
 		}
-		end.Key = core.NewKey(key)
+		end.Key = kvstore.NewKey(key)
 	}
 	r.block.Through = end
 	return true
@@ -129,7 +130,7 @@ func (r *Reader) readPage(ctx context.Context) (records []backup.Record, through
 func (r *Reader) readGuarded(ctx context.Context) (records []backup.Record, through backup.Name, result core.Result) {
 	list := &core.Request{Op: core.OpGuardedList, Range: new(r.query.Span), List: new(core.ListOptions{Data: true}.Bounded()), Guarded: new(core.Guarded)}
 	if r.query.After.IsGuarded() {
-		list.Guarded.After = core.NewGuardedKey(r.query.After.Database, r.query.After.Key)
+		list.Guarded.After = kvstore.NewGuardedKey(r.query.After.Database, r.query.After.Key)
 	}
 	if result = r.backend.Do(ctx, list, rules.KeysTimeout); result.Code != contract.CodeOK {
 		return nil, through, result
@@ -154,7 +155,7 @@ func (r *Reader) readOrdinary(ctx context.Context) ([]backup.Record, backup.Name
 	span.After = r.query.After.Key
 	result := r.backend.Do(ctx, &core.Request{
 		Op: core.OpList, Range: &span,
-		List: &core.ListOptions{Data: r.query.Known == nil, Limit: core.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes}},
+		List: &core.ListOptions{Data: r.query.Known == nil, Limit: kvstore.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes}},
 	}, rules.KeysTimeout)
 	if result.Code != contract.CodeOK {
 		return nil, backup.Name{}, result

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // maxFallbacks limits the fallbacks that are asked for their hints. Writes go to the
@@ -19,7 +20,7 @@ type Ask func(node id.Node, addr string) (*Replica, error)
 // Key asks all nodes that may store a key at once, and compares their answers. The status must have a layout.
 // It asks at most maxFallbacks and twice the number of owners, and the owners in other datacentres. It also asks dead
 // nodes, because the failure detector may be wrong.
-func Key(st *core.ClusterStatus, key core.Key, ask Ask) *Report {
+func Key(st *core.ClusterStatus, key kvstore.Key, ask Ask) *Report {
 	out := newReport(st, key)
 	var asked sync.WaitGroup
 	for i := range out.Nodes {
@@ -40,7 +41,7 @@ func Key(st *core.ClusterStatus, key core.Key, ask Ask) *Report {
 }
 
 // newReport returns an answer with the owners of the key and the nodes to ask.
-func newReport(st *core.ClusterStatus, key core.Key) *Report {
+func newReport(st *core.ClusterStatus, key kvstore.Key) *Report {
 	live, newest := st.Layouts.Live, st.Layouts.Newest()
 	p := newest.At(key.Position())
 	out := &Report{

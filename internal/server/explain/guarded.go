@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -14,7 +15,7 @@ import (
 // Guarded says which nodes decide on a guarded key, and what it holds. It reads the key with get, like a client,
 // and also answers if that fails. The status must have a layout.
 func Guarded(ctx context.Context, backend rules.Backend, st *core.ClusterStatus, get *core.Request, timeout time.Duration) nodestatus.GuardedKey {
-	out := nodestatus.GuardedKeyOf(st, core.NewGuardedKey(get.Guarded.Database, get.Key))
+	out := nodestatus.GuardedKeyOf(st, kvstore.NewGuardedKey(get.Guarded.Database, get.Key))
 	found := core.Result{Code: contract.CodeNotFound}
 	if st.Guard != nil { // a read would make the cluster decide on a guard
 		found = backend.Do(ctx, get, timeout)

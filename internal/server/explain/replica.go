@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -38,7 +39,7 @@ type Reserve func(bytes int64) (release func(), ok bool)
 // Own returns what this node stores. If the code is not CodeOK, it says why there is no
 // result.
 func Own(
-	ctx context.Context, backend rules.Backend, st *core.ClusterStatus, key core.Key, timeout time.Duration, reserve Reserve,
+	ctx context.Context, backend rules.Backend, st *core.ClusterStatus, key kvstore.Key, timeout time.Duration, reserve Reserve,
 ) (*Replica, contract.Code) {
 	own := backend.Do(ctx, &core.Request{Op: core.OpInspect, Key: key}, timeout)
 	if own.Code != contract.CodeOK && own.Code != contract.CodeNotFound {

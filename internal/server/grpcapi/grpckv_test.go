@@ -22,6 +22,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
@@ -51,7 +52,7 @@ type fake struct {
 	uses     uses
 }
 
-func (f *fake) Refuses(_ core.Connection, _ core.Op, key core.Key, _ time.Duration) contract.Code {
+func (f *fake) Refuses(_ core.Connection, _ core.Op, key kvstore.Key, _ time.Duration) contract.Code {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.full[key.String()] {

@@ -8,6 +8,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -70,7 +71,7 @@ func parseGuardedKey(q *core.Request, op core.Op, m guardedKeyed) (err error) {
 }
 
 func parseDatabase(n uint32) (uint8, error) {
-	return rules.DatabaseOf(uint64(cmp.Or(n, core.DefaultDatabase)))
+	return rules.DatabaseOf(uint64(cmp.Or(n, kvstore.DefaultDatabase)))
 }
 
 // parseGuardedWrite parses a delete, or all of a put except its value.
@@ -104,7 +105,7 @@ func (s *Service) parseGuardedPut(q *core.Request, m *dynamov1.GuardedPutRequest
 func (s *Service) parseGuardedKeys(m *dynamov1.GuardedKeysRequest) (rules.KeysQuery, error) {
 	database, err := parseDatabase(m.Database)
 	return rules.KeysQuery{
-		Database: cmp.Or(database, core.DefaultDatabase), Prefix: m.Prefix, Limit: int(m.Limit), Cursor: string(m.Cursor), Values: m.Values,
+		Database: cmp.Or(database, kvstore.DefaultDatabase), Prefix: m.Prefix, Limit: int(m.Limit), Cursor: string(m.Cursor), Values: m.Values,
 		Private: s.Users != nil, // see KeysQuery.PassesOtherKeys
 	}, err
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -397,13 +398,13 @@ func TestCorpus(t *testing.T) {
 func TestEncoderKeepsNothing(t *testing.T) {
 	var used encoder
 	for _, calls := range [][]*call{
-		{{id: 1, request: core.Request{Op: core.OpGet, Key: core.NewKey("k")}, result: found(dotted("a", "b", "c"))}},
+		{{id: 1, request: core.Request{Op: core.OpGet, Key: kvstore.NewKey("k")}, result: found(dotted("a", "b", "c"))}},
 		{
-			{id: 2, request: core.Request{Op: core.OpPut, Key: core.NewKey("k")}, result: found(dotted("x"))},
+			{id: 2, request: core.Request{Op: core.OpPut, Key: kvstore.NewKey("k")}, result: found(dotted("x"))},
 			{id: 3, failure: failed(core.OpPut, overloaded())},
-			{id: 4, request: core.Request{Op: core.OpGet, Key: core.NewKey("k")}, result: core.Result{Code: contract.CodeNotFound}},
+			{id: 4, request: core.Request{Op: core.OpGet, Key: kvstore.NewKey("k")}, result: core.Result{Code: contract.CodeNotFound}},
 		},
-		{{id: 5, request: core.Request{Op: core.OpGet, Key: core.NewKey("k")}, result: found(dotted("d"))}},
+		{{id: 5, request: core.Request{Op: core.OpGet, Key: kvstore.NewKey("k")}, result: found(dotted("d"))}},
 	} {
 		var fresh encoder
 		var want, got frame.Message

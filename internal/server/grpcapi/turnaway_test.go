@@ -8,6 +8,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 )
 
@@ -116,7 +117,7 @@ type rejecting struct {
 	early bool
 }
 
-func (f *rejecting) Refuses(core.Connection, core.Op, core.Key, time.Duration) contract.Code {
+func (f *rejecting) Refuses(core.Connection, core.Op, kvstore.Key, time.Duration) contract.Code {
 	if f.early {
 		return contract.CodeOverloaded
 	}

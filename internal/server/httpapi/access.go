@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/sizes"
@@ -73,7 +74,7 @@ func inDatabaseOf(r *http.Request, pattern string, need users.Need) users.Need {
 	case keyPrefix, keysPath, countersPrefix, setsPrefix, mapsPrefix, rowsPrefix, rangePrefix, watchPrefix, collectionPrefix, collectionsPath:
 		return need.In(0)
 	case guardedPrefix, guardedPath:
-		database = core.DefaultDatabase
+		database = kvstore.DefaultDatabase
 	case ttlPrefix, explainPrefix:
 	default:
 		return need

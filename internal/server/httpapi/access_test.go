@@ -12,7 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -203,7 +203,7 @@ func TestTransfersWithRightsForPrefix(t *testing.T) {
 		{"GET /v1/backup?partition=1", "user/", "cart/1", 0, http.StatusForbidden},
 		{"POST /v1/backup?partition=1", "cart/", "cart/1", 0, http.StatusForbidden},
 	} {
-		record := backup.Record{Key: core.NewKey(tt.key), Database: tt.database, Digest: 7, Values: []backup.Value{{Data: []byte("v")}}}
+		record := backup.Record{Key: kvstore.NewKey(tt.key), Database: tt.database, Digest: 7, Values: []backup.Value{{Data: []byte("v")}}}
 		method, target, _ := strings.Cut(tt.request, " ")
 		body := s.codec.AppendBlock(nil, &backup.Block{Records: []backup.Record{record}})
 		r := httptest.NewRequestWithContext(t.Context(), method, target, bytes.NewReader(body))

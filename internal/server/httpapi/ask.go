@@ -10,7 +10,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -48,7 +48,7 @@ func parseBool(name, value string) (bool, error) {
 
 // nodeQuery is the request that all nodes get. It has a key if it is about one.
 type nodeQuery struct {
-	key       core.Key
+	key       kvstore.Key
 	timeout   time.Duration
 	requestID string
 	last      time.Duration // how much history an overview has; 0 in other requests

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 )
@@ -22,7 +23,7 @@ func TestBackupRefusals(t *testing.T) {
 	}
 	f := &fake{result: core.Result{Code: contract.CodeQuorum, Required: 2}}
 	f.status.Layouts.Live = []*ring.Layout{layout}
-	other := core.NewKey("k")
+	other := kvstore.NewKey("k")
 	partition := 1 - int(layout.At(other.Position()))
 	block := string(backup.NewCodec(1<<20).AppendBlock(nil, &backup.Block{}))
 	large := string(backup.NewCodec(1<<30).AppendBlock(nil, &backup.Block{Records: []backup.Record{{Key: other, Values: []backup.Value{{Data: make([]byte, maxTransferBytes)}}}}}))
@@ -70,7 +71,7 @@ func TestRestoreReadsQuorum(t *testing.T) {
 	f := &fake{result: core.Result{Code: contract.CodeNotFound}}
 	f.status.Quorums = ring.Quorums{R: 2, W: 2}
 	block := string(backup.NewCodec(1<<20).AppendBlock(nil, &backup.Block{
-		Records: []backup.Record{{Key: core.NewKey("k"), Digest: 1, Values: []backup.Value{{Data: []byte("v")}}}},
+		Records: []backup.Record{{Key: kvstore.NewKey("k"), Digest: 1, Values: []backup.Value{{Data: []byte("v")}}}},
 	}))
 	wantStatus(t, call(t, f, http.MethodPost, "/v1/restore?dry_run=true", block), http.StatusOK)
 	if f.asked == nil || f.asked.Op != core.OpGet || f.asked.Options.R != 2 {

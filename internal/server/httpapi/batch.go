@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -123,7 +124,7 @@ func (b *batchRun) accept(ctx context.Context, all batchRequests, p params) (byK
 }
 
 // keyOf returns the key of a request, or its row if the path names a collection.
-func (b *batchRun) keyOf(in *batchRequestJSON) (key core.Key, err error) {
+func (b *batchRun) keyOf(in *batchRequestJSON) (key kvstore.Key, err error) {
 	ofRows := patternOf(b.r.URL.Path) == rowsPrefix
 	name, sortKey := in.Key+string(in.KeyBase64), in.Row+string(in.RowBase64)
 	switch {

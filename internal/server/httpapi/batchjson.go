@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -72,7 +73,7 @@ func (b *batchRequests) UnmarshalJSON(list []byte) error {
 }
 
 // parse returns the request, which has the options of its batch. After an error it has at least an operation.
-func (in *batchRequestJSON) parse(of params, keyOf func(*batchRequestJSON) (core.Key, error)) (c *keyRequest, err error) {
+func (in *batchRequestJSON) parse(of params, keyOf func(*batchRequestJSON) (kvstore.Key, error)) (c *keyRequest, err error) {
 	ops := map[string]core.Op{"get": core.OpGet, "put": core.OpPut, "delete": core.OpDelete}
 	c = &keyRequest{Request: core.Request{Op: ops[in.Op], Options: of.options}, params: of}
 	c.Options.Overwrite, c.Options.Latest, c.Value = in.Overwrite, in.Latest, in.ValueBase64

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // instant is a backend that returns its result at once.
@@ -18,7 +19,7 @@ func (b instant) Do(context.Context, *core.Request, time.Duration) core.Result {
 
 func (instant) Status() core.ClusterStatus { return core.ClusterStatus{} }
 
-func (instant) Refuses(core.Connection, core.Op, core.Key, time.Duration) contract.Code {
+func (instant) Refuses(core.Connection, core.Op, kvstore.Key, time.Duration) contract.Code {
 	return contract.CodeOK
 }
 

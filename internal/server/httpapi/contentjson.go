@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -41,7 +41,7 @@ type partsJSON struct {
 // entryOf returns a key with its content.
 func entryOf(key []byte, c *rules.Content) entryJSON {
 	e := entryJSON{
-		keyJSON: keyOf(key), Type: c.Type.String(), Values: valuesOf(c.Values), Context: tokenOf(core.NewKey(key), c.Context),
+		keyJSON: keyOf(key), Type: c.Type.String(), Values: valuesOf(c.Values), Context: tokenOf(kvstore.NewKey(key), c.Context),
 		partsJSON: partsOf(c), Expires: timeText(c.Expires), Omitted: c.Omitted,
 	}
 	if c.Version != 0 {
@@ -78,7 +78,7 @@ func valuesOf(shown []rules.Shown) []valueJSON {
 }
 
 // tokenOf returns the context of a key as text, or nothing if it is empty.
-func tokenOf(key core.Key, c version.Clock) string {
+func tokenOf(key kvstore.Key, c version.Clock) string {
 	if c.IsEmpty() {
 		return ""
 	}

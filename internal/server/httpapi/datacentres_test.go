@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/server/explain"
@@ -79,7 +80,7 @@ func TestHintsForDatacentres(t *testing.T) {
 func TestExplainAsksAllDatacentres(t *testing.T) {
 	st := dividedStatus(t)
 	for _, cutOff := range []id.Node{"", "n3"} {
-		report := explain.Key(&st, core.NewKey("k"), func(node id.Node, _ string) (*explain.Replica, error) {
+		report := explain.Key(&st, kvstore.NewKey("k"), func(node id.Node, _ string) (*explain.Replica, error) {
 			if node == cutOff {
 				return nil, io.EOF
 			}

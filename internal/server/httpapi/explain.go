@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/server/explain"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -90,7 +91,7 @@ func (s *Server) askReplica(ctx context.Context, st *core.ClusterStatus, q nodeQ
 }
 
 // parseExplain parses the key and the query of an explain request.
-func (s *Server) parseExplain(r *http.Request) (key core.Key, own bool, timeout time.Duration, err error) {
+func (s *Server) parseExplain(r *http.Request) (key kvstore.Key, own bool, timeout time.Duration, err error) {
 	var q askQuery
 	if key, err = s.parseKeyOrRow(r); err == nil {
 		q, err = parseAsk(r.URL.RawQuery, s.Limits.Timeout, "row", "own", "timeout")

@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
@@ -106,7 +107,7 @@ func explainIt(t *testing.T, s *checkedServer, target string) (int, explainJSON)
 // explained returns what a node that stores a set says about it.
 func explained(t *testing.T, set version.Siblings) explain.Set {
 	t.Helper()
-	own, code := explain.Own(t.Context(), &holder{copy: set}, new(core.ClusterStatus), core.NewKey("k"), time.Second, newBudget(nil).reserve)
+	own, code := explain.Own(t.Context(), &holder{copy: set}, new(core.ClusterStatus), kvstore.NewKey("k"), time.Second, newBudget(nil).reserve)
 	if code != contract.CodeOK {
 		t.Fatal(code)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -28,7 +29,7 @@ type fake struct {
 	refuses contract.Code // the result of Refuses; 0 means CodeOK
 }
 
-func (f *fake) Refuses(core.Connection, core.Op, core.Key, time.Duration) contract.Code {
+func (f *fake) Refuses(core.Connection, core.Op, kvstore.Key, time.Duration) contract.Code {
 	return cmp.Or(f.refuses, contract.CodeOK)
 }
 

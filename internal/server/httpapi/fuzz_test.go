@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -39,7 +40,7 @@ func FuzzQuery(f *testing.F) {
 		if err != nil {
 			return
 		}
-		q := core.Request{Op: core.OpPut, Key: core.NewKey("k"), Options: p.options}
+		q := core.Request{Op: core.OpPut, Key: kvstore.NewKey("k"), Options: p.options}
 		if err := testLimits.Check(&q); err != nil {
 			t.Fatalf("the query %q was accepted: %v", query, err)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -146,7 +147,7 @@ func setETag(w http.ResponseWriter, version uint64) {
 
 // acceptGuarded is accept for a guarded key. The condition of a write is also in its request.
 func (s *Server) acceptGuarded(w http.ResponseWriter, r *http.Request, op core.Op) (c *keyRequest, cond condition, ok bool) {
-	c = &keyRequest{Request: core.Request{Op: op, Guarded: &core.Guarded{Database: core.DefaultDatabase}}}
+	c = &keyRequest{Request: core.Request{Op: op, Guarded: &core.Guarded{Database: kvstore.DefaultDatabase}}}
 	err := s.parseGuarded(c, r)
 	if err == nil {
 		cond, err = parseCondition(r.Header)
@@ -198,7 +199,7 @@ func eachGuardedParam(r *http.Request, names []string, f func(name, value string
 func parseDatabase(name, value string) (uint8, error) {
 	n, err := strconv.ParseUint(strings.TrimSpace(value), 10, 64)
 	if err != nil {
-		return 0, rules.Invalidf("%s is %q; it must be a number between 1 and %d", name, value, core.MaxDatabase)
+		return 0, rules.Invalidf("%s is %q; it must be a number between 1 and %d", name, value, kvstore.MaxDatabase)
 	}
 	return rules.DatabaseOf(n)
 }
@@ -218,7 +219,7 @@ func refuseOrdinaryHeaders(h http.Header) error {
 
 // guardedKeys answers with a page of the guarded keys that exist in a database.
 func (s *Server) guardedKeys(w http.ResponseWriter, r *http.Request) {
-	q := rules.KeysQuery{Database: core.DefaultDatabase, Timeout: rules.KeysTimeout}
+	q := rules.KeysQuery{Database: kvstore.DefaultDatabase, Timeout: rules.KeysTimeout}
 	err := eachGuardedParam(r, []string{"db", "prefix", "limit", "cursor", "values", "timeout"}, func(name, value string) error {
 		return s.parseKeysParam(&q, name, value)
 	})

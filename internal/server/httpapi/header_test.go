@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -54,7 +55,7 @@ func TestLargestHead(t *testing.T) {
 	set := siblings("v")
 	r := core.Result{Code: contract.CodeOK, Set: set, Context: set.Clock, Acknowledged: 2, Required: 2}
 	var h head
-	h.result(&core.Request{Op: core.OpGet, Key: core.NewKey("k")}, &r)
+	h.result(&core.Request{Op: core.OpGet, Key: kvstore.NewKey("k")}, &r)
 	h.time(HeaderTimestamp, 0)
 	h.time(HeaderExpires, 1)
 	if h.count != maxLines {

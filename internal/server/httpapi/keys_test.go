@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -33,7 +34,7 @@ func newLister(t testing.TB, partitions int, keys ...string) *lister {
 	b := new(lister)
 	b.status = core.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
 	for _, key := range keys {
-		b.items = append(b.items, core.Item{Key: core.NewKey(key), Set: siblings("v")})
+		b.items = append(b.items, core.Item{Key: kvstore.NewKey(key), Set: siblings("v")})
 	}
 	slices.SortFunc(b.items, func(x, y core.Item) int { return x.Key.Compare(y.Key) })
 	return b

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -128,14 +129,14 @@ func TestParsedRequests(t *testing.T) {
 	}{
 		{
 			"a blind put", "PUT", "/v1/kv/k", "v", nil,
-			core.Request{Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v")},
+			core.Request{Op: core.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v")},
 			2 * time.Second,
 		},
 		{
 			"a put with everything", "PUT", "/v1/kv/k?w=3&r=1&timeout=500ms&quorum=strict", "v",
 			[]string{"Dynamo-Context", token("k", seen), "Idempotency-Key", writeID.String()},
 			core.Request{
-				Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Context: seen, HasContext: true,
+				Op: core.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Context: seen, HasContext: true,
 				Options: core.Options{R: 1, W: 3, Quorum: core.QuorumStrict, WriteID: writeID, Repeat: core.RepeatNamed},
 			},
 			500 * time.Millisecond,
@@ -143,13 +144,13 @@ func TestParsedRequests(t *testing.T) {
 		{
 			"an empty context", "PUT", "/v1/kv/k", "v",
 			[]string{"Dynamo-Context", ""},
-			core.Request{Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v")},
+			core.Request{Op: core.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v")},
 			2 * time.Second,
 		},
 		{
 			"an overwriting delete", "DELETE", "/v1/kv/k?overwrite&quorum=sloppy", "", nil,
 			core.Request{
-				Op: core.OpDelete, Key: core.NewKey("k"),
+				Op: core.OpDelete, Key: kvstore.NewKey("k"),
 				Options: core.Options{Overwrite: true, Quorum: core.QuorumSloppy},
 			},
 			2 * time.Second,
@@ -157,41 +158,41 @@ func TestParsedRequests(t *testing.T) {
 		{
 			"a delete with a context", "DELETE", "/v1/kv/k?overwrite=false", "",
 			[]string{"Dynamo-Context", token("k", seen)},
-			core.Request{Op: core.OpDelete, Key: core.NewKey("k"), Context: seen, HasContext: true},
+			core.Request{Op: core.OpDelete, Key: kvstore.NewKey("k"), Context: seen, HasContext: true},
 			2 * time.Second,
 		},
 		{
 			"a get", "GET", "/v1/kv/k?r=3&timeout=1m", "", nil,
-			core.Request{Op: core.OpGet, Key: core.NewKey("k"), Options: core.Options{R: 3}},
+			core.Request{Op: core.OpGet, Key: kvstore.NewKey("k"), Options: core.Options{R: 3}},
 			time.Minute,
 		},
 		{
 			"a blocking get", "GET", "/v1/kv/k?repair=blocking", "", nil,
-			core.Request{Op: core.OpGet, Key: core.NewKey("k"), Options: core.Options{Repair: core.RepairBlocking}},
+			core.Request{Op: core.OpGet, Key: kvstore.NewKey("k"), Options: core.Options{Repair: core.RepairBlocking}},
 			2 * time.Second,
 		},
 		{
 			"a get with the defaults", "GET", "/v1/kv/k?repair=background&quorum=sloppy", "", nil,
-			core.Request{Op: core.OpGet, Key: core.NewKey("k"), Options: core.Options{Quorum: core.QuorumSloppy}},
+			core.Request{Op: core.OpGet, Key: kvstore.NewKey("k"), Options: core.Options{Quorum: core.QuorumSloppy}},
 			2 * time.Second,
 		},
-		{"a head", "HEAD", "/v1/kv/k", "", nil, core.Request{Op: core.OpGet, Key: core.NewKey("k")}, 2 * time.Second},
+		{"a head", "HEAD", "/v1/kv/k", "", nil, core.Request{Op: core.OpGet, Key: kvstore.NewKey("k")}, 2 * time.Second},
 		{
 			"a get of a client that has seen something", "GET", "/v1/kv/k", "",
 			[]string{"Dynamo-Seen", token("k", seen), "Dynamo-Context", "none"},
-			core.Request{Op: core.OpGet, Key: core.NewKey("k"), Context: seen, HasContext: true},
+			core.Request{Op: core.OpGet, Key: kvstore.NewKey("k"), Context: seen, HasContext: true},
 			2 * time.Second,
 		},
 		{
 			"a get of a client that has seen nothing", "GET", "/v1/kv/k", "",
 			[]string{"Dynamo-Seen", ""},
-			core.Request{Op: core.OpGet, Key: core.NewKey("k")},
+			core.Request{Op: core.OpGet, Key: kvstore.NewKey("k")},
 			2 * time.Second,
 		},
 		{
 			"a get ignores the headers of writes", "GET", "/v1/kv/k", "",
 			[]string{"Dynamo-Context", "none", "Idempotency-Key", ""},
-			core.Request{Op: core.OpGet, Key: core.NewKey("k")},
+			core.Request{Op: core.OpGet, Key: kvstore.NewKey("k")},
 			2 * time.Second,
 		},
 	}
@@ -463,7 +464,7 @@ func TestWriteIDFrom(t *testing.T) {
 }
 
 func TestLimitsAtTheirBounds(t *testing.T) {
-	q := core.Request{Op: core.OpPut, Key: core.NewKey(make([]byte, id.MaxKeyBytes)), Value: make([]byte, testLimits.MaxValueBytes)}
+	q := core.Request{Op: core.OpPut, Key: kvstore.NewKey(make([]byte, id.MaxKeyBytes)), Value: make([]byte, testLimits.MaxValueBytes)}
 	if err := testLimits.Check(&q); err != nil {
 		t.Errorf("the longest key and value are refused: %v", err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -32,10 +33,10 @@ const keyPrefix = "/v1/kv/"
 // parseKey returns the key of an escaped path. It changes no bytes: a '+' stays a '+', and
 // dots and slashes are not cleaned. The HTTP API reports every fault of a key as an invalid
 // request, also its length.
-func parseKey(escapedPath string) (core.Key, error) {
+func parseKey(escapedPath string) (kvstore.Key, error) {
 	unescaped, err := url.PathUnescape(strings.TrimPrefix(escapedPath, patternOf(escapedPath)))
 	if err != nil {
-		return core.Key{}, rules.Invalidf("the key in the path is not percent-encoded: %v; write each byte that is not a letter, "+
+		return kvstore.Key{}, rules.Invalidf("the key in the path is not percent-encoded: %v; write each byte that is not a letter, "+
 			"digit or one of - . _ ~ as %%XX", err)
 	}
 	key, err := rules.KeyOf(unescaped)

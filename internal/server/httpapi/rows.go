@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -24,7 +25,7 @@ type sortKeyJSON struct {
 	RowBase64 []byte `json:"row_base64,omitempty"` // instead of row, if the sort key is not UTF-8
 }
 
-func sortKeyOf(key core.Key) sortKeyJSON {
+func sortKeyOf(key kvstore.Key) sortKeyJSON {
 	if !key.IsRow() {
 		return sortKeyJSON{}
 	}
@@ -76,14 +77,14 @@ func rowOf(r *rules.Row) rowJSON {
 }
 
 // parseKeyOrRow returns the key in the path of a request. With the parameter row, that is the name of a collection.
-func (s *Server) parseKeyOrRow(r *http.Request) (core.Key, error) {
+func (s *Server) parseKeyOrRow(r *http.Request) (kvstore.Key, error) {
 	path := r.URL.EscapedPath()
 	pattern := patternOf(path)
 	if pattern != rowsPrefix && (pattern == keyPrefix || r.URL.RawQuery == "" || !r.URL.Query().Has("row")) {
 		return parseKey(path)
 	}
 	if !r.URL.Query().Has("row") {
-		return core.Key{}, rules.Invalidf("the query must have the percent-encoded sort key, as in %s{collection}?row=2026-12-26", rowsPrefix)
+		return kvstore.Key{}, rules.Invalidf("the query must have the percent-encoded sort key, as in %s{collection}?row=2026-12-26", rowsPrefix)
 	}
 	key, err := s.Limits.RowOf(collectionIn(r), []byte(r.URL.Query().Get("row")))
 	return key, asInvalid(err)

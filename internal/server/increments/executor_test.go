@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -44,7 +45,7 @@ func (k *slowKey) do(q *core.Request) core.Result {
 }
 
 func guardedAdd() *core.Request {
-	return &core.Request{Op: core.OpGuardedWrite, Key: core.NewKey("k"), Guarded: &core.Guarded{Database: 1}, Increment: &core.Increment{Amount: 1}}
+	return &core.Request{Op: core.OpGuardedWrite, Key: kvstore.NewKey("k"), Guarded: &core.Guarded{Database: 1}, Increment: &core.Increment{Amount: 1}}
 }
 
 func TestAdditionsShareAWrite(t *testing.T) {
@@ -116,7 +117,7 @@ func TestHitLeavesTheFirstOwnerOnlyForAWrongClock(t *testing.T) {
 			}
 			return core.Result{Code: contract.CodeOK, Found: new(types.Snapshot)}
 		})
-		hit := &core.Request{Op: core.OpUpdate, Key: core.NewKey("k"), Increment: &core.Increment{Amount: 1, Window: time.Hour}}
+		hit := &core.Request{Op: core.OpUpdate, Key: kvstore.NewKey("k"), Increment: &core.Increment{Amount: 1, Window: time.Hour}}
 		if r := e.Do(t.Context(), hit, time.Minute); r.Code != c.want {
 			t.Errorf("after %v at the first owner: %v, want %v", c.ofFirstOwner.Code, r.Code, c.want)
 		}

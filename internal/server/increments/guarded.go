@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -15,7 +16,7 @@ import (
 
 // Addition is a core.OpGuardedAdd as a command for package batch. The simulator runs it too.
 type Addition struct {
-	key    core.Key
+	key    kvstore.Key
 	write  core.GuardedWrite // has the condition and the lifetime
 	amount int64
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
@@ -36,8 +37,8 @@ type call struct {
 
 	// The order of calls depends on these fields. The goroutine that reads commands sets them.
 	database uint8
-	keys     int      // number of keys, or allKeys
-	key      core.Key // the first one
+	keys     int         // number of keys, or allKeys
+	key      kvstore.Key // the first one
 	writes   bool
 	// keySet has the keys, sorted and each once, if they are 2 to core.MaxTransactionKeys guarded keys and the call is not unordered.
 	keySet     []string
@@ -88,13 +89,13 @@ type question struct {
 }
 
 // add returns the only request of the call, which the caller must start.
-func (c *call) add(key core.Key) *request {
+func (c *call) add(key kvstore.Key) *request {
 	c.first.call, c.first.Key = c, key
 	return &c.first
 }
 
 // get reads a key, and then calls then unless it is nil.
-func (c *call) get(key core.Key, then func(*request)) {
+func (c *call) get(key kvstore.Key, then func(*request)) {
 	r := c.add(key)
 	r.Op, r.then = core.OpGet, then
 	r.start(&r.Request)

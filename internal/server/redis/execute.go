@@ -8,7 +8,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -185,7 +185,7 @@ func (c *call) allows(need users.Need, keys string) bool {
 }
 
 // mayUse returns a *rules.Refused if the client may not use a command with a key.
-func (t *session) mayUse(cmd *command, database uint8, key core.Key) error {
+func (t *session) mayUse(cmd *command, database uint8, key kvstore.Key) error {
 	if cmd.Has(commands.Reads) {
 		if err := t.allows(t.server.needs.read.In(database), key.String()); err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -178,7 +179,7 @@ func (c *call) deleteAll(ctx context.Context, backend rules.Backend, keys [][]by
 
 func (c *call) deleteGuarded(ctx context.Context, backend rules.Backend, key []byte) core.Result {
 	s := c.session.server
-	q := &core.Request{Op: core.OpGuardedWrite, Key: core.NewKey(key), Guarded: &core.Guarded{Database: c.database}}
+	q := &core.Request{Op: core.OpGuardedWrite, Key: kvstore.NewKey(key), Guarded: &core.Guarded{Database: c.database}}
 	q.Connection = c.connection()
 	q.Background = true
 	r := backend.Do(ctx, q, s.Limits.DefaultTimeout(q))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -39,7 +40,7 @@ func TestFlushDeletesTheKeysOfAllPages(t *testing.T) {
 		b.wantReply("+OK")
 		b.send("FLUSHDB")
 		for _, name := range []string{"first", "second"} {
-			key := core.NewGuardedKey(2, core.NewKey(name))
+			key := kvstore.NewGuardedKey(2, kvstore.NewKey(name))
 			b.answer(list, core.Result{Code: contract.CodeOK, GuardedPage: &core.GuardedPage{Items: []core.GuardedItem{{Key: key}}, Through: key}})
 			b.answer(list, core.Result{Code: contract.CodeTimeout}) // this ends the page
 			b.answer("guarded_write "+name, core.Result{Code: contract.CodeOK, Outcome: core.Written, Guarded: &core.GuardedValue{}})
@@ -59,7 +60,7 @@ func TestFlushReturnsToKeysThatLackedSpace(t *testing.T) {
 	deleted := core.Result{Code: contract.CodeOK, Outcome: core.Written, Guarded: &core.GuardedValue{}}
 	withStepper(t, func(b *stepper) {
 		page := func(name string, isLast bool, result core.Result) {
-			key := core.NewGuardedKey(2, core.NewKey(name))
+			key := kvstore.NewGuardedKey(2, kvstore.NewKey(name))
 			b.answer(list, core.Result{Code: contract.CodeOK, GuardedPage: &core.GuardedPage{Items: []core.GuardedItem{{Key: key}}, Through: key, Done: isLast}})
 			if !isLast {
 				b.answer(list, core.Result{Code: contract.CodeTimeout}) // this ends the page

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -107,7 +108,7 @@ func (c *call) runWithoutKey(cmd onekey.Command, size int64, then func(onekey.Re
 	}
 	// The call has not waited for any other, because it seemed to have no key.
 	first := reply.UnreadKeys()[0]
-	c.becomeBarrier(core.NewKey(first))
+	c.becomeBarrier(kvstore.NewKey(first))
 	c.startJobWith(cmd, reply.UnreadKeys(), size, then)
 }
 

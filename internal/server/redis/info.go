@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -109,7 +110,7 @@ func (t *session) describeKeys(st *core.ClusterStatus) string {
 	if s.StoredKeys == nil || layout == nil || layout.Load(st.Self) == 0 {
 		return ""
 	}
-	var lines [core.MaxDatabase + 1]string
+	var lines [kvstore.MaxDatabase + 1]string
 	for database, stored := range s.StoredKeys() {
 		if number, visible := t.numberOf(uint8(database)); visible && stored > 0 {
 			keys := stored * uint64(layout.Partitions()) / uint64(layout.Load(st.Self))
@@ -150,7 +151,7 @@ func config(c *call, args [][]byte) {
 	var found [][2]string
 	for _, setting := range [][2]string{
 		{"appendonly", durable},
-		{"databases", fmt.Sprint(core.MaxDatabase + 1)},
+		{"databases", fmt.Sprint(kvstore.MaxDatabase + 1)},
 		{"maxclients", fmt.Sprint(c.session.server.MaxClients)},
 		{"maxmemory", fmt.Sprint(c.session.server.MaxMemory)},
 		{"maxmemory-policy", evictionPolicy(c.session.server.Backend.Status().Caches, c.database)},

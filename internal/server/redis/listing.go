@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -172,7 +173,7 @@ func (l *listing) scan(begin uint64, count int) {
 // hasType reports whether a key has the type. Lists of keys do not show it, so the key is read.
 func (l *listing) hasType(key []byte) bool {
 	s := l.call.session.server
-	q := &core.Request{Op: core.OpGet, Key: core.NewKey(key), Options: core.Options{Typed: true}}
+	q := &core.Request{Op: core.OpGet, Key: kvstore.NewKey(key), Options: core.Options{Typed: true}}
 	if l.call.database != 0 {
 		q = &core.Request{Op: core.OpGuardedGet, Key: q.Key, Guarded: &core.Guarded{Database: l.call.database, Peeks: true}}
 	}
@@ -187,15 +188,15 @@ func (l *listing) hasType(key []byte) bool {
 }
 
 // keyBefore invents a key shortly before a cursor, in about a millisecond. It returns the zero key near the beginning of the ring.
-func keyBefore(cursor uint64) core.Key {
+func keyBefore(cursor uint64) kvstore.Key {
 	const distance = 1 << 49
 	at := ring.Position(cursor) << cursorShift
 	if at >= distance {
 		if key := rules.InventKey(at-distance, at); key != nil {
-			return core.NewKey(key)
+			return kvstore.NewKey(key)
 		}
 	}
-	return core.Key{}
+	return kvstore.Key{}
 }
 
 func cursorOf(key []byte) uint64 { return uint64(ring.Hash(key) >> cursorShift) }
@@ -226,19 +227,19 @@ type bookmarks [1024]atomic.Pointer[bookmark]
 type bookmark struct {
 	database uint8
 	cursor   uint64
-	after    core.Key
+	after    kvstore.Key
 }
 
 func (b *bookmarks) add(database uint8, cursor uint64, after []byte) {
-	b[cursor%uint64(len(b))].Store(&bookmark{database, cursor, core.NewKey(after)})
+	b[cursor%uint64(len(b))].Store(&bookmark{database, cursor, kvstore.NewKey(after)})
 }
 
 // find returns a key before a cursor, or the zero key.
-func (b *bookmarks) find(database uint8, cursor uint64) core.Key {
+func (b *bookmarks) find(database uint8, cursor uint64) kvstore.Key {
 	if mark := b[cursor%uint64(len(b))].Load(); mark != nil && mark.database == database && mark.cursor == cursor {
 		return mark.after
 	}
-	return core.Key{}
+	return kvstore.Key{}
 }
 
 func (l *listing) filter(keys [][]byte) [][]byte {
@@ -308,7 +309,7 @@ func dbsize(c *call, _ [][]byte) {
 func randomKey(c *call, _ [][]byte) {
 	c.list(nil, func(l *listing) {
 		var found []byte
-		random := core.NewKey(strconv.FormatUint(rand.Uint64(), 36))
+		random := kvstore.NewKey(strconv.FormatUint(rand.Uint64(), 36))
 		for _, q := range []rules.KeysQuery{{After: random, Limit: 1}, {Limit: 1}} { // then from the beginning
 			for found == nil {
 				page, ok := l.page(q)

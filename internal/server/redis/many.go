@@ -2,6 +2,7 @@ package redis
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -15,7 +16,7 @@ func (c *call) next(key []byte) *request {
 	if !c.beginKey() {
 		return nil
 	}
-	return &request{call: c, ofMany: true, Request: core.Request{Key: core.NewKey(key)}}
+	return &request{call: c, ofMany: true, Request: core.Request{Key: kvstore.NewKey(key)}}
 }
 
 // beginKey waits until the work on a further key may begin, and counts it until endKey. It returns false if the call has failed.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 )
 
@@ -66,7 +67,7 @@ func (t *session) awaitTurn(c *call) {
 }
 
 // becomeBarrier waits until all earlier calls have ended, and makes later ones wait for c. It is for a call that turns out to have keys.
-func (c *call) becomeBarrier(first core.Key) {
+func (c *call) becomeBarrier(first kvstore.Key) {
 	t := c.session
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
 
@@ -22,7 +22,7 @@ const (
 // status suggests Options.Unordered for them. The zero value is ready to use, by several goroutines.
 type orderWaits struct {
 	mu        sync.Mutex
-	databases [core.MaxDatabase + 1]struct{ present, reported waitCounts }
+	databases [kvstore.MaxDatabase + 1]struct{ present, reported waitCounts }
 }
 
 // waitCounts has the commands of one database in one period.

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
@@ -73,7 +73,7 @@ type Server struct {
 	arriving  *rules.Memory // of large commands that are being read, and of large transactions before EXEC
 	lists     *semaphore.Weighted
 	bookmarks bookmarks
-	flushes   [core.MaxDatabase + 1]flushQueue // by database
+	flushes   [kvstore.MaxDatabase + 1]flushQueue // by database
 
 	sentinelConns *frame.Server       // of the Sentinel port
 	sentinelTable map[string]*command // its commands

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
@@ -55,9 +56,9 @@ func (w *watch) keys() (keys [][]byte) {
 func (t *session) checkInTransaction(c *call) string {
 	switch name := c.command.Name; {
 	case name == "exec" && len(t.transaction.keys) > 0:
-		c.keys, c.key, c.database = len(t.transaction.keys), core.NewKey(t.transaction.keys[0]), t.transaction.database
+		c.keys, c.key, c.database = len(t.transaction.keys), kvstore.NewKey(t.transaction.keys[0]), t.transaction.database
 		for u := range t.transaction.uses {
-			if err := t.mayUse(u.command, c.database, core.NewKey(u.key)); err != nil {
+			if err := t.mayUse(u.command, c.database, kvstore.NewKey(u.key)); err != nil {
 				return refusalOf(err)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -16,12 +17,12 @@ type written struct {
 	count  int // writes since the last WAIT
 	copies int // the fewest that one of them has, or one before them if there is none; 0: there was no write
 	// The latest write. The context covers it. The key is zero if it is guarded.
-	key     core.Key
+	key     kvstore.Key
 	context version.Clock
 }
 
 // wrote records a write that was answered.
-func (t *session) wrote(key core.Key, began time.Time, r *core.Result) {
+func (t *session) wrote(key kvstore.Key, began time.Time, r *core.Result) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.recent.add(recentWrite{key.Position(), r.Context, began})
@@ -32,10 +33,10 @@ func (t *session) wrote(key core.Key, began time.Time, r *core.Result) {
 func (t *session) wroteGuarded(r *core.Result) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.written.add(max(1, r.Acknowledged), core.Key{}, version.Clock{})
+	t.written.add(max(1, r.Acknowledged), kvstore.Key{}, version.Clock{})
 }
 
-func (w *written) add(copies int, key core.Key, context version.Clock) {
+func (w *written) add(copies int, key kvstore.Key, context version.Clock) {
 	if w.count == 0 || copies < w.copies {
 		w.copies = copies
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -46,7 +47,7 @@ func (w *Writer) lookUp(ctx context.Context, records []backup.Record, most func(
 	layout := w.Backend.Status().Layouts.Reading()
 	var part []target
 	for i, dense := 0, layout != nil; i < len(records); {
-		var after core.Key // zero at the start of a partition
+		var after kvstore.Key // zero at the start of a partition
 		listed := dense && i > 0
 		switch {
 		case listed && sharePartition(layout, records, i-1, i):
@@ -75,12 +76,12 @@ func sharePartition(layout *ring.Layout, records []backup.Record, i, j int) bool
 }
 
 // list lists the keys behind after in the partition of a key, to look up n records. The page is empty if that fails.
-func (w *Writer) list(ctx context.Context, layout *ring.Layout, key, after core.Key, n int) (page *core.Page, unconfirmed []core.Item) {
+func (w *Writer) list(ctx context.Context, layout *ring.Layout, key, after kvstore.Key, n int) (page *core.Page, unconfirmed []core.Item) {
 	span := core.Range{After: after}
 	span.First, span.Last = layout.Range(layout.At(key.Position()))
 	result := w.Backend.Do(ctx, &core.Request{
 		Op: core.OpList, Range: &span, Options: core.Options{ForWrite: !w.DryRun},
-		List: &core.ListOptions{Limit: core.Limit{Keys: min(maxLookup, listedPerGet*n)}},
+		List: &core.ListOptions{Limit: kvstore.Limit{Keys: min(maxLookup, listedPerGet*n)}},
 	}, rules.KeysTimeout)
 	if result.Code != contract.CodeOK {
 		return &core.Page{Through: after}, nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -33,7 +34,7 @@ func TestKeysTakeTurnsOnlyUnderClientLoad(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			var records []backup.Record
 			for i := range 8 {
-				records = append(records, backup.Record{Key: core.NewKey(fmt.Sprint(i)), Values: []backup.Value{{}}})
+				records = append(records, backup.Record{Key: kvstore.NewKey(fmt.Sprint(i)), Values: []backup.Value{{}}})
 			}
 			w, began := Writer{Backend: slowBackend{yielding: yielding}, Turns: make(Turns, 2)}, time.Now()
 			if got := w.Write(t.Context(), records); got.Written != 8 || time.Since(began) != want {

@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -57,7 +58,7 @@ const (
 // Above waits for a guard whose versions are higher. This one changes no key, because none can have the version 1.
 func (w *Writer) RaiseVersions(ctx context.Context, above uint64) core.Result {
 	write := core.GuardedWrite{If: core.IfVersion, Version: 1, Above: above}
-	q := &core.Request{Op: core.OpGuardedWrite, Key: core.NewKey("restore"), Guarded: &core.Guarded{Database: core.MaxDatabase, Write: write}}
+	q := &core.Request{Op: core.OpGuardedWrite, Key: kvstore.NewKey("restore"), Guarded: &core.Guarded{Database: kvstore.MaxDatabase, Write: write}}
 	return w.Backend.Do(ctx, q, rules.ChangeTimeout)
 }
 
@@ -189,7 +190,7 @@ func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused
 }
 
 // confirm brings a key that is present to W nodes. An earlier restore may have failed after it had written the key to one.
-func (w *Writer) confirm(ctx context.Context, key core.Key, found version.Clock) (fate, *rules.Refused) {
+func (w *Writer) confirm(ctx context.Context, key kvstore.Key, found version.Clock) (fate, *rules.Refused) {
 	q := core.Confirmation(key, found)
 	if f, err := fateOf(core.OpRestore, w.Backend.Do(ctx, q, w.Limits.DefaultTimeout(q))); err != nil {
 		return f, err
@@ -198,7 +199,7 @@ func (w *Writer) confirm(ctx context.Context, key core.Key, found version.Clock)
 }
 
 // writeKey writes siblings in place of the versions that replaced covers.
-func (w *Writer) writeKey(ctx context.Context, key core.Key, siblings version.Siblings, replaced version.Clock) (fate, *rules.Refused) {
+func (w *Writer) writeKey(ctx context.Context, key kvstore.Key, siblings version.Siblings, replaced version.Clock) (fate, *rules.Refused) {
 	restore, err := core.NewRestore(siblings)
 	if err != nil {
 		return 0, &rules.Refused{Code: contract.CodeRefused, Message: rules.Explain(core.OpRestore, core.NotExecuted(contract.CodeRefused))}

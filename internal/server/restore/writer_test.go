@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -34,7 +35,7 @@ func (b *loneCopy) Do(_ context.Context, q *core.Request, _ time.Duration) core.
 
 // An earlier restore has failed after one node had stored the key.
 func TestKeyIsPresentOnlyOnWNodes(t *testing.T) {
-	key := core.NewKey("k")
+	key := kvstore.NewKey("k")
 	set, _ := version.Siblings{}.Put(version.Clock{}, core.NotMinted(), version.Write{Data: []byte("v")})
 	record := backup.RecordOf(key, set, 0)
 	items := []core.Item{{Key: key, Set: set.Shape()}}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Backend executes requests that a server has parsed and checked.
@@ -18,7 +19,7 @@ type Backend interface {
 	// timeout at the moment, and counts the request as refused. CodeOK means that it would accept the
 	// request. The server calls it before it reads a body, so that the client of a refused
 	// request need not send one.
-	Refuses(from core.Connection, op core.Op, key core.Key, timeout time.Duration) contract.Code
+	Refuses(from core.Connection, op core.Op, key kvstore.Key, timeout time.Duration) contract.Code
 	// Status returns a snapshot that the caller may change.
 	Status() core.ClusterStatus
 }

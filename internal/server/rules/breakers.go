@@ -5,11 +5,12 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // OpenBreakers returns the owners of a key for which the backend's circuit breaker is not closed, if a request for this
 // key has failed with too few votes. For other codes it returns nothing.
-func OpenBreakers(b Backend, key core.Key, code contract.Code) (owners []string) {
+func OpenBreakers(b Backend, key kvstore.Key, code contract.Code) (owners []string) {
 	if code != contract.CodeQuorum && code != contract.CodeTimeout {
 		return nil
 	}

@@ -8,18 +8,19 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // firstSearchRows is how many rows the search for a row that exists reads at first. It doubles them with each request.
 const firstSearchRows = 4
 
 // markBehind returns the mark from which a list continues with the next collection.
-func markBehind(c core.Collection) mark { return mark{after: c.Row([]byte{0})} }
+func markBehind(c kvstore.Collection) mark { return mark{after: c.Row([]byte{0})} }
 
 // readCollections is readOrdinary for collections.
 func (w *walk) readCollections(ctx context.Context, q *core.Request, s *stretch) {
 	if s.searching {
-		w.search(ctx, core.RowRange{Collection: s.after.Collection()}.Behind(s.after.SortKey()), s)
+		w.search(ctx, kvstore.RowRange{Collection: s.after.Collection()}.Behind(s.after.SortKey()), s)
 		return
 	}
 	q.Options, q.Range.After, q.List.Collections = w.query.Options, s.after, true
@@ -34,7 +35,7 @@ func (w *walk) readCollections(ctx context.Context, q *core.Request, s *stretch)
 			continue
 		}
 		late := i > 0 && time.Now().After(w.until)
-		if late || !w.search(ctx, core.RowRange{Collection: c}, s) {
+		if late || !w.search(ctx, kvstore.RowRange{Collection: c}, s) {
 			return
 		}
 	}
@@ -43,15 +44,15 @@ func (w *walk) readCollections(ctx context.Context, q *core.Request, s *stretch)
 
 func (w *walk) exists(row core.Item) bool { return expiry.Exists(row.Set, w.now) }
 
-func (s *stretch) addCollection(c core.Collection) {
+func (s *stretch) addCollection(c kvstore.Collection) {
 	s.Keys, s.mark = append(s.Keys, []byte(c.Name())), markBehind(c)
 }
 
 // search adds a collection to a stretch if one of these rows exists. It returns false if a request has failed or the time of
 // the page is over before that is known.
-func (w *walk) search(ctx context.Context, rows core.RowRange, s *stretch) bool {
+func (w *walk) search(ctx context.Context, rows kvstore.RowRange, s *stretch) bool {
 	for most := firstSearchRows; ; most = min(2*most, core.MaxRangeRows) {
-		list := &core.ListOptions{Rows: new(rows), Data: true, Limit: core.Limit{Keys: most}}
+		list := &core.ListOptions{Rows: new(rows), Data: true, Limit: kvstore.Limit{Keys: most}}
 		q := &core.Request{Op: core.OpRange, List: list, Options: forRanges(w.query.Options)}
 		if s.result = w.backend.Do(ctx, q, time.Until(w.deadline)); s.result.Code != contract.CodeOK {
 			return false

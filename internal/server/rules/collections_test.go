@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -28,7 +29,7 @@ func newRowLister(t *testing.T, collections map[string]string) *rowLister {
 	b := &rowLister{lister: newLister(t, 2)}
 	for name, rows := range collections {
 		for i, row := range rows {
-			key := core.NewCollection(2, name).Row(fmt.Appendf(nil, "%04d", i))
+			key := kvstore.NewCollection(2, name).Row(fmt.Appendf(nil, "%04d", i))
 			b.items = append(b.items, core.Item{Key: key, Set: setOf(version.Write{Tombstone: row == '-'})})
 		}
 	}
@@ -126,9 +127,9 @@ func TestCursorsOfCollections(t *testing.T) {
 	keys, collections := KeysQuery{Prefix: []byte("p")}, KeysQuery{Prefix: []byte("p"), Collections: true}
 	for what, cursor := range map[string]string{
 		"a list of keys":  place{partition: 1}.cursor(l, &keys),
-		"a key":           place{mark: mark{after: core.NewKey("p")}}.cursor(l, &collections),
+		"a key":           place{mark: mark{after: kvstore.NewKey("p")}}.cursor(l, &collections),
 		"another prefix":  place{mark: mark{after: b.items[0].Key, searching: true}}.cursor(l, &collections),
-		"another cluster": place{mark: markBehind(core.NewCollection(4, "p"))}.cursor(l, &collections),
+		"another cluster": place{mark: markBehind(kvstore.NewCollection(4, "p"))}.cursor(l, &collections),
 	} {
 		collections.Cursor = cursor
 		if _, _, err := ListKeys(t.Context(), b, collections); err == nil {

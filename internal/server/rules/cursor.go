@@ -7,8 +7,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -86,7 +86,7 @@ func parseCursor(q *KeysQuery, l *ring.Layout) (place, error) {
 	at := ring.Position(binary.BigEndian.Uint64(body[1:]))
 	p := place{partition: l.At(at)}
 	if key := body[cursorHead:]; len(key) > 0 {
-		after, err := core.ParseKeyOrRow(key, isAtRow(body[0]))
+		after, err := kvstore.ParseKeyOrRow(key, isAtRow(body[0]))
 		p.mark = mark{after: after, database: body[0] >> databaseShift, searching: body[0] == cursorSearching}
 		if err != nil || p.after.Position() != at || !p.belongsTo(q, l) { // a client can compute the checksum
 			return place{}, damaged

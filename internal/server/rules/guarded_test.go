@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -17,18 +18,18 @@ import (
 // guardedLister is a backend with guarded keys. Its pages end at keys of any database, and now and then it fails.
 type guardedLister struct {
 	*lister
-	keys []core.GuardedKey // in the order of the store
+	keys []kvstore.GuardedKey // in the order of the store
 }
 
 // newGuardedLister returns a backend that has the keys in the databases 1 to 3, and one more key in database 1.
 func newGuardedLister(t *testing.T, keys []string) *guardedLister {
-	b := &guardedLister{newLister(t, 4), []core.GuardedKey{core.NewGuardedKey(1, core.NewKey("a/other"))}}
+	b := &guardedLister{newLister(t, 4), []kvstore.GuardedKey{kvstore.NewGuardedKey(1, kvstore.NewKey("a/other"))}}
 	for _, key := range keys {
 		for database := range uint8(3) {
-			b.keys = append(b.keys, core.NewGuardedKey(database+1, core.NewKey(key)))
+			b.keys = append(b.keys, kvstore.NewGuardedKey(database+1, kvstore.NewKey(key)))
 		}
 	}
-	slices.SortFunc(b.keys, core.GuardedKey.Compare)
+	slices.SortFunc(b.keys, kvstore.GuardedKey.Compare)
 	return b
 }
 
@@ -97,16 +98,16 @@ func TestGuardedKeysAreListedOnce(t *testing.T) {
 	}
 	last := b.keys[len(b.keys)-1].Bytes()
 	before := b.keys[len(b.keys)-4].Bytes()
-	if got, _ := b.list(t, KeysQuery{Database: 2, After: core.NewKey(before)}); !slices.Equal(got, []string{string(last)}) {
+	if got, _ := b.list(t, KeysQuery{Database: 2, After: kvstore.NewKey(before)}); !slices.Equal(got, []string{string(last)}) {
 		t.Errorf("the keys after %s are %q; want %s", before, got, last)
 	}
 }
 
 func TestCursorBelongsToItsDatabase(t *testing.T) {
 	l := newLister(t, 8).status.Layouts.Live[0]
-	at := place{l.Partition([]byte("key")), mark{after: core.NewKey("key"), database: 15}}
+	at := place{l.Partition([]byte("key")), mark{after: kvstore.NewKey("key"), database: 15}}
 	cursor := at.cursor(l, &KeysQuery{Database: 2})
-	for database := range uint8(core.MaxDatabase + 1) {
+	for database := range uint8(kvstore.MaxDatabase + 1) {
 		got, err := parseCursor(&KeysQuery{Database: database, Cursor: cursor}, l)
 		if (err == nil) != (database == 2) || err == nil && !got.equal(at.mark) {
 			t.Errorf("in database %d the cursor is %v, %v", database, got, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -52,7 +53,7 @@ type KeysQuery struct {
 	Cursor string // of the previous page; empty: the first page
 	Values bool   // the page has the contents of its keys
 	// After is a key behind which the first page begins.
-	After   core.Key
+	After   kvstore.Key
 	Options core.Options
 	Timeout time.Duration
 	// Private keeps unlisted keys out of the cursor, because the client may not see them. Then a page can
@@ -102,7 +103,7 @@ func ListKeys(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Resul
 		return KeysPage{}, core.Result{}, Invalidf("the prefix has %d bytes; a collection name has at most %d", len(q.Prefix), id.MaxCollectionBytes)
 	case q.Limit < 0:
 		return KeysPage{}, core.Result{}, Invalidf("limit is %d; it must be at least 1", q.Limit)
-	case q.Database > core.MaxDatabase:
+	case q.Database > kvstore.MaxDatabase:
 		return KeysPage{}, core.Result{}, invalidDatabase(q.Database)
 	}
 	if err := checkOptions(core.OpListKeys, &q.Options); err != nil && !q.Values {
@@ -145,7 +146,7 @@ type place struct {
 
 // mark is the key behind which a list continues. It is zero at the beginning of a partition.
 type mark struct {
-	after core.Key
+	after kvstore.Key
 	// database is that of the key. The guarded keys of all databases are stored together, so it may not be the listed one.
 	database uint8
 	// searching says that a list of collections has found no row up to this one, and must read the rest of its collection.
@@ -160,9 +161,9 @@ func (m mark) equal(o mark) bool {
 // markAt returns the mark of a listed key.
 func (w *walk) markAt(key []byte) mark {
 	if w.query.Collections {
-		return markBehind(core.NewCollection(w.layout.Partitions(), key))
+		return markBehind(kvstore.NewCollection(w.layout.Partitions(), key))
 	}
-	return mark{after: core.NewKey(key), database: w.query.Database}
+	return mark{after: kvstore.NewKey(key), database: w.query.Database}
 }
 
 // walk reads a page, one partition after the other.
@@ -314,7 +315,7 @@ func (w *walk) read(ctx context.Context, at place, left room) stretch {
 			List: &core.ListOptions{Prefix: w.query.Prefix, Limit: w.limit(left), Data: w.query.Values},
 		}
 		if requests > 0 && len(s.Keys) < requests*fewKeys { // most keys so far were deleted ones or rows, and thousands may follow
-			q.List.Limit = core.Limit{}
+			q.List.Limit = kvstore.Limit{}
 		} else if requests > 0 {
 			q.List.Limit.Keys *= 2 // a few deleted keys should not cost another request
 		}
@@ -372,7 +373,7 @@ func (w *walk) readOrdinary(ctx context.Context, q *core.Request, s *stretch) {
 func (w *walk) readGuarded(ctx context.Context, q *core.Request, s *stretch) {
 	q.Guarded = &core.Guarded{Database: w.query.Database, ForDelete: w.query.ForDelete}
 	if !s.after.IsZero() {
-		q.Guarded.After = core.NewGuardedKey(s.database, s.after)
+		q.Guarded.After = kvstore.NewGuardedKey(s.database, s.after)
 	}
 	if s.result = w.backend.Do(ctx, q, time.Until(w.deadline)); s.result.Code != contract.CodeOK {
 		return
@@ -384,7 +385,7 @@ func (w *walk) readGuarded(ctx context.Context, q *core.Request, s *stretch) {
 		}
 	}
 	if s.done = page.Done; !page.Through.IsZero() {
-		s.mark = mark{after: core.NewKey(page.Through.Bytes()), database: page.Through.Database()}
+		s.mark = mark{after: kvstore.NewKey(page.Through.Bytes()), database: page.Through.Database()}
 	}
 }
 
@@ -423,9 +424,9 @@ func InventKey(first, to ring.Position) []byte {
 
 // limit returns the limit of a request. It is for the keys that nodes read, and most of them may lack
 // the prefix.
-func (w *walk) limit(left room) core.Limit {
+func (w *walk) limit(left room) kvstore.Limit {
 	if len(w.query.Prefix) > 0 && !w.query.Collections {
-		return core.Limit{}
+		return kvstore.Limit{}
 	}
-	return core.Limit{Keys: left.keys}
+	return kvstore.Limit{Keys: left.keys}
 }

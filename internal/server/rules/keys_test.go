@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -40,7 +41,7 @@ func newLister(t testing.TB, partitions int, keys ...string) *lister {
 	b := &lister{rng: rand.New(rand.NewPCG(1, 2)), widest: 20}
 	b.status = core.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
 	for _, key := range keys {
-		b.items = append(b.items, core.Item{Key: core.NewKey(key), Set: setOf(version.Write{Data: []byte("v")})})
+		b.items = append(b.items, core.Item{Key: kvstore.NewKey(key), Set: setOf(version.Write{Data: []byte("v")})})
 	}
 	b.sort()
 	return b
@@ -52,7 +53,7 @@ func setOf(w version.Write) version.Siblings {
 	return set
 }
 
-func (b *lister) Refuses(core.Connection, core.Op, core.Key, time.Duration) contract.Code {
+func (b *lister) Refuses(core.Connection, core.Op, kvstore.Key, time.Duration) contract.Code {
 	return contract.CodeOK
 }
 
@@ -179,7 +180,7 @@ func TestListedKeysExist(t *testing.T) {
 	for key, w := range map[string]version.Write{
 		"deleted": {Tombstone: true}, "ended": {Data: []byte("v"), Expires: now}, "ends": {Data: []byte("v"), Expires: now + int64(time.Hour)},
 	} {
-		b.items = append(b.items, core.Item{Key: core.NewKey(key), Set: setOf(w)})
+		b.items = append(b.items, core.Item{Key: kvstore.NewKey(key), Set: setOf(w)})
 	}
 	b.sort()
 	if got, _ := b.all(t, "", func() int { return 0 }); !slices.Equal(got, []string{"ends", "lives"}) {
@@ -218,7 +219,7 @@ func TestCursors(t *testing.T) {
 	first, _ := l.Range(5)
 	for cursor, want := range map[string]place{
 		"AaAAAAAAAAAAM5hcPg":     {partition: 5},
-		"AUR3YlYt4UM0a2V50b6dvw": {partition: l.Partition([]byte("key")), mark: mark{after: core.NewKey("key")}},
+		"AUR3YlYt4UM0a2V50b6dvw": {partition: l.Partition([]byte("key")), mark: mark{after: kvstore.NewKey("key")}},
 	} {
 		if got := want.cursor(l, query("", "k")); got != cursor {
 			t.Errorf("the cursor of %v is %s; want %s", want, got, cursor)
@@ -299,7 +300,7 @@ func TestPrivateCursors(t *testing.T) {
 
 // A private list gets past more rows than a page can read, and its cursors have none of them.
 func TestPrivateListPassesRows(t *testing.T) {
-	b, inbox := newLister(t, 64, "a/1", "a/2", "inbox"), core.NewCollection(64, "inbox")
+	b, inbox := newLister(t, 64, "a/1", "a/2", "inbox"), kvstore.NewCollection(64, "inbox")
 	for i := range 3000 {
 		b.items = append(b.items, core.Item{Key: inbox.Row(fmt.Append(nil, "secret", i)), Set: b.items[0].Set})
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -86,8 +87,8 @@ func checkOptions(op core.Op, o *core.Options) error {
 }
 
 // KeyOf returns the key of a client's request, or a *Refused. A key may have any bytes.
-func KeyOf[T string | []byte](given T) (core.Key, error) {
-	key, err := core.ParseKey(given)
+func KeyOf[T string | []byte](given T) (kvstore.Key, error) {
+	key, err := kvstore.ParseKey(given)
 	switch {
 	case err == nil:
 		return key, nil
@@ -115,7 +116,7 @@ func CheckTimeout(d time.Duration) error {
 
 // BindContext returns the clock of a context, or a *Refused if the context belongs to
 // another key.
-func BindContext(c version.Context, key core.Key) (version.Clock, error) {
+func BindContext(c version.Context, key kvstore.Key) (version.Clock, error) {
 	if err := c.For(uint64(key.Position())); err != nil {
 		return version.Clock{}, &Refused{Code: contract.CodeInvalidContext, Message: err.Error()}
 	}
@@ -124,7 +125,7 @@ func BindContext(c version.Context, key core.Key) (version.Clock, error) {
 
 // ParseContext returns the clock of a token, or a *Refused if it is malformed or belongs to
 // another key.
-func ParseContext(token string, key core.Key) (version.Clock, error) {
+func ParseContext(token string, key kvstore.Key) (version.Clock, error) {
 	c, err := version.ParseContext(token)
 	if err != nil {
 		return version.Clock{}, &Refused{Code: contract.CodeInvalidContext, Message: err.Error()}

@@ -5,14 +5,14 @@ import (
 	"math/rand/v2"
 	"strconv"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // MaxLoggedPath limits the bytes of a path or a key in a log line.
 const MaxLoggedPath = 128
 
 // KeyAttr returns the name of a key, or of a row's collection, for a log line.
-func KeyAttr(key core.Key) slog.Attr {
+func KeyAttr(key kvstore.Key) slog.Attr {
 	name := key.Name()
 	return slog.String("key", string(name[:min(len(name), MaxLoggedPath)]))
 }

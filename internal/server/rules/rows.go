@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -20,22 +21,22 @@ const (
 )
 
 // CollectionOf returns the collection of a client's request, or a *Refused. A name may have any bytes.
-func (l Limits) CollectionOf(name string) (core.Collection, error) {
+func (l Limits) CollectionOf(name string) (kvstore.Collection, error) {
 	if err := checkLength(contract.CollectionName, len(name), 1); err != nil {
-		return core.Collection{}, err
+		return kvstore.Collection{}, err
 	}
 	partitions := l.Partitions()
 	if partitions == 0 {
-		return core.Collection{}, &Refused{Code: contract.CodeNotReady, Message: contract.CodeNotReady.Info().Message}
+		return kvstore.Collection{}, &Refused{Code: contract.CodeNotReady, Message: contract.CodeNotReady.Info().Message}
 	}
-	return core.NewCollection(partitions, name), nil
+	return kvstore.NewCollection(partitions, name), nil
 }
 
 // RowOf returns the row of a client's request, or a *Refused.
-func (l Limits) RowOf(collection string, sortKey []byte) (core.Key, error) {
+func (l Limits) RowOf(collection string, sortKey []byte) (kvstore.Key, error) {
 	c, err := l.CollectionOf(collection)
 	if err = cmp.Or(checkLength(contract.SortKey, len(sortKey), 1), err); err != nil {
-		return core.Key{}, err
+		return kvstore.Key{}, err
 	}
 	return c.Row(sortKey), nil
 }
@@ -55,7 +56,7 @@ func checkLength(what string, n, least int) error {
 // RangeQuery asks for a page of a collection's rows. The caller has checked its Timeout.
 type RangeQuery struct {
 	Collection       string
-	From, To, Prefix []byte // of the sort keys, as in core.RowRange
+	From, To, Prefix []byte // of the sort keys, as in kvstore.RowRange
 	Reverse          bool
 	Limit            int    // most rows of the page; 0: MaxPageRows, which also applies to higher ones
 	Cursor           string // of the previous page; empty: the first page
@@ -65,7 +66,7 @@ type RangeQuery struct {
 
 // Row is a row with its content. In a watch, its type is None if it was deleted or has expired.
 type Row struct {
-	Key core.Key
+	Key kvstore.Key
 	Content
 }
 
@@ -78,12 +79,12 @@ type RowsPage struct {
 }
 
 // rows checks a query, and returns the rows that are left to read.
-func (q *RangeQuery) rows(l Limits) (core.RowRange, error) {
+func (q *RangeQuery) rows(l Limits) (kvstore.RowRange, error) {
 	c, err := l.CollectionOf(q.Collection)
 	err = cmp.Or(err, l.Check(&core.Request{Op: core.OpRange, Options: q.Options}),
 		checkLength("from", len(q.From), 0), checkLength("to", len(q.To), 0),
 		checkLength("the prefix", len(q.Prefix), 0))
-	rows := core.RowRange{Collection: c, From: q.From, To: q.To, Reverse: q.Reverse}.WithPrefix(q.Prefix)
+	rows := kvstore.RowRange{Collection: c, From: q.From, To: q.To, Reverse: q.Reverse}.WithPrefix(q.Prefix)
 	switch {
 	case err != nil:
 		return rows, err
@@ -117,7 +118,7 @@ func ReadRange(ctx context.Context, b Backend, l Limits, q RangeQuery) (page Row
 	timeout, limit := cmp.Or(q.Timeout, l.Timeout), min(cmp.Or(q.Limit, MaxPageRows), MaxPageRows)
 	for began, examined := time.Now(), 0; examined < maxExamined && (examined == 0 || time.Since(began) < timeout/2); {
 		// Each deleted row so far makes it likely that another one follows.
-		list := &core.ListOptions{Rows: new(rows), Data: true, Limit: core.Limit{Keys: min(limit-len(page.Rows)+page.Skipped, core.MaxRangeRows)}}
+		list := &core.ListOptions{Rows: new(rows), Data: true, Limit: kvstore.Limit{Keys: min(limit-len(page.Rows)+page.Skipped, core.MaxRangeRows)}}
 		r := b.Do(ctx, &core.Request{Op: core.OpRange, List: list, Options: q.Options}, timeout-time.Since(began))
 		if r.Code != contract.CodeOK && examined > 0 {
 			break
@@ -139,7 +140,7 @@ func ReadRange(ctx context.Context, b Backend, l Limits, q RangeQuery) (page Row
 
 // add adds the rows that exist, as far as they fit. It returns the last key that it has covered, or none at the end of the
 // range.
-func (p *RowsPage) add(read *core.Page, limit int, latest bool) (last core.Key, full bool) {
+func (p *RowsPage) add(read *core.Page, limit int, latest bool) (last kvstore.Key, full bool) {
 	now := time.Now().UnixNano()
 	p.Rows = slices.Grow(p.Rows, len(read.Items))
 	for i := range read.Items {
@@ -155,7 +156,7 @@ func (p *RowsPage) add(read *core.Page, limit int, latest bool) (last core.Key, 
 		}
 	}
 	if read.Done {
-		return core.Key{}, false
+		return kvstore.Key{}, false
 	}
 	return read.Through, len(p.Rows) == limit
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -150,7 +151,7 @@ func (w *Waiter) shareRows(b *Batch, c *credit) (rest *Batch, ok bool) {
 }
 
 // shareValues replaces large values in a result by shared ones. It returns false if there is no memory.
-func (w *Waiter) shareValues(key core.Key, r *core.Result, c *credit) bool {
+func (w *Waiter) shareValues(key kvstore.Key, r *core.Result, c *credit) bool {
 	content, size := valuesIn(r)
 	if w.client.Conn == nil || size <= freeBytes {
 		return true

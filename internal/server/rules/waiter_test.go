@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -99,7 +100,7 @@ func TestWaitingReadsShareEqualValues(t *testing.T) {
 		guarded := func(*core.Request) core.Result {
 			return core.Result{Code: contract.CodeOK, Guarded: &core.GuardedValue{Version: 1, Data: bytes.Clone(row.value)}}
 		}
-		q, wait := &core.Request{Key: core.NewKey("k")}, WaitWhile(0, time.Minute)
+		q, wait := &core.Request{Key: kvstore.NewKey("k")}, WaitWhile(0, time.Minute)
 		copies := map[*byte]bool{}
 		for range 3 {
 			r, _ := admit().Await(t.Context(), q, wait, row.get)
@@ -154,7 +155,7 @@ func TestWaitingReadsTakeTurns(t *testing.T) {
 		}
 		for range 2 * maxWaitReads {
 			one := admit()
-			all.Go(func() { _, _ = one.Await(t.Context(), &core.Request{Key: core.NewKey("k")}, WaitWhile(0, 0), get) })
+			all.Go(func() { _, _ = one.Await(t.Context(), &core.Request{Key: kvstore.NewKey("k")}, WaitWhile(0, 0), get) })
 		}
 		synctest.Wait()
 		atOnce := begun.Load()

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -52,9 +53,9 @@ func (c *cluster) add(kind, prefix string, keys, size int) {
 	}
 	truth := Usage{Keys: uint64(keys)}
 	for i := range keys {
-		key := core.NewKey(fmt.Sprint(prefix, i))
+		key := kvstore.NewKey(fmt.Sprint(prefix, i))
 		if kind == Rows {
-			key = core.NewCollection(c.status.Layouts.Reading().Partitions(), prefix).Row(fmt.Append(nil, i))
+			key = kvstore.NewCollection(c.status.Layouts.Reading().Partitions(), prefix).Row(fmt.Append(nil, i))
 		}
 		*items = append(*items, core.Item{Key: key, Set: set})
 		truth.Bytes += uint64(key.Len() + size)
@@ -73,20 +74,20 @@ func (c *cluster) Do(_ context.Context, q *core.Request, _ time.Duration) core.R
 	if q.Op == core.OpList {
 		return core.Result{Code: contract.CodeOK, Page: c.list(c.ordinary, q, q.Range.After)}
 	}
-	var after core.Key
+	var after kvstore.Key
 	if !q.Guarded.After.IsZero() {
-		after = core.NewKey(q.Guarded.After.Bytes())
+		after = kvstore.NewKey(q.Guarded.After.Bytes())
 	}
 	page := c.list(c.guarded, q, after)
 	out := &core.GuardedPage{Done: page.Done}
 	for _, item := range page.Items {
-		out.Through = core.NewGuardedKey(2, item.Key)
+		out.Through = kvstore.NewGuardedKey(2, item.Key)
 		out.Items = append(out.Items, core.GuardedItem{Key: out.Through, Value: core.GuardedValue{Type: types.Value, Data: item.Set.Versions[0].Data}})
 	}
 	return core.Result{Code: contract.CodeOK, GuardedPage: out}
 }
 
-func (c *cluster) list(items []core.Item, q *core.Request, after core.Key) *core.Page {
+func (c *cluster) list(items []core.Item, q *core.Request, after kvstore.Key) *core.Page {
 	first := sort.Search(len(items), func(i int) bool { return items[i].Key.Position() >= q.Range.First && items[i].Key.Compare(after) > 0 })
 	page := &core.Page{}
 	size := 0

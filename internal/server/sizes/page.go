@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -68,7 +69,7 @@ func (s *survey) countSlices(ctx context.Context, at Cursor, sum *Sum) (int, cor
 	r, from := s.readerAt(at)
 	through := r.last
 	for !r.done {
-		records, result := r.next(ctx, core.Limit{}, s.Timeout)
+		records, result := r.next(ctx, kvstore.Limit{}, s.Timeout)
 		if result.Code != contract.CodeOK {
 			return 0, result
 		}
@@ -102,7 +103,7 @@ func (s *survey) readerAt(at Cursor) (r *reader, from ring.Position) {
 	// A list can only continue behind a key. Without one, it begins with the partition, which only takes longer.
 	if from-r.first >= 2*sliceWidth {
 		if key := rules.InventKey(from-2*sliceWidth, from); key != nil {
-			r.after = core.NewKey(key)
+			r.after = kvstore.NewKey(key)
 		}
 	}
 	return r, from

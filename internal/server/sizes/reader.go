@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -56,19 +57,19 @@ type reader struct {
 	guarded     bool
 	first, last ring.Position // of the partition
 	// after is the last key that was read, and afterDatabase its database if it is guarded. It need not exist.
-	after         core.Key
+	after         kvstore.Key
 	afterDatabase uint8
 	done          bool
 }
 
 func (s *survey) newReader(p ring.Partition, guarded bool) *reader {
 	first, last := s.layout.Range(p)
-	return &reader{survey: s, guarded: guarded, first: first, last: last, afterDatabase: core.DefaultDatabase}
+	return &reader{survey: s, guarded: guarded, first: first, last: last, afterDatabase: kvstore.DefaultDatabase}
 }
 
 // next returns the next records, with any prefix: owners cannot filter rows by the names of their collections. There may be
 // no records although the reader is not done.
-func (r *reader) next(ctx context.Context, limit core.Limit, timeout time.Duration) ([]record, core.Result) {
+func (r *reader) next(ctx context.Context, limit kvstore.Limit, timeout time.Duration) ([]record, core.Result) {
 	q := &core.Request{Range: &core.Range{First: r.first, Last: r.last}, List: new(core.ListOptions{Data: true, Limit: limit}.Bounded())}
 	if r.guarded {
 		return r.nextGuarded(ctx, q, timeout)
@@ -98,7 +99,7 @@ func (r *reader) nextGuarded(ctx context.Context, q *core.Request, timeout time.
 	q.Op = core.OpGuardedList
 	q.Guarded = new(core.Guarded) // for all databases
 	if !r.after.IsZero() {
-		q.Guarded.After = core.NewGuardedKey(r.afterDatabase, r.after)
+		q.Guarded.After = kvstore.NewGuardedKey(r.afterDatabase, r.after)
 	}
 	result := r.backend.Do(ctx, q, timeout)
 	if result.Code != contract.CodeOK {
@@ -107,7 +108,7 @@ func (r *reader) nextGuarded(ctx context.Context, q *core.Request, timeout time.
 	page := result.GuardedPage
 	r.done = page.Done
 	if !page.Done {
-		r.after = core.NewKey(page.Through.Bytes())
+		r.after = kvstore.NewKey(page.Through.Bytes())
 		r.afterDatabase = page.Through.Database()
 	}
 	records := make([]record, len(page.Items))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -160,7 +161,7 @@ func (s *sampler) read(ctx context.Context, p ring.Partition, budget int, until 
 	r := s.newReader(p, s.guarded)
 	out := &sample{partition: p, sum: NewSum(s.Limit), share: 1}
 	for pages := 1; !r.done; pages++ {
-		records, result := r.next(ctx, core.Limit{Keys: budget / minCost, Bytes: budget}, s.Timeout-time.Since(s.began))
+		records, result := r.next(ctx, kvstore.Limit{Keys: budget / minCost, Bytes: budget}, s.Timeout-time.Since(s.began))
 		if result.Code != contract.CodeOK {
 			s.failure.CompareAndSwap(nil, &result)
 			return nil

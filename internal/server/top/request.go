@@ -6,10 +6,11 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Collections is the Target.Space of the names of collections.
-const Collections = core.MaxDatabase + 1
+const Collections = kvstore.MaxDatabase + 1
 
 // Target is the key or the collection of a request. The zero value stands for none.
 type Target struct {

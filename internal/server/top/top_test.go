@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -196,9 +197,9 @@ func TestLargestReportFits(t *testing.T) {
 // recordGets returns a function that records a get of another key each time, which is the worst case for the sketches.
 func recordGets(took time.Duration) func() {
 	r := NewRecorder("n1", new(fakeNode))
-	keys := make([]core.Key, 10_000)
+	keys := make([]kvstore.Key, 10_000)
 	for i := range keys {
-		keys[i] = core.NewKey(fmt.Sprintf("session:%032d", i))
+		keys[i] = kvstore.NewKey(fmt.Sprintf("session:%032d", i))
 	}
 	q := &core.Request{Op: core.OpGet}
 	result := &core.Result{Code: contract.CodeOK, Measured: core.Measured{Took: took}}

@@ -13,7 +13,7 @@ import (
 
 	badger "github.com/dgraph-io/badger/v4"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -76,10 +76,10 @@ func compactAndReopen(t *testing.T, e *Engine, o Options) *Engine {
 	return mustOpen(t, o)
 }
 
-func mustCommit(t *testing.T, e *Engine, w core.Write) {
+func mustCommit(t *testing.T, e *Engine, w kvstore.Write) {
 	t.Helper()
 	done := make(chan error, 1)
-	e.Commit([]core.Write{w}, core.Sync, func(err error) { done <- err })
+	e.Commit([]kvstore.Write{w}, kvstore.Sync, func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +90,7 @@ func replaceAll(t *testing.T, e *Engine) {
 	t.Helper()
 	for round := range collectRounds {
 		for key := range collectKeys {
-			mustCommit(t, e, core.Write{Key: []byte{byte(key)}, Value: collectValue(round, key)})
+			mustCommit(t, e, kvstore.Write{Key: []byte{byte(key)}, Value: collectValue(round, key)})
 		}
 	}
 }
@@ -129,7 +129,7 @@ func TestCollect(t *testing.T) {
 	o := collectOptions(filepath.Join(t.TempDir(), "badger"), ticks, work)
 	e := mustOpen(t, o)
 	// This value is in the first file, together with garbage, so it must be moved.
-	mustCommit(t, e, core.Write{Key: []byte("kept"), Value: collectValue(0, 0)})
+	mustCommit(t, e, kvstore.Write{Key: []byte("kept"), Value: collectValue(0, 0)})
 	replaceAll(t, e)
 	e = compactAndReopen(t, e, o) // badger finds garbage when it compacts
 	first := filepath.Join(o.Folder, firstLog)
@@ -165,10 +165,10 @@ func TestDeletedStaysDeleted(t *testing.T) {
 	ticks := make(chan time.Time)
 	o := collectOptions(filepath.Join(t.TempDir(), "badger"), ticks, &countingWork{t: t})
 	e := mustOpen(t, o)
-	mustCommit(t, e, core.Write{Key: []byte("gone"), Value: collectValue(0, 0)})
+	mustCommit(t, e, kvstore.Write{Key: []byte("gone"), Value: collectValue(0, 0)})
 	replaceAll(t, e)
 	e = compactAndReopen(t, e, o)
-	mustCommit(t, e, core.Write{Key: []byte("gone"), Delete: true})
+	mustCommit(t, e, kvstore.Write{Key: []byte("gone"), Delete: true})
 	e = reopen(t, e, o) // the tombstone is in a table of level 0
 	ticks <- time.Time{}
 	ticks <- time.Time{}
@@ -176,7 +176,7 @@ func TestDeletedStaysDeleted(t *testing.T) {
 		t.Fatalf("the file with the value was not rewritten, so this test is useless: %v", err)
 	}
 	for _, when := range []string{"before", "after"} {
-		if v, err := e.Get([]byte("gone")); !errors.Is(err, core.ErrNotFound) {
+		if v, err := e.Get([]byte("gone")); !errors.Is(err, kvstore.ErrNotFound) {
 			t.Errorf("%s a compaction the deleted key reads %d bytes, %v", when, len(v), err)
 		}
 		if err := e.library.db.Flatten(1); err != nil { // compacts all tables
@@ -184,7 +184,7 @@ func TestDeletedStaysDeleted(t *testing.T) {
 		}
 	}
 	e = reopen(t, e, o)
-	if v, err := e.Get([]byte("gone")); !errors.Is(err, core.ErrNotFound) {
+	if v, err := e.Get([]byte("gone")); !errors.Is(err, kvstore.ErrNotFound) {
 		t.Errorf("after a start the deleted key reads %d bytes, %v", len(v), err)
 	}
 	checkLastRound(t, e)
@@ -198,7 +198,7 @@ func TestDeletedStaysDeleted(t *testing.T) {
 	if n := countEntries(t, e); n != collectKeys {
 		t.Errorf("%d entries at the end, want one for each of %d keys", n, collectKeys)
 	}
-	if v, err := e.Get([]byte("gone")); !errors.Is(err, core.ErrNotFound) {
+	if v, err := e.Get([]byte("gone")); !errors.Is(err, kvstore.ErrNotFound) {
 		t.Errorf("at the end the deleted key reads %d bytes, %v", len(v), err)
 	}
 	if err := e.Close(); err != nil {
@@ -230,22 +230,24 @@ func TestSweep(t *testing.T) {
 	e := mustOpen(t, o)
 	const keys, kept = 3 * sweepEntries / 2, 100
 	key := func(i int) []byte { return []byte(fmt.Sprintf("%06d", i)) }
-	all := func(change func(i int) core.Write) {
+	all := func(change func(i int) kvstore.Write) {
 		for from := 0; from < keys; from += 512 {
-			var batch []core.Write
+			var batch []kvstore.Write
 			for i := from; i < from+512; i++ {
 				batch = append(batch, change(i))
 			}
 			done := make(chan error, 1)
-			e.Commit(batch, core.Sync, func(err error) { done <- err })
+			e.Commit(batch, kvstore.Sync, func(err error) { done <- err })
 			if err := <-done; err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	all(func(i int) core.Write { return core.Write{Key: key(i), Value: []byte("value")} })
+	all(func(i int) kvstore.Write { return kvstore.Write{Key: key(i), Value: []byte("value")} })
 	e = compactAndReopen(t, e, o)
-	all(func(i int) core.Write { return core.Write{Key: key(i), Delete: i >= kept, Value: []byte("again")} })
+	all(func(i int) kvstore.Write {
+		return kvstore.Write{Key: key(i), Delete: i >= kept, Value: []byte("again")}
+	})
 	e = reopen(t, e, o)
 	sweep := func() {
 		ticks <- time.Time{}
@@ -260,14 +262,14 @@ func TestSweep(t *testing.T) {
 		t.Fatalf("%d entries after a compaction, want one for each of %d keys; this test is useless", n, keys)
 	}
 	sweep()
-	mustCommit(t, e, core.Write{Key: key(keys - 1), Value: []byte("back")})
+	mustCommit(t, e, kvstore.Write{Key: key(keys - 1), Value: []byte("back")})
 	e = compactAndReopen(t, e, o)
 	if n := countEntries(t, e); n != kept+1 {
 		t.Errorf("%d entries after a sweep and a compaction, want one for each of %d keys", n, kept+1)
 	}
 	for i, want := range map[int]string{0: "again", kept - 1: "again", kept: "", keys - 2: "", keys - 1: "back"} {
 		v, err := e.Get(key(i))
-		if string(v) != want || (want == "") != errors.Is(err, core.ErrNotFound) {
+		if string(v) != want || (want == "") != errors.Is(err, kvstore.ErrNotFound) {
 			t.Errorf("key %d reads %q, %v, want %q", i, v, err, want)
 		}
 	}
@@ -281,13 +283,13 @@ func TestSweep(t *testing.T) {
 func TestSweepAndConcurrentWrite(t *testing.T) {
 	e := mustOpen(t, collectOptions(filepath.Join(t.TempDir(), "badger"), make(chan time.Time), &countingWork{t: t}))
 	for _, key := range []string{"back", "gone"} {
-		mustCommit(t, e, core.Write{Key: []byte(key), Delete: true})
+		mustCommit(t, e, kvstore.Write{Key: []byte(key), Delete: true})
 	}
 	s, err := e.library.scanTombstones(nil)
 	if err != nil || len(s.obsolete) != 2 || s.tombstones != 2 {
 		t.Fatalf("%+v, %v: want two obsolete tombstones", s, err)
 	}
-	mustCommit(t, e, core.Write{Key: []byte("back"), Value: []byte("value")})
+	mustCommit(t, e, kvstore.Write{Key: []byte("back"), Value: []byte("value")})
 	if dropped, err := e.library.deleteTombstoned(s.obsolete); dropped != 1 || err != nil {
 		t.Errorf("%d keys were deleted, %v, want only the one that was not written", dropped, err)
 	}

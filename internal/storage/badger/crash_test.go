@@ -11,14 +11,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/badger"
 )
 
-func commit(e storage.Engine, batch ...core.Write) error {
+func commit(e storage.Engine, batch ...kvstore.Write) error {
 	done := make(chan error, 1)
-	e.Commit(batch, core.Sync, func(err error) { done <- err })
+	e.Commit(batch, kvstore.Sync, func(err error) { done <- err })
 	return <-done
 }
 
@@ -31,8 +31,8 @@ func newStore(t *testing.T) badger.Options {
 	e := mustOpen(t, o)
 	for i := range 20 {
 		if err := commit(e,
-			core.Write{Key: []byte(fmt.Sprintf("small %d", i)), Value: []byte(secret)},
-			core.Write{Key: []byte(fmt.Sprintf("large %d", i)), Value: bytes.Repeat([]byte(secret), 200)},
+			kvstore.Write{Key: []byte(fmt.Sprintf("small %d", i)), Value: []byte(secret)},
+			kvstore.Write{Key: []byte(fmt.Sprintf("large %d", i)), Value: bytes.Repeat([]byte(secret), 200)},
 		); err != nil {
 			t.Fatal(err)
 		}
@@ -128,7 +128,7 @@ func TestDamagedValue(t *testing.T) {
 	if err := <-reported; !errors.Is(err, storage.ErrFailed) {
 		t.Errorf("OnFailure got %v, want ErrFailed", err)
 	}
-	if err := commit(e, core.Write{Key: []byte("key")}); !errors.Is(err, storage.ErrFailed) {
+	if err := commit(e, kvstore.Write{Key: []byte("key")}); !errors.Is(err, storage.ErrFailed) {
 		t.Errorf("commit: %v, want ErrFailed", err)
 	}
 	if err := e.Close(); !errors.Is(err, storage.ErrFailed) {
@@ -140,12 +140,12 @@ func TestDamagedValue(t *testing.T) {
 // batch fits if its values go to the value log.
 func TestBatchTooLarge(t *testing.T) {
 	e := open(t)
-	var large, small []core.Write
+	var large, small []kvstore.Write
 	for i := range 8 {
-		large = append(large, core.Write{Key: []byte{byte(i)}, Value: make([]byte, smallMemTable)})
+		large = append(large, kvstore.Write{Key: []byte{byte(i)}, Value: make([]byte, smallMemTable)})
 	}
 	for i := range 1000 {
-		small = append(small, core.Write{Key: []byte(fmt.Sprint(i)), Value: make([]byte, 1000)})
+		small = append(small, kvstore.Write{Key: []byte(fmt.Sprint(i)), Value: make([]byte, 1000)})
 	}
 	if err := commit(e, large...); err != nil {
 		t.Errorf("a batch of large values: %v", err)
@@ -165,7 +165,7 @@ func TestBatchTooLarge(t *testing.T) {
 func TestDamagedManifest(t *testing.T) {
 	o := newStore(t)
 	e := mustOpen(t, o)
-	if err := commit(e, core.Write{Key: []byte("later"), Value: []byte("in a table of its own")}); err != nil {
+	if err := commit(e, kvstore.Write{Key: []byte("later"), Value: []byte("in a table of its own")}); err != nil {
 		t.Fatal(err)
 	}
 	if err := e.Close(); err != nil {

@@ -15,7 +15,7 @@ import (
 
 	badger "github.com/dgraph-io/badger/v4"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/grouped"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
@@ -167,7 +167,7 @@ func (l *library) Get(key []byte) (value []byte, found bool, err error) {
 
 // Apply implements grouped.Library. It uses as few transactions as badger's limits
 // allow.
-func (l *library) Apply(batches [][]core.Write) error {
+func (l *library) Apply(batches [][]kvstore.Write) error {
 	l.applyMu.Lock()
 	defer l.applyMu.Unlock()
 	if err := checkSpace(l.disk, l.dir, 0); err != nil {
@@ -191,7 +191,7 @@ func (l *library) Apply(batches [][]core.Write) error {
 const entryBytes = 32
 
 // countFitting returns how many of the batches fit into one transaction.
-func (l *library) countFitting(batches [][]core.Write) (n int, err error) {
+func (l *library) countFitting(batches [][]kvstore.Write) (n int, err error) {
 	const reserved = 2 // writes: badger adds one at the end, and its limit is exclusive
 	count, size := int64(reserved), int64(reserved*entryBytes)
 	for _, batch := range batches {
@@ -215,7 +215,7 @@ func (l *library) countFitting(batches [][]core.Write) (n int, err error) {
 }
 
 // commit applies batches in one transaction.
-func (l *library) commit(batches [][]core.Write) error {
+func (l *library) commit(batches [][]kvstore.Write) error {
 	ts := l.timestamps.next()
 	txn := l.db.NewTransactionAt(l.timestamps.now(), true)
 	defer txn.Discard()
@@ -238,7 +238,7 @@ func (l *library) commit(batches [][]core.Write) error {
 }
 
 // usesValueLog reports whether a transaction writes to the value log. badger stores only the last write of each key.
-func usesValueLog(batches [][]core.Write) bool {
+func usesValueLog(batches [][]kvstore.Write) bool {
 	large := map[string]bool{}
 	for _, batch := range batches {
 		for _, w := range batch {
@@ -271,7 +271,7 @@ func (l *library) markDurable(ts uint64, inValueLog bool) error {
 // documentation.
 const tombstoneMeta = 1
 
-func write(txn *badger.Txn, w core.Write) error {
+func write(txn *badger.Txn, w kvstore.Write) error {
 	if w.Delete {
 		return txn.SetEntry(badger.NewEntry(toBadgerKey(w.Key), nil).WithMeta(tombstoneMeta))
 	}

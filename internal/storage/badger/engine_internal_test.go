@@ -12,7 +12,7 @@ import (
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -56,7 +56,7 @@ func TestLoggedError(t *testing.T) {
 	}
 	commit := func() error {
 		done := make(chan error, 1)
-		e.Commit([]core.Write{{Key: []byte("key"), Value: []byte("value")}}, core.Sync, func(err error) { done <- err })
+		e.Commit([]kvstore.Write{{Key: []byte("key"), Value: []byte("value")}}, kvstore.Sync, func(err error) { done <- err })
 		return <-done
 	}
 	if err := commit(); err != nil {
@@ -115,11 +115,11 @@ func TestFullDisk(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(o.Folder, firstLog)); err != nil {
 		t.Errorf("the first file of the value log was rewritten without enough space: %v", err)
 	}
-	mustCommit(t, e, core.Write{Key: []byte("fits"), Value: []byte("value")})
+	mustCommit(t, e, kvstore.Write{Key: []byte("fits"), Value: []byte("value")})
 	e = reopen(t, e, o)
 	e.library.disk = fixedSpace{free: minFree - 1}
 	done := make(chan error, 1)
-	e.Commit([]core.Write{{Key: []byte("does not"), Value: []byte("value")}}, core.Sync, func(err error) { done <- err })
+	e.Commit([]kvstore.Write{{Key: []byte("does not"), Value: []byte("value")}}, kvstore.Sync, func(err error) { done <- err })
 	if err := <-done; !errors.Is(err, storage.ErrFailed) || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("commit on a full disk: %v, want ErrFailed and ENOSPC", err)
 	}
@@ -129,7 +129,7 @@ func TestFullDisk(t *testing.T) {
 	o.Create = false
 	e = mustOpen(t, o)
 	checkLastRound(t, e)
-	if _, err := e.Get([]byte("does not")); !errors.Is(err, core.ErrNotFound) {
+	if _, err := e.Get([]byte("does not")); !errors.Is(err, kvstore.ErrNotFound) {
 		t.Errorf("the key that did not fit: %v, want ErrNotFound", err)
 	}
 	if v, err := e.Get([]byte("fits")); err != nil || string(v) != "value" {

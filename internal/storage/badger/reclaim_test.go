@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 func TestLowDiskGetsDeletedSpaceBackWithoutFurtherWrites(t *testing.T) {
@@ -13,7 +13,7 @@ func TestLowDiskGetsDeletedSpaceBackWithoutFurtherWrites(t *testing.T) {
 	e := mustOpen(t, o)
 	replaceAll(t, e)
 	for key := range keys {
-		mustCommit(t, e, core.Write{Key: []byte{0, byte(key)}, Value: make([]byte, valueBytes)})
+		mustCommit(t, e, kvstore.Write{Key: []byte{0, byte(key)}, Value: make([]byte, valueBytes)})
 	}
 	c := collector{library: e.library, admit: o.Background, lowOnSpace: func() bool { return true }}
 	if err := c.reclaim(); err != nil || c.mustReclaim() {
@@ -21,7 +21,7 @@ func TestLowDiskGetsDeletedSpaceBackWithoutFurtherWrites(t *testing.T) {
 	}
 	before := e.Stats().DiskBytes
 	for key := range keys {
-		mustCommit(t, e, core.Write{Key: []byte{0, byte(key)}, Delete: true, Frees: valueBytes})
+		mustCommit(t, e, kvstore.Write{Key: []byte{0, byte(key)}, Delete: true, Frees: valueBytes})
 	}
 	if !c.mustReclaim() {
 		t.Fatal("the tables are not compacted")
@@ -32,7 +32,7 @@ func TestLowDiskGetsDeletedSpaceBackWithoutFurtherWrites(t *testing.T) {
 	if freed := before - e.Stats().DiskBytes; freed < keys*valueBytes*3/4 {
 		t.Errorf("%d bytes were freed", freed)
 	}
-	mustCommit(t, e, core.Write{Key: []byte("later"), Value: []byte("x")})
+	mustCommit(t, e, kvstore.Write{Key: []byte("later"), Value: []byte("x")})
 	e = reopen(t, e, o)
 	checkLastRound(t, e)
 	if err := e.Close(); err != nil {

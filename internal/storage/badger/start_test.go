@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -14,7 +14,7 @@ import (
 func TestStartAfterSweep(t *testing.T) {
 	o := collectOptions(filepath.Join(t.TempDir(), "badger"), nil, nil)
 	e := mustOpen(t, o)
-	mustCommit(t, e, core.Write{Key: []byte("key"), Delete: true})
+	mustCommit(t, e, kvstore.Write{Key: []byte("key"), Delete: true})
 	step, scanErr := e.library.scanTombstones(nil)
 	dropped, err := e.library.deleteTombstoned(step.obsolete)
 	if err := errors.Join(scanErr, err); err != nil || dropped != 1 {
@@ -30,7 +30,7 @@ func TestStartAfterReplacedValue(t *testing.T) {
 	o := collectOptions(filepath.Join(t.TempDir(), "badger"), nil, nil)
 	e := mustOpen(t, o)
 	key := []byte("key")
-	err := storage.Commit(e, core.Sync, core.Write{Key: key, Value: make([]byte, valueThreshold)}, core.Write{Key: key})
+	err := storage.Commit(e, kvstore.Sync, kvstore.Write{Key: key, Value: make([]byte, valueThreshold)}, kvstore.Write{Key: key})
 	if err := errors.Join(err, reopen(t, e, o).Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +41,7 @@ func TestStartBudget(t *testing.T) {
 	o := collectOptions(filepath.Join(t.TempDir(), "badger"), nil, nil)
 	e := mustOpen(t, o)
 	for key := range byte(10) {
-		mustCommit(t, e, core.Write{Key: []byte{key}, Value: make([]byte, valueThreshold-1)})
+		mustCommit(t, e, kvstore.Write{Key: []byte{key}, Value: make([]byte, valueThreshold-1)})
 	}
 	closeErr := e.Close()
 	path := filepath.Join(o.Folder, "000001.sst")

@@ -13,7 +13,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/bolt"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -47,19 +47,19 @@ func newStore(t testing.TB) (dir string, pairs map[string]string) {
 	dir, pairs = filepath.Join(t.TempDir(), "bolt"), make(map[string]string)
 	e := mustOpen(t, options(dir, true))
 	for round := range 2 {
-		var batch []core.Write
+		var batch []kvstore.Write
 		for i := range 30 {
 			key := fmt.Sprintf("key %d", i)
 			if i%7 == 6 && round == 1 {
-				batch = append(batch, core.Write{Key: []byte(key), Delete: true})
+				batch = append(batch, kvstore.Write{Key: []byte(key), Delete: true})
 				delete(pairs, key)
 				continue
 			}
 			value := strings.Repeat(fmt.Sprintf("%d/%d,", round, i), 1+i*i/12)
-			batch = append(batch, core.Write{Key: []byte(key), Value: []byte(value)})
+			batch = append(batch, kvstore.Write{Key: []byte(key), Value: []byte(value)})
 			pairs[key] = value
 		}
-		batch = append(batch, core.Write{Key: []byte("large"), Value: bytes.Repeat([]byte("l"), 10_000)}, core.Write{Key: []byte{}})
+		batch = append(batch, kvstore.Write{Key: []byte("large"), Value: bytes.Repeat([]byte("l"), 10_000)}, kvstore.Write{Key: []byte{}})
 		if err := commit(e, batch...); err != nil {
 			t.Fatal(err)
 		}
@@ -145,7 +145,7 @@ func TestCheckFindsEveryByte(t *testing.T) {
 func TestCheckInline(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "bolt")
 	e := mustOpen(t, options(dir, true))
-	if err := errors.Join(commit(e, core.Write{Key: []byte("key"), Value: []byte("value")}), e.Close()); err != nil {
+	if err := errors.Join(commit(e, kvstore.Write{Key: []byte("key"), Value: []byte("value")}), e.Close()); err != nil {
 		t.Fatal(err)
 	}
 	r, err := check(dir)

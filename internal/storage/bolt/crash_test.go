@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/bolt"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
@@ -21,9 +21,9 @@ func newLargeStore(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "bolt")
 	e := mustOpen(t, options(dir, true))
-	var batch []core.Write
+	var batch []kvstore.Write
 	for i := range byte(100) {
-		batch = append(batch, core.Write{Key: []byte{i}, Value: make([]byte, 10_000)})
+		batch = append(batch, kvstore.Write{Key: []byte{i}, Value: make([]byte, 10_000)})
 	}
 	if err := errors.Join(commit(e, batch...), e.Close()); err != nil {
 		t.Fatal(err)
@@ -31,9 +31,9 @@ func newLargeStore(t *testing.T) string {
 	return dir
 }
 
-func commit(e storage.Engine, batch ...core.Write) error {
+func commit(e storage.Engine, batch ...kvstore.Write) error {
 	done := make(chan error, 1)
-	e.Commit(batch, core.Sync, func(err error) { done <- err })
+	e.Commit(batch, kvstore.Sync, func(err error) { done <- err })
 	return <-done
 }
 
@@ -47,7 +47,7 @@ func TestMaxBytes(t *testing.T) {
 	durable := 0
 	var err error
 	for ; err == nil && durable < 20; durable++ {
-		err = commit(e, core.Write{Key: []byte{200, byte(durable)}, Value: make([]byte, 10<<20)})
+		err = commit(e, kvstore.Write{Key: []byte{200, byte(durable)}, Value: make([]byte, 10<<20)})
 	}
 	durable--
 	if durable < 1 || !errors.Is(err, storage.ErrFailed) {
@@ -65,7 +65,7 @@ func TestMaxBytes(t *testing.T) {
 			t.Errorf("the durable batch %d has %d bytes, %v", i, len(v), err)
 		}
 	}
-	if _, err := e.Get([]byte{200, byte(durable)}); !errors.Is(err, core.ErrNotFound) {
+	if _, err := e.Get([]byte{200, byte(durable)}); !errors.Is(err, kvstore.ErrNotFound) {
 		t.Errorf("the batch that failed: %v", err)
 	}
 	if err := e.Close(); err != nil {
@@ -133,7 +133,7 @@ func TestDamage(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			_, err = e.Scan(nil, nil, core.Limit{Keys: 1000, Bytes: 1 << 30}, func(_, _ []byte) bool { return true })
+			_, err = e.Scan(nil, nil, kvstore.Limit{Keys: 1000, Bytes: 1 << 30}, func(_, _ []byte) bool { return true })
 			if !errors.Is(err, storage.ErrFailed) || !errors.Is(err, storage.ErrDamaged) {
 				t.Errorf("scan: %v, want ErrFailed and ErrDamaged", err)
 			}
@@ -155,11 +155,11 @@ func TestTruncatedInUse(t *testing.T) {
 			return err
 		}},
 		"scan": {0, func(e storage.Engine) error {
-			_, err := e.Scan(nil, nil, core.Limit{Keys: 1000, Bytes: 1 << 30}, func(_, _ []byte) bool { return true })
+			_, err := e.Scan(nil, nil, kvstore.Limit{Keys: 1000, Bytes: 1 << 30}, func(_, _ []byte) bool { return true })
 			return err
 		}},
-		"commit":      {0, func(e storage.Engine) error { return commit(e, core.Write{Key: []byte("key")}) }},
-		"commit late": {2, func(e storage.Engine) error { return commit(e, core.Write{Key: []byte("key")}) }},
+		"commit":      {0, func(e storage.Engine) error { return commit(e, kvstore.Write{Key: []byte("key")}) }},
+		"commit late": {2, func(e storage.Engine) error { return commit(e, kvstore.Write{Key: []byte("key")}) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := newLargeStore(t)
@@ -190,7 +190,7 @@ func TestDamagedValue(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := newLargeStore(t)
 			e := mustOpen(t, options(dir, false))
-			if err := errors.Join(commit(e, core.Write{Key: []byte(key), Value: []byte(value)}), e.Close()); err != nil {
+			if err := errors.Join(commit(e, kvstore.Write{Key: []byte(key), Value: []byte(value)}), e.Close()); err != nil {
 				t.Fatal(err)
 			}
 			overwrite(t, dir, value, damage)
@@ -200,7 +200,7 @@ func TestDamagedValue(t *testing.T) {
 					return err
 				},
 				"scan": func(e storage.Engine) error {
-					_, err := e.Scan(nil, nil, core.Limit{Keys: 1000, Bytes: 1 << 30}, func(_, _ []byte) bool { return true })
+					_, err := e.Scan(nil, nil, kvstore.Limit{Keys: 1000, Bytes: 1 << 30}, func(_, _ []byte) bool { return true })
 					return err
 				},
 			} {
@@ -231,7 +231,7 @@ func TestDamagedKey(t *testing.T) {
 	for _, damaged := range []string{"the kex", "the kez"} {
 		dir := newLargeStore(t)
 		e := mustOpen(t, options(dir, false))
-		if err := errors.Join(commit(e, core.Write{Key: []byte("the key")}), e.Close()); err != nil {
+		if err := errors.Join(commit(e, kvstore.Write{Key: []byte("the key")}), e.Close()); err != nil {
 			t.Fatal(err)
 		}
 		overwrite(t, dir, "the key", damaged)

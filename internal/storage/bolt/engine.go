@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/grouped"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
@@ -166,7 +166,7 @@ func checkGap(c *bbolt.Cursor, next, stored []byte) error {
 }
 
 // Apply implements grouped.Library. It uses one transaction.
-func (l *library) Apply(batches [][]core.Write) error {
+func (l *library) Apply(batches [][]kvstore.Write) error {
 	mark := synced.Mark{Name: fileName}
 	err := l.update(func(tx *bbolt.Tx) error {
 		mark.End = uint64(tx.ID())
@@ -186,7 +186,7 @@ func (l *library) Apply(batches [][]core.Write) error {
 	return l.marks.Set(mark)
 }
 
-func write(b *bbolt.Bucket, w core.Write) error {
+func write(b *bbolt.Bucket, w kvstore.Write) error {
 	if w.Delete {
 		return b.Delete(toBoltKey(w.Key))
 	}

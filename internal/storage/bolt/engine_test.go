@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/bolt"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
@@ -42,9 +42,9 @@ func TestDeletedDataIsReusable(t *testing.T) {
 	const valueBytes = 1 << 20
 	e := open(t)
 	// The pages that a transaction frees become reusable with the next one.
-	for _, w := range []core.Write{{Key: []byte("a"), Value: make([]byte, valueBytes)}, {Key: []byte("a"), Delete: true}, {Key: []byte("b")}} {
+	for _, w := range []kvstore.Write{{Key: []byte("a"), Value: make([]byte, valueBytes)}, {Key: []byte("a"), Delete: true}, {Key: []byte("b")}} {
 		done := make(chan error, 1)
-		e.Commit([]core.Write{w}, core.Sync, func(err error) { done <- err })
+		e.Commit([]kvstore.Write{w}, kvstore.Sync, func(err error) { done <- err })
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}

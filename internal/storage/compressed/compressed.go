@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -37,7 +37,7 @@ type engine struct {
 	compress bool // whether new records are compressed
 }
 
-// Get implements core.Store.
+// Get implements kvstore.Store.
 func (e *engine) Get(key []byte) ([]byte, error) {
 	value, err := e.Engine.Get(key)
 	if err != nil {
@@ -46,9 +46,9 @@ func (e *engine) Get(key []byte) ([]byte, error) {
 	return decode(key, value)
 }
 
-// GetEach implements core.EachGetter.
+// GetEach implements kvstore.EachGetter.
 func (e *engine) GetEach(keys [][]byte, f func(i int, value []byte, err error) bool) {
-	core.GetEach(e.Engine, keys, func(i int, value []byte, err error) bool {
+	kvstore.GetEach(e.Engine, keys, func(i int, value []byte, err error) bool {
 		if err == nil {
 			value, err = decode(keys[i], value)
 		}
@@ -56,8 +56,8 @@ func (e *engine) GetEach(keys [][]byte, f func(i int, value []byte, err error) b
 	})
 }
 
-// Scan implements core.Store. Its limit is for the decompressed records.
-func (e *engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte, err error) {
+// Scan implements kvstore.Store. Its limit is for the decompressed records.
+func (e *engine) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) (next []byte, err error) {
 	budget := storage.NewBudget(limit)
 	var damage error
 	next, err = e.Engine.Scan(from, to, limit, func(key, value []byte) bool {
@@ -74,12 +74,12 @@ func (e *engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byt
 }
 
 // Commit implements storage.Engine.
-func (e *engine) Commit(batch []core.Write, d core.Durability, done func(error)) {
+func (e *engine) Commit(batch []kvstore.Write, d kvstore.Durability, done func(error)) {
 	if !e.compress {
 		e.Engine.Commit(batch, d, done)
 		return
 	}
-	smaller := make([]core.Write, len(batch))
+	smaller := make([]kvstore.Write, len(batch))
 	for i, w := range batch {
 		w.Value, w.Kept = encode(w.Key, w.Value), 0
 		smaller[i] = w

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
@@ -34,7 +34,7 @@ func TestScanLimit(t *testing.T) {
 	defer func() { _ = e.Close() }() // it is in memory
 	record := stored(make([]byte, 100_000))
 	for i := range 20 {
-		e.Commit([]core.Write{{Key: core.NewKey(fmt.Sprint(i)).Data(), Value: record}}, core.Sync, func(err error) {
+		e.Commit([]kvstore.Write{{Key: kvstore.NewKey(fmt.Sprint(i)).Data(), Value: record}}, kvstore.Sync, func(err error) {
 			if err != nil {
 				t.Error(err)
 			}
@@ -43,11 +43,11 @@ func TestScanLimit(t *testing.T) {
 	if n := e.Stats().MemoryBytes; n > 20_000 {
 		t.Errorf("the engine needs %d bytes, so the records are not compressed", n)
 	}
-	from, to := core.AllData()
+	from, to := kvstore.AllData()
 	scans, found := 0, 0
 	for from != nil {
 		var err error
-		if from, err = e.Scan(from, to, core.Limit{Keys: 100, Bytes: 350_000}, func(_, value []byte) bool {
+		if from, err = e.Scan(from, to, kvstore.Limit{Keys: 100, Bytes: 350_000}, func(_, value []byte) bool {
 			if found++; !bytes.Equal(value, record) {
 				t.Error("a record has changed")
 			}

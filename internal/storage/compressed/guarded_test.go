@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 func TestGuardedRecords(t *testing.T) {
-	key := core.NewGuardedKey(1, core.NewKey("session")).Data()
+	key := kvstore.NewGuardedKey(1, kvstore.NewKey("session")).Data()
 	for _, fields := range []int{0, 50, 20_000} {
 		record := []byte{1, 0}
 		for i := range fields {
@@ -25,7 +25,7 @@ func TestGuardedRecords(t *testing.T) {
 	}
 	// The second byte of a partition's record is no encoding.
 	tenure := []byte{1, 1, 0, 0}
-	if got, err := decode(core.TenureKey(0), tenure); err != nil || !bytes.Equal(got, tenure) {
+	if got, err := decode(kvstore.TenureKey(0), tenure); err != nil || !bytes.Equal(got, tenure) {
 		t.Errorf("the record of a partition is read as %v: %v", got, err)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -27,7 +27,7 @@ var buffers = sync.Pool{New: func() any { return new([]byte) }} //nolint:gocheck
 
 // isRecord reports whether a value is the record of a client's key.
 func isRecord(key, value []byte) bool {
-	return (core.IsDataKey(key) || core.IsHintKey(key) || core.IsGuardedKey(key)) && len(value) >= headBytes && value[0] == replica.RecordFormat
+	return (kvstore.IsDataKey(key) || kvstore.IsHintKey(key) || kvstore.IsGuardedKey(key)) && len(value) >= headBytes && value[0] == replica.RecordFormat
 }
 
 // encode returns the compressed record if that is smaller by an eighth, and otherwise value.

@@ -13,8 +13,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
@@ -55,7 +55,7 @@ func randomBytes(n int) []byte {
 }
 
 func TestRecords(t *testing.T) {
-	key := core.NewKey("k")
+	key := kvstore.NewKey("k")
 	for _, test := range []struct {
 		name  string
 		key   []byte
@@ -70,7 +70,7 @@ func TestRecords(t *testing.T) {
 		{"a large set", key.Data(), stored(slices.Concat(randomBytes(200_000), make([]byte, 200_000))), 0.6},
 		{"large and random", key.Data(), stored(randomBytes(1 << 20)), 1},
 		{"small", key.Data(), stored([]byte("hello hello hello")), 1},
-		{"another record", core.ControlKey("x"), stored(make([]byte, 1<<10)), 1},
+		{"another record", kvstore.ControlKey("x"), stored(make([]byte, 1<<10)), 1},
 	} {
 		b := encode(test.key, test.value)
 		if share := float64(len(b)) / float64(len(test.value)); share > test.most || test.most == 1 && !bytes.Equal(b, test.value) {
@@ -92,13 +92,13 @@ func TestStoredRecord(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := decode(core.NewKey("k").Data(), b); err != nil || !bytes.Equal(got, stored([]byte(strings.Repeat(text, 3)))) {
+	if got, err := decode(kvstore.NewKey("k").Data(), b); err != nil || !bytes.Equal(got, stored([]byte(strings.Repeat(text, 3)))) {
 		t.Errorf("the record is decoded as %q, %v", got, err)
 	}
 }
 
 func TestRoundTrip(t *testing.T) {
-	key := core.NewKey("k").Data()
+	key := kvstore.NewKey("k").Data()
 	rapid.Check(t, func(t *rapid.T) {
 		part := rapid.SliceOfN(rapid.Byte(), 0, 300).Draw(t, "part")
 		value := stored(bytes.Repeat(part, rapid.IntRange(0, 9).Draw(t, "times")))
@@ -110,7 +110,7 @@ func TestRoundTrip(t *testing.T) {
 
 // FuzzDecode checks that no stored value makes decode panic or use too much memory.
 func FuzzDecode(f *testing.F) {
-	key := core.NewKey("k").Data()
+	key := kvstore.NewKey("k").Data()
 	f.Add(encode(key, stored(cart(1))))
 	f.Add([]byte{replica.RecordFormat, replica.EncodingS2, 0xff, 0xff, 0xff, 0x1f})
 	f.Add([]byte{replica.RecordFormat, replica.EncodingHuffman, 0xff, 0x1f, 0xff, 0xff})
@@ -122,7 +122,7 @@ func FuzzDecode(f *testing.F) {
 }
 
 func BenchmarkRecords(b *testing.B) {
-	key := core.NewKey("k").Data()
+	key := kvstore.NewKey("k").Data()
 	for name, value := range map[string][]byte{"json": stored(cart(1)), "random": stored(randomBytes(1 << 10)), "small": stored([]byte("hello"))} {
 		packed := encode(key, value)
 		b.Run("encode/"+name, func(b *testing.B) {

@@ -14,7 +14,7 @@
 //
 // # Keys of the store
 //
-// The header of a store key (core.HeaderLen) stays as it is, because scans need its order.
+// The header of a store key (kvstore.HeaderLen) stays as it is, because scans need its order.
 // The rest is encrypted with AES-SIV, which gives equal keys equal ciphertexts. Keys with
 // the same header have the order of their ciphertexts in the engine. They are few, since
 // the header has a hash of the client's key. A scan sorts them.

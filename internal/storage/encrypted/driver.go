@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -68,7 +68,7 @@ func open(plain storage.Driver, dir string, create bool, o storage.Options, l li
 	}
 	o = o.DecodeDiscarded(e.openPair)
 	if discard := o.Discard; discard != nil { // the bounds are stored keys, whose headers are plain
-		o.Discard = func(base storage.Engine, damaged core.Discarded) (core.Lost, error) {
+		o.Discard = func(base storage.Engine, damaged kvstore.Discarded) (kvstore.Lost, error) {
 			return discard(&Engine{ciphers: e.ciphers, base: base}, damaged)
 		}
 	}

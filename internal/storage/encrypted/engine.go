@@ -3,7 +3,7 @@ package encrypted
 import (
 	"cmp"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -26,7 +26,7 @@ func (e *Engine) fail(cause error) error {
 	return e.failure.Err()
 }
 
-// Get implements core.Store.
+// Get implements kvstore.Store.
 func (e *Engine) Get(key []byte) ([]byte, error) {
 	if err := e.calls.BeginRead(e.failure.Err); err != nil {
 		return nil, err
@@ -37,7 +37,7 @@ func (e *Engine) Get(key []byte) ([]byte, error) {
 	return e.openValue(stored, b, err)
 }
 
-// GetEach implements core.EachGetter.
+// GetEach implements kvstore.EachGetter.
 func (e *Engine) GetEach(keys [][]byte, f func(i int, value []byte, err error) bool) {
 	if err := e.calls.BeginRead(e.failure.Err); err != nil {
 		f(0, nil, err)
@@ -48,7 +48,7 @@ func (e *Engine) GetEach(keys [][]byte, f func(i int, value []byte, err error) b
 	for i, key := range keys {
 		stored[i] = e.keys.seal(key)
 	}
-	core.GetEach(e.base, stored, func(i int, b []byte, err error) bool {
+	kvstore.GetEach(e.base, stored, func(i int, b []byte, err error) bool {
 		value, err := e.openValue(stored[i], b, err)
 		return f(i, value, err)
 	})
@@ -67,7 +67,7 @@ func (e *Engine) openValue(stored, b []byte, err error) ([]byte, error) {
 }
 
 // Commit implements storage.Engine.
-func (e *Engine) Commit(batch []core.Write, d core.Durability, done func(error)) {
+func (e *Engine) Commit(batch []kvstore.Write, d kvstore.Durability, done func(error)) {
 	if err := e.calls.Begin(); err != nil {
 		done(err)
 		return
@@ -80,10 +80,10 @@ func (e *Engine) Commit(batch []core.Write, d core.Durability, done func(error))
 		}
 	}
 	if err != nil {
-		e.base.Commit(nil, core.NoSync, func(error) { done(err) }) // the engine below keeps the order of completions
+		e.base.Commit(nil, kvstore.NoSync, func(error) { done(err) }) // the engine below keeps the order of completions
 		return
 	}
-	sealed := make([]core.Write, len(batch))
+	sealed := make([]kvstore.Write, len(batch))
 	for i, w := range batch {
 		w.Key = e.keys.seal(w.Key)
 		if !w.Delete {

@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/keyfile"
@@ -145,10 +145,10 @@ func TestCrash(t *testing.T) {
 }
 
 // commit commits a batch and waits until it is durable.
-func commit(t testing.TB, e storage.Engine, batch ...core.Write) {
+func commit(t testing.TB, e storage.Engine, batch ...kvstore.Write) {
 	t.Helper()
 	done := make(chan error, 1)
-	e.Commit(batch, core.Sync, func(err error) { done <- err })
+	e.Commit(batch, kvstore.Sync, func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -159,19 +159,19 @@ func commit(t testing.TB, e storage.Engine, batch ...core.Write) {
 func TestSameHeader(t *testing.T) {
 	e := openMemory(t)
 	defer func() { _ = e.Close() }() // it is in memory
-	header := core.NewKey("x").Data()[:core.KeyHeaderBytes]
+	header := kvstore.NewKey("x").Data()[:kvstore.KeyHeaderBytes]
 	var want []string
 	for i := range 50 {
 		k := string(header) + fmt.Sprintf("key %02d", i)
 		want = append(want, k)
-		commit(t, e, core.Write{Key: []byte(k), Value: bytes.Repeat([]byte("v"), 100*i)})
+		commit(t, e, kvstore.Write{Key: []byte(k), Value: bytes.Repeat([]byte("v"), 100*i)})
 	}
-	other := core.NewKey("y").Data()
-	commit(t, e, core.Write{Key: other})
+	other := kvstore.NewKey("y").Data()
+	commit(t, e, kvstore.Write{Key: other})
 	want = append(want, string(other))
 	slices.Sort(want)
-	from, to := core.AllData()
-	for _, limit := range []core.Limit{{Keys: 1, Bytes: 1}, {Keys: 7, Bytes: 1 << 20}, {Keys: 100, Bytes: 3000}} {
+	from, to := kvstore.AllData()
+	for _, limit := range []kvstore.Limit{{Keys: 1, Bytes: 1}, {Keys: 7, Bytes: 1 << 20}, {Keys: 100, Bytes: 3000}} {
 		var got []string
 		for next := from; next != nil; {
 			var err error
@@ -196,31 +196,31 @@ func TestRanges(t *testing.T) {
 	var bounds [][]byte
 	add := func(from, to []byte) { bounds = append(bounds, from, to) }
 	add(nil, []byte{0xff})
-	add(core.AllData())
-	add(core.AllHints())
-	add(core.AllHintTallies())
-	add(core.SavedTrees())
+	add(kvstore.AllData())
+	add(kvstore.AllHints())
+	add(kvstore.AllHintTallies())
+	add(kvstore.SavedTrees())
 	for i := range 60 {
-		key, p := core.NewKey(fmt.Sprint("key ", i)), ring.Partition(i%4)
+		key, p := kvstore.NewKey(fmt.Sprint("key ", i)), ring.Partition(i%4)
 		records := [][]byte{
-			key.Data(), key.Hint(), core.TreeKey(p), core.HintTallyKey(p), core.ControlKey(fmt.Sprint(i)),
-			core.DueKey(p, core.DueDrop, int64(i%7), key.Data()), core.DueKey(p, core.DueClock, 0, key.Hint()), core.DueKey(p, core.DueMark, 0, nil),
-			core.NewGuardedKey(1, key).Data(), core.NewGuardedKey(core.MaxDatabase, key).Data(), core.TenureKey(p),
+			key.Data(), key.Hint(), kvstore.TreeKey(p), kvstore.HintTallyKey(p), kvstore.ControlKey(fmt.Sprint(i)),
+			kvstore.DueKey(p, kvstore.DueDrop, int64(i%7), key.Data()), kvstore.DueKey(p, kvstore.DueClock, 0, key.Hint()), kvstore.DueKey(p, kvstore.DueMark, 0, nil),
+			kvstore.NewGuardedKey(1, key).Data(), kvstore.NewGuardedKey(kvstore.MaxDatabase, key).Data(), kvstore.TenureKey(p),
 		}
 		for _, k := range records {
-			w := core.Write{Key: k, Value: []byte(fmt.Sprint(i))}
+			w := kvstore.Write{Key: k, Value: []byte(fmt.Sprint(i))}
 			commit(t, e, w)
 			commit(t, plain, w)
 			add(k, append(bytes.Clone(k), 0))
 		}
-		add(core.DataRange(key.Position()>>3, key.Position()))
-		add(core.HintRange(key.Position()>>3, key.Position()))
-		add(core.GuardedRange(key.Position()>>3, key.Position()))
-		add(core.DueRange(p, core.DueDrop, int64(i%7), int64(i%5+3)))
+		add(kvstore.DataRange(key.Position()>>3, key.Position()))
+		add(kvstore.HintRange(key.Position()>>3, key.Position()))
+		add(kvstore.GuardedRange(key.Position()>>3, key.Position()))
+		add(kvstore.DueRange(p, kvstore.DueDrop, int64(i%7), int64(i%5+3)))
 	}
 	for range 3000 {
 		from, to := bounds[rng.IntN(len(bounds))], bounds[rng.IntN(len(bounds))]
-		limit := core.Limit{Keys: 1 + rng.IntN(40), Bytes: 1 + rng.IntN(2000)}
+		limit := kvstore.Limit{Keys: 1 + rng.IntN(40), Bytes: 1 + rng.IntN(2000)}
 		var found [2][]string
 		var next [2][]byte
 		for i, s := range []storage.Engine{plain, e} {
@@ -247,18 +247,18 @@ func TestMovedValue(t *testing.T) {
 	e := openMemory(t).(*Engine)
 	failed := make(chan error, 1)
 	e.onFailure = func(err error) { failed <- err }
-	a, b := core.NewKey("a").Data(), core.NewKey("b").Data()
-	commit(t, e, core.Write{Key: a, Value: []byte("1")}, core.Write{Key: b, Value: []byte("2")})
+	a, b := kvstore.NewKey("a").Data(), kvstore.NewKey("b").Data()
+	commit(t, e, kvstore.Write{Key: a, Value: []byte("1")}, kvstore.Write{Key: b, Value: []byte("2")})
 	value, err := e.base.Get(e.keys.seal(a))
 	if err != nil {
 		t.Fatal(err)
 	}
-	commit(t, e.base, core.Write{Key: e.keys.seal(b), Value: value})
+	commit(t, e.base, kvstore.Write{Key: e.keys.seal(b), Value: value})
 	if v, err := e.Get(b); !errors.Is(err, storage.ErrFailed) || !strings.Contains(err.Error(), "changed or moved") {
 		t.Errorf("the moved value reads %q, %v", v, err)
 	}
 	done := make(chan error, 1)
-	e.Commit([]core.Write{{Key: a}}, core.Sync, func(err error) { done <- err })
+	e.Commit([]kvstore.Write{{Key: a}}, kvstore.Sync, func(err error) { done <- err })
 	for _, err := range []error{<-failed, <-done, e.Close()} {
 		if !errors.Is(err, storage.ErrFailed) {
 			t.Errorf("%v, want ErrFailed", err)

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/keyfile"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -32,7 +32,7 @@ func newStore(t *testing.T) *store {
 		t.Fatal(err)
 	}
 	for i := range 100 {
-		commit(t, e, core.Write{Key: core.NewKey(fmt.Sprint(i)).Data(), Value: []byte(fmt.Sprint("value ", i))})
+		commit(t, e, kvstore.Write{Key: kvstore.NewKey(fmt.Sprint(i)).Data(), Value: []byte(fmt.Sprint("value ", i))})
 	}
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func (s *store) check(keys ...keyfile.Key) {
 		s.t.Fatal(err)
 	}
 	for i := range 100 {
-		if v, err := e.Get(core.NewKey(fmt.Sprint(i)).Data()); err != nil || string(v) != fmt.Sprint("value ", i) {
+		if v, err := e.Get(kvstore.NewKey(fmt.Sprint(i)).Data()); err != nil || string(v) != fmt.Sprint("value ", i) {
 			s.t.Fatalf("key %d reads %q, %v", i, v, err)
 		}
 	}
@@ -110,7 +110,7 @@ func TestFailedRenewal(t *testing.T) {
 	acknowledged := 0
 	for err == nil {
 		done := make(chan error, 1)
-		e.Commit([]core.Write{{Key: core.ControlKey(fmt.Sprint(acknowledged)), Value: []byte("v")}}, core.Sync, func(err error) { done <- err })
+		e.Commit([]kvstore.Write{{Key: kvstore.ControlKey(fmt.Sprint(acknowledged)), Value: []byte("v")}}, kvstore.Sync, func(err error) { done <- err })
 		if err = <-done; err == nil {
 			acknowledged++
 		}
@@ -127,7 +127,7 @@ func TestFailedRenewal(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := range acknowledged {
-		if v, err := e.Get(core.ControlKey(fmt.Sprint(i))); err != nil || string(v) != "v" {
+		if v, err := e.Get(kvstore.ControlKey(fmt.Sprint(i))); err != nil || string(v) != "v" {
 			t.Errorf("acknowledged write %d reads %q, %v", i, v, err)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/tink-crypto/tink-go/v2/daead/subtle"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -23,7 +23,7 @@ func newKeyCipher(secret []byte) (keyCipher, error) {
 
 // seal returns the key under which the engine stores a key. It may share its memory.
 func (c keyCipher) seal(key []byte) []byte {
-	n := core.HeaderLen(key)
+	n := kvstore.HeaderLen(key)
 	if n == len(key) {
 		return key
 	}
@@ -36,7 +36,7 @@ func (c keyCipher) seal(key []byte) []byte {
 
 // open is the inverse of seal.
 func (c keyCipher) open(stored []byte) ([]byte, error) {
-	n := core.HeaderLen(stored)
+	n := kvstore.HeaderLen(stored)
 	if n == len(stored) {
 		return stored, nil
 	}
@@ -50,8 +50,8 @@ func (c keyCipher) open(stored []byte) ([]byte, error) {
 // bounds returns the range of stored keys that has all keys of [from, to). At both ends it
 // has all keys with the same header, because the engine has them in another order.
 func bounds(from, to []byte) (start, end []byte) {
-	start, end = from[:core.HeaderLen(from)], to
-	if n := core.HeaderLen(to); n < len(to) {
+	start, end = from[:kvstore.HeaderLen(from)], to
+	if n := kvstore.HeaderLen(to); n < len(to) {
 		end = successor(to[:n])
 	}
 	return start, end

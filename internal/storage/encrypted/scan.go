@@ -5,13 +5,13 @@ import (
 	"math"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
-// Scan implements core.Store. It reads all pairs before it calls f. To find the first key that
+// Scan implements kvstore.Store. It reads all pairs before it calls f. To find the first key that
 // is not returned, it reads up to the second header behind the last returned pair.
-func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte, err error) {
+func (e *Engine) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) (next []byte, err error) {
 	if err := e.calls.BeginRead(e.failure.Err); err != nil {
 		return nil, err
 	}
@@ -44,7 +44,7 @@ func (e *Engine) stream(start, end []byte, f func(key, value []byte) bool) error
 	if s, ok := e.base.(storage.Streamer); ok {
 		return s.Stream(start, end, f)
 	}
-	_, err := e.base.Scan(start, end, core.Limit{Keys: math.MaxInt, Bytes: math.MaxInt}, f)
+	_, err := e.base.Scan(start, end, kvstore.Limit{Keys: math.MaxInt, Bytes: math.MaxInt}, f)
 	return err
 }
 
@@ -71,7 +71,7 @@ func (s *scan) add(stored, value []byte) bool {
 	if s.header == nil || len(stored) <= len(s.header) || !bytes.HasPrefix(stored, s.header) {
 		s.finishGroup()
 		s.header = nil
-		if n := core.HeaderLen(stored); n < len(stored) {
+		if n := kvstore.HeaderLen(stored); n < len(stored) {
 			s.header = stored[:n]
 		}
 	}

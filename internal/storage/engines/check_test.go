@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -82,7 +82,7 @@ func newStore(t *testing.T, engine, dir string) map[string]string {
 			put(t, e, key, string(value))
 		}
 		done := make(chan error, 1)
-		e.Commit([]core.Write{{Key: []byte("key 7"), Delete: true}}, core.Sync, func(err error) { done <- err })
+		e.Commit([]kvstore.Write{{Key: []byte("key 7"), Delete: true}}, kvstore.Sync, func(err error) { done <- err })
 		delete(pairs, "key 7")
 		if err := errors.Join(<-done, e.Close()); err != nil {
 			t.Fatal(err)

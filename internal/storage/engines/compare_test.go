@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 )
@@ -89,7 +89,7 @@ func measure(b *testing.B, e storage.Engine, run func()) {
 }
 
 // putMany writes the keys 0 to n-1, or n random keys, from several goroutines.
-func putMany(b *testing.B, e storage.Engine, d core.Durability, writers, n int, random bool) {
+func putMany(b *testing.B, e storage.Engine, d kvstore.Durability, writers, n int, random bool) {
 	values := compareValues()
 	var next atomic.Int64
 	var wg sync.WaitGroup
@@ -105,7 +105,7 @@ func putMany(b *testing.B, e storage.Engine, d core.Durability, writers, n int, 
 				}
 				at := rng.IntN(compareRandomBytes)
 				value := values[at : at+compareValueBytes : at+compareValueBytes]
-				e.Commit([]core.Write{{Key: compareKey(k), Value: value}}, d, complete)
+				e.Commit([]kvstore.Write{{Key: compareKey(k), Value: value}}, d, complete)
 				if err := <-done; err != nil {
 					b.Error(err)
 					return
@@ -119,7 +119,7 @@ func putMany(b *testing.B, e storage.Engine, d core.Durability, writers, n int, 
 func syncStore(b *testing.B, e storage.Engine) {
 	b.Helper()
 	done := make(chan error, 1)
-	e.Commit(nil, core.Sync, func(err error) { done <- err })
+	e.Commit(nil, kvstore.Sync, func(err error) { done <- err })
 	if err := <-done; err != nil {
 		b.Fatal(err)
 	}
@@ -131,7 +131,7 @@ func BenchmarkCompare(b *testing.B) {
 		for _, engine := range comparedEngines() {
 			b.Run(name+"/"+engine, func(b *testing.B) {
 				e := openCompared(b, engine, b.TempDir())
-				putMany(b, e, core.NoSync, 1, compareKeys, false)
+				putMany(b, e, kvstore.NoSync, 1, compareKeys, false)
 				syncStore(b, e)
 				measure(b, e, func() { run(b, e) })
 				if err := e.Close(); err != nil {
@@ -142,10 +142,10 @@ func BenchmarkCompare(b *testing.B) {
 	}
 	for _, writers := range []int{1, 16, 64} {
 		each(fmt.Sprintf("PutSync/%d", writers), func(b *testing.B, e storage.Engine) {
-			putMany(b, e, core.Sync, writers, b.N, true)
+			putMany(b, e, kvstore.Sync, writers, b.N, true)
 		})
 	}
-	each("PutNoSync", func(b *testing.B, e storage.Engine) { putMany(b, e, core.NoSync, 1, b.N, true) })
+	each("PutNoSync", func(b *testing.B, e storage.Engine) { putMany(b, e, kvstore.NoSync, 1, b.N, true) })
 	for _, readers := range []int{1, 16} {
 		each(fmt.Sprintf("Get/%d", readers), func(b *testing.B, e storage.Engine) { getMany(b, e, readers) })
 	}
@@ -178,7 +178,7 @@ func BenchmarkReopen(b *testing.B) {
 			dir := b.TempDir()
 			live, killed := filepath.Join(dir, "live"), filepath.Join(dir, "killed")
 			e := openCompared(b, engine, live)
-			putMany(b, e, core.NoSync, 1, keys, false)
+			putMany(b, e, kvstore.NoSync, 1, keys, false)
 			syncStore(b, e)
 			if err := os.Rename(live, killed); err != nil {
 				b.Fatal(err)

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/migrate"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -29,7 +29,7 @@ func recordOf(value []byte) []byte {
 func TestOlderDirectory(t *testing.T) {
 	long.Only(t)
 	o := storage.Options{Engine: lss.Name, Dir: t.TempDir(), Node: "n1"}
-	key, record := core.NewKey("k").Data(), recordOf(make([]byte, 10_000))
+	key, record := kvstore.NewKey("k").Data(), recordOf(make([]byte, 10_000))
 	older := func() *checkResult { // what the older program sees
 		found := &checkResult{pairs: make(map[string]string)}
 		if _, err := storage.Check(o, found, lss.Driver()); err != nil {
@@ -81,7 +81,7 @@ func TestFencedOlderDirectory(t *testing.T) {
 	var fence func() error
 	o := storage.Options{Engine: bolt.Name, Dir: t.TempDir(), Node: "n1", OnFence: func(f func() error) { fence = f }}
 	record := string(recordOf(make([]byte, 10_000)))
-	oldKey, newKey := string(core.NewKey("old").Data()), string(core.NewKey("new").Data())
+	oldKey, newKey := string(kvstore.NewKey("old").Data()), string(kvstore.NewKey("new").Data())
 	e, identity, err := storage.Open(o, bolt.Driver())
 	if err != nil || identity.Format != storage.FormatPlain {
 		t.Fatalf("%+v, %v", identity, err)

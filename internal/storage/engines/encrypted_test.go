@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -74,14 +74,14 @@ func readWritten(path string) (content []byte, err error) {
 
 // secretBatch returns writes to a key: its data, a hint, an entry of the due index that
 // ends the value, and the removal of the last one.
-func secretBatch(rng *rand.Rand, n int) []core.Write {
-	key := core.NewKey(fmt.Sprint(secretKey, rng.IntN(100)))
+func secretBatch(rng *rand.Rand, n int) []kvstore.Write {
+	key := kvstore.NewKey(fmt.Sprint(secretKey, rng.IntN(100)))
 	value := []byte(strings.Repeat(fmt.Sprint(secretValue, n), 1+rng.IntN(100)))
-	return []core.Write{
+	return []kvstore.Write{
 		{Key: key.Data(), Value: value},
 		{Key: key.Hint(), Value: value},
-		{Key: core.DueKey(1, core.DueDrop, int64(n), key.Data())},
-		{Key: core.DueKey(1, core.DueDrop, int64(n-1), key.Data()), Delete: true},
+		{Key: kvstore.DueKey(1, kvstore.DueDrop, int64(n), key.Data())},
+		{Key: kvstore.DueKey(1, kvstore.DueDrop, int64(n-1), key.Data()), Delete: true},
 	}
 }
 
@@ -102,7 +102,7 @@ func writeSecrets(t *testing.T, e storage.Engine, compacted func() bool) {
 		if n == most {
 			t.Fatal("the engine has not compacted")
 		}
-		e.Commit(secretBatch(rng, n), core.NoSync, func(err error) {
+		e.Commit(secretBatch(rng, n), kvstore.NoSync, func(err error) {
 			if err != nil {
 				t.Error(err)
 			}

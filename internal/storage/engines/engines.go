@@ -1,7 +1,7 @@
 package engines
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/badger"
 	"github.com/dynamo-kv/dynamo/internal/storage/bolt"
@@ -65,7 +65,7 @@ func RemoveAside(folder string) error {
 }
 
 // Room calls storage.Room with all drivers.
-func Room(o storage.Options, e storage.Engine) (core.SpaceReport, error) {
+func Room(o storage.Options, e storage.Engine) (kvstore.SpaceReport, error) {
 	return storage.Room(o, e, Drivers()...)
 }
 
@@ -74,7 +74,7 @@ func Open(o storage.Options) (storage.Engine, storage.Identity, error) {
 	return storage.Open(o, Drivers()...)
 }
 
-// Ingests reports whether the engine with this name accepts core.Bulk.
+// Ingests reports whether the engine with this name accepts kvstore.Bulk.
 func Ingests(name string) bool {
 	d, err := storage.FindDriver(name, Drivers())
 	return err == nil && d.Ingests

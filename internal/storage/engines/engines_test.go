@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 func put(t *testing.T, e storage.Engine, key, value string) {
 	t.Helper()
 	done := make(chan error, 1)
-	e.Commit([]core.Write{{Key: []byte(key), Value: []byte(value)}}, core.Sync, func(err error) { done <- err })
+	e.Commit([]kvstore.Write{{Key: []byte(key), Value: []byte(value)}}, kvstore.Sync, func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func TestRestart(t *testing.T) {
 				last = identity
 				for before := range start {
 					_, err := e.Get([]byte(fmt.Sprint(before)))
-					if driver.Durable && err != nil || !driver.Durable && !errors.Is(err, core.ErrNotFound) {
+					if driver.Durable && err != nil || !driver.Durable && !errors.Is(err, kvstore.ErrNotFound) {
 						t.Errorf("start %d: reading the key of start %d: %v", start, before, err)
 					}
 				}
@@ -122,7 +122,7 @@ func TestOnFailure(t *testing.T) {
 	put(t, e, "key", "value")
 	broken.Store(true)
 	done := make(chan error, 1)
-	e.Commit([]core.Write{{Key: []byte("key"), Value: []byte("new")}}, core.Sync, func(err error) { done <- err })
+	e.Commit([]kvstore.Write{{Key: []byte("key"), Value: []byte("new")}}, kvstore.Sync, func(err error) { done <- err })
 	for _, err := range []error{<-done, <-reported, e.Close()} {
 		if !errors.Is(err, storage.ErrFailed) || !errors.Is(err, faultfs.ErrInjected) {
 			t.Errorf("error %v, want ErrFailed and its cause", err)

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/badger"
 	"github.com/dynamo-kv/dynamo/internal/storage/bolt"
@@ -111,11 +111,11 @@ func measureLayers(b *testing.B, o storage.Options, drivers []storage.Driver, va
 	began := cpuTime(b)
 	done := make(chan error, 1)
 	for first := 0; first < layerKeys; first += batch {
-		writes := make([]core.Write, batch)
+		writes := make([]kvstore.Write, batch)
 		for i := range writes {
-			writes[i] = core.Write{Key: core.NewKey(fmt.Sprint("user-", first+i)).Data(), Value: values[(first+i)%len(values)]}
+			writes[i] = kvstore.Write{Key: kvstore.NewKey(fmt.Sprint("user-", first+i)).Data(), Value: values[(first+i)%len(values)]}
 		}
-		e.Commit(writes, core.NoSync, func(err error) { done <- err })
+		e.Commit(writes, kvstore.NoSync, func(err error) { done <- err })
 		if err := <-done; err != nil {
 			b.Fatal(err)
 		}
@@ -124,7 +124,7 @@ func measureLayers(b *testing.B, o storage.Options, drivers []storage.Driver, va
 	puts := cpuTime(b) - began
 	began = cpuTime(b)
 	for i := range layerKeys {
-		if _, err := e.Get(core.NewKey(fmt.Sprint("user-", i*7919%layerKeys)).Data()); err != nil {
+		if _, err := e.Get(kvstore.NewKey(fmt.Sprint("user-", i*7919%layerKeys)).Data()); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/badger"
 	"github.com/dynamo-kv/dynamo/internal/storage/encrypted"
@@ -104,9 +104,9 @@ func (s *specimen) run(t *testing.T, beginsLog bool) {
 	e, _, err := storage.Open(o, s.driver)
 	must(t, err)
 	for ; i < 25; i++ {
-		d := core.Sync
+		d := kvstore.Sync
 		if s.driver.Ingests && i == 5 {
-			d = core.Bulk
+			d = kvstore.Bulk
 		}
 		must(t, storage.Commit(e, d, s.nextBatch(d)...))
 	}
@@ -116,12 +116,12 @@ func (s *specimen) run(t *testing.T, beginsLog bool) {
 }
 
 // nextBatch returns a random batch, and applies it to the pairs.
-func (s *specimen) nextBatch(d core.Durability) (batch []core.Write) {
+func (s *specimen) nextBatch(d kvstore.Durability) (batch []kvstore.Write) {
 	for _, n := range s.rng.Perm(specimenKeys)[:2] {
 		key := specimenKey(n)
-		if d != core.Bulk && s.rng.IntN(5) == 0 {
+		if d != kvstore.Bulk && s.rng.IntN(5) == 0 {
 			delete(s.pairs, key)
-			batch = append(batch, core.Write{Key: []byte(key), Delete: true})
+			batch = append(batch, kvstore.Write{Key: []byte(key), Delete: true})
 			continue
 		}
 		value := make([]byte, 1+s.rng.IntN(2000))
@@ -129,7 +129,7 @@ func (s *specimen) nextBatch(d core.Durability) (batch []core.Write) {
 			value[i] = byte(s.rng.Uint32())
 		}
 		s.pairs[key] = string(value)
-		batch = append(batch, core.Write{Key: []byte(key), Value: value})
+		batch = append(batch, kvstore.Write{Key: []byte(key), Value: value})
 	}
 	return batch
 }
@@ -172,17 +172,17 @@ func (s *specimen) compare(e storage.Engine) (lost int, err error) {
 	for n := range specimenKeys {
 		key := specimenKey(n)
 		switch value, err := e.Get([]byte(key)); {
-		case errors.Is(err, core.ErrDamaged):
+		case errors.Is(err, kvstore.ErrDamaged):
 			delete(want, key)
 			lost++
-		case err != nil && !errors.Is(err, core.ErrNotFound):
+		case err != nil && !errors.Is(err, kvstore.ErrNotFound):
 			return lost, err
 		case string(value) != want[key]:
 			return lost, fmt.Errorf("%q has a wrong value of %d bytes; the right one has %d", key, len(value), len(want[key]))
 		}
 	}
 	got := map[string]string{}
-	_, err = e.Scan(nil, nil, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(key, value []byte) bool {
+	_, err = e.Scan(nil, nil, kvstore.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(key, value []byte) bool {
 		got[string(key)] = string(value)
 		return true
 	})

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/badger"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
@@ -122,7 +122,7 @@ func TestAcceptLoss(t *testing.T) {
 		o.Background = noBackground{} // lss would move older values behind the last write
 		e, _, err := storage.Open(o, s.driver)
 		must(t, err)
-		must(t, storage.Commit(e, core.Sync, s.nextBatch(core.Sync)...))
+		must(t, storage.Commit(e, kvstore.Sync, s.nextBatch(kvstore.Sync)...))
 		before := read()
 		put(t, e, specimenKey(0), value)
 		files := read()

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -127,13 +127,13 @@ func (f *Flusher[T]) Seal() {
 
 // Complete lets the flusher call done when the batches so far have a durability. err is set if the caller's batch has failed.
 // If there is nothing to wait for, Complete returns false, and the caller must call done after it has unlocked the lock.
-func (f *Flusher[T]) Complete(d core.Durability, err error, done func(error)) (later bool) {
-	if d == core.NoSync && f.pending.Load() == 0 {
+func (f *Flusher[T]) Complete(d kvstore.Durability, err error, done func(error)) (later bool) {
+	if d == kvstore.NoSync && f.pending.Load() == 0 {
 		return false
 	}
 	g := f.Add(0)
 	g.done = append(g.done, completion{err, done})
-	g.Sync = g.Sync || d == core.Sync
+	g.Sync = g.Sync || d == kvstore.Sync
 	f.pending.Add(1)
 	if !f.held.Load() {
 		f.work.Signal()

@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage/groupcommit"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -52,7 +52,7 @@ func (d *disk) commit(size int) chan error {
 	defer d.mu.Unlock()
 	done, err := make(chan error, 1), d.WaitForSpace(size, nil)
 	d.Add(size)
-	d.Complete(core.Sync, err, func(err error) { done <- err })
+	d.Complete(kvstore.Sync, err, func(err error) { done <- err })
 	return done
 }
 

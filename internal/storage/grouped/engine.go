@@ -6,8 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/groupcommit"
 )
@@ -71,7 +71,7 @@ func (e *Engine) Fail(err error) error {
 	return e.failure.Err()
 }
 
-// Get implements core.Store.
+// Get implements kvstore.Store.
 func (e *Engine) Get(key []byte) ([]byte, error) {
 	if err := e.calls.BeginRead(e.failure.Err); err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (e *Engine) Get(key []byte) ([]byte, error) {
 	e.mu.Unlock()
 	if ok {
 		if i.removed {
-			return nil, core.ErrNotFound
+			return nil, kvstore.ErrNotFound
 		}
 		return i.value, nil
 	}
@@ -91,7 +91,7 @@ func (e *Engine) Get(key []byte) ([]byte, error) {
 	case err != nil:
 		return nil, e.Fail(err)
 	case !found:
-		return nil, core.ErrNotFound
+		return nil, kvstore.ErrNotFound
 	}
 	return value, nil
 }
@@ -99,8 +99,8 @@ func (e *Engine) Get(key []byte) ([]byte, error) {
 // pair is a result of a scan.
 type pair struct{ key, value []byte }
 
-// Scan implements core.Store.
-func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte, err error) {
+// Scan implements kvstore.Store.
+func (e *Engine) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) (next []byte, err error) {
 	if err := e.calls.BeginRead(e.failure.Err); err != nil {
 		return nil, err
 	}
@@ -154,21 +154,21 @@ func (e *Engine) stream(from, to []byte, f func(key, value []byte) bool) error {
 }
 
 // Commit implements storage.Engine.
-func (e *Engine) Commit(batch []core.Write, d core.Durability, done func(error)) {
+func (e *Engine) Commit(batch []kvstore.Write, d kvstore.Durability, done func(error)) {
 	if err := e.calls.Begin(); err != nil {
 		done(err)
 		return
 	}
 	defer e.calls.End()
 	e.commits.Add(1)
-	if completed, err := e.submit(append([]core.Write(nil), batch...), d, done); completed {
+	if completed, err := e.submit(append([]kvstore.Write(nil), batch...), d, done); completed {
 		done(err)
 	}
 }
 
 // submit adds a batch to the overlay and the queue. If completed is true, the caller
 // must call done with err. Otherwise the flusher calls done.
-func (e *Engine) submit(batch []core.Write, d core.Durability, done func(error)) (completed bool, err error) {
+func (e *Engine) submit(batch []kvstore.Write, d kvstore.Durability, done func(error)) (completed bool, err error) {
 	size := sizeOf(batch)
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -180,7 +180,7 @@ func (e *Engine) submit(batch []core.Write, d core.Durability, done func(error))
 	return !e.flusher.Complete(d, err, done), err
 }
 
-func sizeOf(batch []core.Write) int {
+func sizeOf(batch []kvstore.Write) int {
 	size := 0
 	for _, w := range batch {
 		size += len(w.Key) + len(w.Value) + writeBytes

@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/grouped"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -27,8 +27,8 @@ var errBroken = errors.New("broken library")
 type library struct {
 	mu     sync.Mutex // guards the fields below, except the channels
 	pairs  []pair
-	groups [][][]core.Write // arguments of Apply
-	broken bool             // Apply and Get fail
+	groups [][][]kvstore.Write // arguments of Apply
+	broken bool                // Apply and Get fail
 	closed int
 
 	// If proceed is not nil, Apply first sends to entered, and then waits for proceed.
@@ -51,7 +51,7 @@ func (l *library) Get(key []byte) (value []byte, found bool, err error) {
 	return nil, false, nil
 }
 
-func (l *library) Apply(batches [][]core.Write) error {
+func (l *library) Apply(batches [][]kvstore.Write) error {
 	if l.proceed != nil {
 		l.entered <- struct{}{}
 		<-l.proceed
@@ -124,15 +124,15 @@ func newBlockedLibrary() *library {
 	return &library{proceed: make(chan struct{}), entered: make(chan struct{})}
 }
 
-func set(key, value string) []core.Write {
-	return []core.Write{{Key: []byte(key), Value: []byte(value)}}
+func set(key, value string) []kvstore.Write {
+	return []kvstore.Write{{Key: []byte(key), Value: []byte(value)}}
 }
 
 // scanAll returns all pairs of the store as text.
 func scanAll(t *testing.T, e storage.Engine) string {
 	t.Helper()
 	var b bytes.Buffer
-	if _, err := e.Scan(nil, nil, core.Limit{Keys: 1000, Bytes: 1 << 20}, func(k, v []byte) bool {
+	if _, err := e.Scan(nil, nil, kvstore.Limit{Keys: 1000, Bytes: 1 << 20}, func(k, v []byte) bool {
 		fmt.Fprintf(&b, "%s=%s ", k, v)
 		return true
 	}); err != nil {
@@ -147,14 +147,14 @@ func TestGroups(t *testing.T) {
 	l := newBlockedLibrary()
 	e := newEngine(l, nil)
 	done := make(chan error, 100)
-	commit := func(batch []core.Write, d core.Durability) {
+	commit := func(batch []kvstore.Write, d kvstore.Durability) {
 		e.Commit(batch, d, func(err error) { done <- err })
 	}
-	commit(append(set("a", "1"), set("c", "1")...), core.Sync)
+	commit(append(set("a", "1"), set("c", "1")...), kvstore.Sync)
 	<-l.entered
-	commit(set("a", "2"), core.NoSync)
-	commit([]core.Write{{Key: []byte("c"), Delete: true}}, core.Sync)
-	commit(set("b", "3"), core.Sync)
+	commit(set("a", "2"), kvstore.NoSync)
+	commit([]kvstore.Write{{Key: []byte("c"), Delete: true}}, kvstore.Sync)
+	commit(set("b", "3"), kvstore.Sync)
 	const want = "a=2 b=3 "
 	if got := scanAll(t, e); got != want {
 		t.Errorf("before the first transaction, a scan returns %q, want %q", got, want)
@@ -190,26 +190,26 @@ func TestGroups(t *testing.T) {
 	}
 }
 
-// TestNoSyncIsBuffered checks that commits with core.NoSync stay in memory until a
+// TestNoSyncIsBuffered checks that commits with kvstore.NoSync stay in memory until a
 // commit waits, or the engine closes.
 func TestNoSyncIsBuffered(t *testing.T) {
 	l := new(library)
 	e := newEngine(l, nil)
 	done := make(chan error, 1)
 	for i := range 10 {
-		e.Commit(set(fmt.Sprint(i), "v"), core.NoSync, func(err error) { done <- err })
+		e.Commit(set(fmt.Sprint(i), "v"), kvstore.NoSync, func(err error) { done <- err })
 		if err := <-done; err != nil { // NoSync commits complete at once
 			t.Fatal(err)
 		}
 	}
-	e.Commit(nil, core.Sync, func(err error) { done <- err })
+	e.Commit(nil, kvstore.Sync, func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
 	if len(l.groups) != 1 || len(l.pairs) != 10 {
 		t.Errorf("the library has %d pairs from %d groups, want 10 from 1", len(l.pairs), len(l.groups))
 	}
-	e.Commit(set("last", "v"), core.NoSync, func(error) {})
+	e.Commit(set("last", "v"), kvstore.NoSync, func(error) {})
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -227,8 +227,8 @@ func TestBackpressure(t *testing.T) {
 		returned, done := make(chan int, batches), make(chan error, batches)
 		go func() {
 			for i := range batches {
-				w := core.Write{Key: []byte{byte(i)}, Value: make([]byte, size)}
-				e.Commit([]core.Write{w}, core.Sync, func(err error) { done <- err })
+				w := kvstore.Write{Key: []byte{byte(i)}, Value: make([]byte, size)}
+				e.Commit([]kvstore.Write{w}, kvstore.Sync, func(err error) { done <- err })
 				returned <- i
 			}
 		}()
@@ -262,7 +262,7 @@ func TestFailure(t *testing.T) {
 	e := newEngine(l, func(err error) { reported = append(reported, err) })
 	done := make(chan error, 100)
 	for i := range 3 {
-		e.Commit(set(fmt.Sprint(i), "v"), core.Sync, func(err error) { done <- err })
+		e.Commit(set(fmt.Sprint(i), "v"), kvstore.Sync, func(err error) { done <- err })
 		if i == 0 {
 			<-l.entered
 		}
@@ -275,13 +275,13 @@ func TestFailure(t *testing.T) {
 	for range 3 {
 		errs = append(errs, <-done)
 	}
-	for _, d := range []core.Durability{core.Sync, core.NoSync} {
+	for _, d := range []kvstore.Durability{kvstore.Sync, kvstore.NoSync} {
 		e.Commit(set("late", "v"), d, func(err error) { done <- err })
 		errs = append(errs, <-done)
 	}
 	_, err := e.Get([]byte("0"))
 	errs = append(errs, err)
-	_, err = e.Scan(nil, nil, core.Limit{}, func(_, _ []byte) bool { return true })
+	_, err = e.Scan(nil, nil, kvstore.Limit{}, func(_, _ []byte) bool { return true })
 	errs = append(errs, err, e.Close(), e.Close())
 	for i, err := range errs {
 		if !errors.Is(err, storage.ErrFailed) || !errors.Is(err, errBroken) {
@@ -301,7 +301,7 @@ func TestReadFailure(t *testing.T) {
 		t.Errorf("get: %v, want ErrFailed and its cause", err)
 	}
 	done := make(chan error, 1)
-	e.Commit(set("key", "v"), core.Sync, func(err error) { done <- err })
+	e.Commit(set("key", "v"), kvstore.Sync, func(err error) { done <- err })
 	if err := <-done; !errors.Is(err, storage.ErrFailed) {
 		t.Errorf("commit after a failed read: %v, want ErrFailed", err)
 	}

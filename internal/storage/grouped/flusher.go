@@ -3,14 +3,14 @@ package grouped
 import (
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage/groupcommit"
 )
 
 // group is a list of batches for one transaction.
 type group struct {
 	number  uint64
-	batches [][]core.Write
+	batches [][]kvstore.Write
 	took    time.Duration // of the transaction
 }
 

@@ -1,7 +1,7 @@
 package grouped
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -15,7 +15,7 @@ type Library interface {
 	Snapshot() (Snapshot, error)
 	// Apply applies the batches in order, and returns when all of them are durable. Each
 	// batch is atomic. If possible, all are one transaction.
-	Apply(batches [][]core.Write) error
+	Apply(batches [][]kvstore.Write) error
 	// Stats returns the statistics of the library. The engine adds commits, fsyncs and
 	// stalls.
 	Stats() storage.Stats

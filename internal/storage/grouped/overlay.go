@@ -5,7 +5,7 @@ import (
 
 	"github.com/tidwall/btree"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // write is the newest write to a key that may not be in the library yet. It shares its
@@ -26,7 +26,7 @@ func newOverlay() overlay {
 }
 
 // apply adds a batch, and replaces older writes to the same keys.
-func (o overlay) apply(batch []core.Write, group uint64) {
+func (o overlay) apply(batch []kvstore.Write, group uint64) {
 	for _, w := range batch {
 		i := write{key: w.Key, value: w.Value, removed: w.Delete, group: group}
 		if i.value == nil {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -65,7 +65,7 @@ func allPairs(t testing.TB, fs vfs.FS) map[string]string {
 	e := mustOpen(t, options(fs, false))
 	pairs := make(map[string]string)
 	for from := []byte{}; from != nil; {
-		next, err := e.Scan(from, nil, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(k, v []byte) bool {
+		next, err := e.Scan(from, nil, kvstore.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(k, v []byte) bool {
 			pairs[string(k)] = string(v)
 			return true
 		})

@@ -14,7 +14,7 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -261,14 +261,14 @@ func TestFailedSyncIsNotBelieved(t *testing.T) {
 	lss.Settle(e)
 	mustCommit(t, e, set("before", "1"))
 	fs.fails.Store(true)
-	if err := commit(e, core.Sync, set("failed", "2")); !errors.Is(err, storage.ErrFailed) {
+	if err := commit(e, kvstore.Sync, set("failed", "2")); !errors.Is(err, storage.ErrFailed) {
 		t.Fatalf("commit with a failing sync: %v, want ErrFailed", err)
 	}
 	_ = e.Close()
 	fs.fails.Store(false)
 	e = mustOpen(t, options(fs, false))
 	shown, err := e.Get([]byte("failed"))
-	if err != nil && !errors.Is(err, core.ErrNotFound) {
+	if err != nil && !errors.Is(err, kvstore.ErrNotFound) {
 		t.Fatal(err)
 	}
 	cut := disk.PowerCut(nil, 0)

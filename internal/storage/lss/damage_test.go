@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -19,19 +19,19 @@ import (
 )
 
 // commit commits a batch and waits for its completion.
-func commit(e storage.Engine, d core.Durability, batch ...core.Write) error {
+func commit(e storage.Engine, d kvstore.Durability, batch ...kvstore.Write) error {
 	done := make(chan error, 1)
 	e.Commit(batch, d, func(err error) { done <- err })
 	return <-done
 }
 
-func set(key, value string) core.Write {
-	return core.Write{Key: []byte(key), Value: []byte(value)}
+func set(key, value string) kvstore.Write {
+	return kvstore.Write{Key: []byte(key), Value: []byte(value)}
 }
 
-func mustCommit(t testing.TB, e storage.Engine, batch ...core.Write) {
+func mustCommit(t testing.TB, e storage.Engine, batch ...kvstore.Write) {
 	t.Helper()
-	if err := commit(e, core.Sync, batch...); err != nil {
+	if err := commit(e, kvstore.Sync, batch...); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -102,7 +102,7 @@ func newStores(t *testing.T) (crashed, closed store) {
 		want[key] = ownValue(i)
 		mustCommit(t, e, set("shared", fmt.Sprintf("shared %d", i)), set(key, want[key]))
 		if i == 1 {
-			mustCommit(t, e, core.Write{Key: []byte(deletedKey), Delete: true})
+			mustCommit(t, e, kvstore.Write{Key: []byte(deletedKey), Delete: true})
 		}
 	}
 	// The frame of this batch says that all earlier ones were durable.
@@ -132,7 +132,7 @@ func mergedStore(t *testing.T) store {
 		s.want[key] = strings.Repeat(fmt.Sprint(i%10), 800+i)
 		mustCommit(t, e, set(key, s.want[key]))
 		if i == 1 {
-			mustCommit(t, e, core.Write{Key: []byte(deletedKey), Delete: true})
+			mustCommit(t, e, kvstore.Write{Key: []byte(deletedKey), Delete: true})
 		}
 	}
 	for s := e.Stats(); s.Compactions == 0 || s.CompactionDebt > 0; s = e.Stats() {
@@ -236,9 +236,9 @@ func (s store) compare(e storage.Engine, lost *int) (torn int, err error) {
 	for key, value := range s.want {
 		got, err := e.Get([]byte(key))
 		switch {
-		case errors.Is(err, core.ErrDamaged):
+		case errors.Is(err, kvstore.ErrDamaged):
 			*lost++
-		case s.torn && key == "last" && errors.Is(err, core.ErrNotFound):
+		case s.torn && key == "last" && errors.Is(err, kvstore.ErrNotFound):
 			torn++
 		case err != nil:
 			return torn, fmt.Errorf("%q: %w", key, err)
@@ -246,11 +246,11 @@ func (s store) compare(e storage.Engine, lost *int) (torn int, err error) {
 			return torn, fmt.Errorf("%q reads %q, want %q", key, got, value)
 		}
 	}
-	if got, err := e.Get([]byte(deletedKey)); !errors.Is(err, core.ErrNotFound) {
+	if got, err := e.Get([]byte(deletedKey)); !errors.Is(err, kvstore.ErrNotFound) {
 		return torn, fmt.Errorf("the deleted key reads %q, %w", got, err)
 	}
 	shown := 0
-	_, err = e.Scan(nil, nil, core.Limit{Keys: 100, Bytes: 1 << 20}, func(k, v []byte) bool {
+	_, err = e.Scan(nil, nil, kvstore.Limit{Keys: 100, Bytes: 1 << 20}, func(k, v []byte) bool {
 		if s.want[string(k)] == string(v) {
 			shown++
 		}
@@ -280,14 +280,14 @@ func TestDamagedValue(t *testing.T) {
 	}
 	for start := range 3 {
 		e = mustOpen(t, options(fs, false))
-		if v, err := e.Get([]byte("a")); !errors.Is(err, core.ErrDamaged) {
+		if v, err := e.Get([]byte("a")); !errors.Is(err, kvstore.ErrDamaged) {
 			t.Fatalf("start %d: the damaged key reads %q, %v; want ErrDamaged", start, v, err)
 		}
 		if v, err := e.Get([]byte("b")); err != nil || string(v) != "b" {
 			t.Errorf("start %d: the other key reads %q, %v", start, v, err)
 		}
 		var shown []string
-		if _, err := e.Scan(nil, nil, core.Limit{Keys: 100, Bytes: 1 << 20}, func(k, _ []byte) bool {
+		if _, err := e.Scan(nil, nil, kvstore.Limit{Keys: 100, Bytes: 1 << 20}, func(k, _ []byte) bool {
 			shown = append(shown, string(k))
 			return true
 		}); err != nil || len(shown) != 1 || shown[0] != "b" {
@@ -319,7 +319,7 @@ func churn(t testing.TB, e storage.Engine, n int) {
 		mustCommit(t, e, set(fmt.Sprintf("churn %d", i%10), value))
 	}
 	for i := range 10 {
-		mustCommit(t, e, core.Write{Key: fmt.Appendf(nil, "churn %d", i), Delete: true})
+		mustCommit(t, e, kvstore.Write{Key: fmt.Appendf(nil, "churn %d", i), Delete: true})
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/groupcommit"
 	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
@@ -49,7 +49,7 @@ type Engine struct {
 var _ storage.Engine = (*Engine)(nil)
 
 // Commit implements storage.Engine.
-func (e *Engine) Commit(batch []core.Write, d core.Durability, done func(error)) {
+func (e *Engine) Commit(batch []kvstore.Write, d kvstore.Durability, done func(error)) {
 	if err := e.calls.Begin(); err != nil {
 		done(err)
 		return
@@ -75,7 +75,7 @@ func (e *Engine) Commit(batch []core.Write, d core.Durability, done func(error))
 
 // submit appends the writes to the log. If completed is true, the caller must call done
 // with err. Otherwise the flusher calls done.
-func (e *Engine) submit(writes []logframe.Write, d core.Durability, done func(error)) (completed bool, err error) {
+func (e *Engine) submit(writes []logframe.Write, d kvstore.Durability, done func(error)) (completed bool, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if err = e.waitForSpace(logframe.FrameBytes(writes)); err == nil && len(writes) > 0 {
@@ -175,7 +175,7 @@ func (e *Engine) countGarbage(key string, old location) {
 // failed returns the engine's failure, or nil if it has not failed.
 func (e *Engine) failed() error { return storage.AsFailure(e.disk.Err()) }
 
-// Get implements core.Store.
+// Get implements kvstore.Store.
 func (e *Engine) Get(key []byte) (value []byte, err error) {
 	if err := e.calls.BeginRead(e.failed); err != nil {
 		return nil, err
@@ -200,7 +200,7 @@ func (e *Engine) get(key []byte) ([]byte, error) {
 	found, ok := e.index.Get(unsafeString(key))
 	if !ok {
 		e.mu.RUnlock()
-		return nil, core.ErrNotFound
+		return nil, kvstore.ErrNotFound
 	}
 	if value, ok := e.bufferedValue(e.segments.byID[found.seg], found); ok {
 		e.mu.RUnlock()
@@ -230,7 +230,7 @@ func (e *Engine) bufferedValue(s *segment, l location) ([]byte, bool) {
 // read reads a value from its segment. If it cannot, it marks the key as damaged or stops the engine.
 func (e *Engine) read(set *segmentSet, i indexEntry) ([]byte, error) {
 	if i.damaged() {
-		return nil, fmt.Errorf("%w: an earlier read found the record in segment %08x damaged", core.ErrDamaged, i.seg)
+		return nil, fmt.Errorf("%w: an earlier read found the record in segment %08x damaged", kvstore.ErrDamaged, i.seg)
 	}
 	value, err := set.byID[i.seg].read(i.location)
 	if err != nil {
@@ -240,7 +240,7 @@ func (e *Engine) read(set *segmentSet, i indexEntry) ([]byte, error) {
 		if failed := e.failed(); failed != nil {
 			return nil, failed // the damage mark may not be stored
 		}
-		return nil, fmt.Errorf("%w: segment %08x, offset %d: %w", core.ErrDamaged, i.seg, i.off, err)
+		return nil, fmt.Errorf("%w: segment %08x, offset %d: %w", kvstore.ErrDamaged, i.seg, i.off, err)
 	}
 	return value, nil
 }
@@ -273,10 +273,10 @@ func (e *Engine) markDamaged(i indexEntry, cause error) bool {
 	return true
 }
 
-// Scan implements core.Store. It skips damaged keys. If a record cannot be read because
+// Scan implements kvstore.Store. It skips damaged keys. If a record cannot be read because
 // it was moved or replaced since the scan began, Scan returns the current value of its
 // key.
-func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte, err error) {
+func (e *Engine) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) (next []byte, err error) {
 	if err := e.calls.BeginRead(e.failed); err != nil {
 		return nil, err
 	}

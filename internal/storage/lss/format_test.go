@@ -15,7 +15,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -257,7 +257,7 @@ func overwrite(t *testing.T, e *Engine, n, times int) {
 	t.Helper()
 	const size = 100
 	done := make(chan error, 1)
-	commit := func(batch []core.Write, d core.Durability) {
+	commit := func(batch []kvstore.Write, d kvstore.Durability) {
 		e.Commit(batch, d, func(err error) { done <- err })
 		if err := <-done; err != nil {
 			t.Fatal(err)
@@ -265,14 +265,14 @@ func overwrite(t *testing.T, e *Engine, n, times int) {
 	}
 	for range times {
 		for some := range slices.Chunk(rand.Perm(n), size) {
-			batch := make([]core.Write, 0, size)
+			batch := make([]kvstore.Write, 0, size)
 			for _, at := range some {
-				batch = append(batch, core.Write{Key: fmt.Appendf(nil, "%032d", at), Value: []byte("value")})
+				batch = append(batch, kvstore.Write{Key: fmt.Appendf(nil, "%032d", at), Value: []byte("value")})
 			}
-			commit(batch, core.NoSync)
+			commit(batch, kvstore.NoSync)
 		}
 	}
-	commit(nil, core.Sync)
+	commit(nil, kvstore.Sync)
 }
 
 func heapBytes() uint64 {

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
 )
@@ -113,7 +113,7 @@ func (e *Engine) copyLive(source *segment) bool {
 		live = live[n:]
 	}
 	done := make(chan error, 1)
-	if completed, err := e.submit(nil, core.Sync, func(err error) { done <- err }); completed {
+	if completed, err := e.submit(nil, kvstore.Sync, func(err error) { done <- err }); completed {
 		done <- err
 	}
 	return <-done == nil

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
@@ -32,7 +32,7 @@ func TestManyRestarts(t *testing.T) {
 			}
 			done := make(chan error, 1)
 			for range 20 + rng.IntN(60) {
-				h.Commit(e, rng, core.Durability(rng.IntN(2)), []int{20, 500, 8000}[rng.IntN(3)], done)
+				h.Commit(e, rng, kvstore.Durability(rng.IntN(2)), []int{20, 500, 8000}[rng.IntN(3)], done)
 				if err := <-done; err != nil {
 					t.Fatal(err)
 				}
@@ -94,11 +94,11 @@ func TestKillThenPowerCut(t *testing.T) {
 	}), true))
 	value := make([]byte, 30_000) // each fills a segment, so all segments but the last are synced
 	for i := range 5 {
-		if err := commit(e, core.NoSync, core.Write{Key: fmt.Append(nil, i), Value: value}); err != nil {
+		if err := commit(e, kvstore.NoSync, kvstore.Write{Key: fmt.Append(nil, i), Value: value}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := commit(e, core.NoSync, core.Write{Key: []byte("large"), Value: make([]byte, 1<<20)}); err != nil {
+	if err := commit(e, kvstore.NoSync, kvstore.Write{Key: []byte("large"), Value: make([]byte, 1<<20)}); err != nil {
 		t.Fatal(err)
 	}
 	for { // wait until the large value is written; no commit asked for a sync
@@ -107,7 +107,7 @@ func TestKillThenPowerCut(t *testing.T) {
 		}
 	}
 	killed.Store(true)
-	if err := commit(e, core.Sync); !errors.Is(err, storage.ErrFailed) {
+	if err := commit(e, kvstore.Sync); !errors.Is(err, storage.ErrFailed) {
 		t.Fatalf("commit with sync after the kill: %v, want ErrFailed", err)
 	}
 	if err := e.Close(); !errors.Is(err, storage.ErrFailed) {
@@ -144,7 +144,7 @@ func TestBackground(t *testing.T) {
 			if i%100 == 0 {
 				key = fmt.Append(nil, "stays ", i)
 			}
-			mustCommit(t, e, core.Write{Key: key, Value: value})
+			mustCommit(t, e, kvstore.Write{Key: key, Value: value})
 		}
 		synctest.Wait()
 		s := e.Stats()

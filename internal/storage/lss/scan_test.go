@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
@@ -20,7 +20,7 @@ func TestScanOutlivesSegment(t *testing.T) {
 		t.Fatal(err)
 	}
 	done := make(chan error, 1)
-	e.Commit([]core.Write{{Key: []byte("a"), Value: []byte("1")}}, core.Sync, func(err error) { done <- err })
+	e.Commit([]kvstore.Write{{Key: []byte("a"), Value: []byte("1")}}, kvstore.Sync, func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}

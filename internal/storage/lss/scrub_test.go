@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -164,7 +164,7 @@ func scrubDamagedByte(t *testing.T, disk *faultfs.Disk, name string, at int, wan
 		got, err := e.Get([]byte(key))
 		if slices.Contains(keys, key) {
 			lost = key
-			if !errors.Is(err, core.ErrDamaged) {
+			if !errors.Is(err, kvstore.ErrDamaged) {
 				t.Errorf("byte %d of %s: %q was reported as damaged, but reads %.20q, %v", at, name, key, got, err)
 			}
 		} else if err != nil || string(got) != value {
@@ -296,7 +296,7 @@ func TestOnDamage(t *testing.T) {
 	finders := map[string]func(t *testing.T, e *lss.Engine){
 		"read": func(_ *testing.T, e *lss.Engine) { _, _ = e.Get([]byte("key 05")) },
 		"scan": func(t *testing.T, e *lss.Engine) {
-			if _, err := e.Scan(nil, nil, core.Limit{Keys: 100, Bytes: 1 << 20}, func([]byte, []byte) bool { return true }); err != nil {
+			if _, err := e.Scan(nil, nil, kvstore.Limit{Keys: 100, Bytes: 1 << 20}, func([]byte, []byte) bool { return true }); err != nil {
 				t.Error(err)
 			}
 		},

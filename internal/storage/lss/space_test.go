@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -25,9 +25,9 @@ func TestLowSpaceMergesEarlier(t *testing.T) {
 		o.SegmentBytes = 2 << 20 // much larger than one step of a merge, as in production
 		e := mustOpen(t, o)
 		defer func() { _ = e.Close() }()
-		write := func(n int, w core.Write) {
-			w.Key = core.NewKey(fmt.Sprint(n)).Data()
-			e.Commit([]core.Write{w}, core.NoSync, func(err error) {
+		write := func(n int, w kvstore.Write) {
+			w.Key = kvstore.NewKey(fmt.Sprint(n)).Data()
+			e.Commit([]kvstore.Write{w}, kvstore.NoSync, func(err error) {
 				if err != nil {
 					t.Error(err)
 				}
@@ -39,10 +39,10 @@ func TestLowSpaceMergesEarlier(t *testing.T) {
 			return e.Stats().DiskBytes
 		}
 		for n := range keys {
-			write(n, core.Write{Value: make([]byte, size)})
+			write(n, kvstore.Write{Value: make([]byte, size)})
 		}
 		for n := 0; n < keys; n += 5 {
-			write(n, core.Write{Value: []byte("tombstone")})
+			write(n, kvstore.Write{Value: []byte("tombstone")})
 		}
 		before := diskBytes()
 		low.Store(true)

@@ -9,5 +9,5 @@
 //
 // The memory can be limited. A batch that would exceed the limit is refused as a whole.
 // That would stop a node, so only a node that does not measure its space sets this limit. The others refuse writes themselves, and
-// leave enough free to delete every key; see core.Write.Headroom.
+// leave enough free to delete every key; see kvstore.Write.Headroom.
 package memory

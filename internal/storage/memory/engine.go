@@ -8,13 +8,13 @@ import (
 
 	"github.com/tidwall/btree"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
 // pairOverhead is the memory for a pair, without the key and the value: 48 bytes for the pair, and its places in the tree
 // and in the map, which are two thirds full on average.
-const pairOverhead = core.PairBytes
+const pairOverhead = kvstore.PairBytes
 
 // shortScan is the largest number of pairs that a scan collects without a copy of the tree. Background work reads
 // chunks of this size.
@@ -24,7 +24,7 @@ const shortScan = 1024
 type pair struct {
 	key      string
 	value    []byte // never nil
-	headroom int    // as in core.Write
+	headroom int    // as in kvstore.Write
 }
 
 func (p *pair) size() int64 { return int64(len(p.key)+len(p.value)) + pairOverhead }
@@ -75,7 +75,7 @@ func NewLimited(bytes int64) *Engine {
 	return &Engine{pairs: map[string]*pair{}, tree: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true}), limit: bytes}
 }
 
-// Get implements core.Store.
+// Get implements kvstore.Store.
 func (e *Engine) Get(key []byte) ([]byte, error) {
 	if err := e.calls.Begin(); err != nil {
 		return nil, err
@@ -86,11 +86,11 @@ func (e *Engine) Get(key []byte) ([]byte, error) {
 	if p := e.pairs[string(key)]; p != nil {
 		return p.value, nil
 	}
-	return nil, core.ErrNotFound
+	return nil, kvstore.ErrNotFound
 }
 
-// Scan implements core.Store.
-func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte, err error) {
+// Scan implements kvstore.Store.
+func (e *Engine) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) (next []byte, err error) {
 	if err := e.calls.Begin(); err != nil {
 		return nil, err
 	}
@@ -109,7 +109,7 @@ func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byt
 
 // scanShort returns the pairs of a scan if they are few. The tree is not copied for them: after each copy, writes
 // must copy all nodes that they change.
-func (e *Engine) scanShort(from, to []byte, limit core.Limit) (found []core.Write, next []byte, ok bool) {
+func (e *Engine) scanShort(from, to []byte, limit kvstore.Limit) (found []kvstore.Write, next []byte, ok bool) {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
 	ok = true
@@ -117,7 +117,7 @@ func (e *Engine) scanShort(from, to []byte, limit core.Limit) (found []core.Writ
 		if len(found) == shortScan {
 			ok = false
 		} else {
-			found = append(found, core.Write{Key: key, Value: value})
+			found = append(found, kvstore.Write{Key: key, Value: value})
 		}
 		return ok
 	})
@@ -125,7 +125,7 @@ func (e *Engine) scanShort(from, to []byte, limit core.Limit) (found []core.Writ
 }
 
 // scan scans a tree that does not change meanwhile.
-func scan(tree *btree.BTreeG[item], from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte) {
+func scan(tree *btree.BTreeG[item], from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) (next []byte) {
 	budget := storage.NewBudget(limit)
 	stopped := false
 	tree.Ascend(itemOf(&pair{key: string(from)}), func(i item) bool {
@@ -160,7 +160,7 @@ func (e *Engine) endSnapshot() {
 }
 
 // Commit implements storage.Engine.
-func (e *Engine) Commit(batch []core.Write, _ core.Durability, done func(error)) {
+func (e *Engine) Commit(batch []kvstore.Write, _ kvstore.Durability, done func(error)) {
 	if err := e.calls.Begin(); err != nil {
 		done(err)
 		return
@@ -169,7 +169,7 @@ func (e *Engine) Commit(batch []core.Write, _ core.Durability, done func(error))
 	done(e.apply(batch))
 }
 
-func (e *Engine) apply(batch []core.Write) error {
+func (e *Engine) apply(batch []kvstore.Write) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.mayExceedLimit(batch) {
@@ -185,7 +185,7 @@ func (e *Engine) apply(batch []core.Write) error {
 }
 
 // mayExceedLimit reports whether the batch would exceed the limit if it replaced nothing.
-func (e *Engine) mayExceedLimit(batch []core.Write) bool {
+func (e *Engine) mayExceedLimit(batch []kvstore.Write) bool {
 	if e.limit == 0 {
 		return false
 	}
@@ -197,7 +197,7 @@ func (e *Engine) mayExceedLimit(batch []core.Write) bool {
 }
 
 // growth returns by how many bytes the batch would increase the memory.
-func (e *Engine) growth(batch []core.Write) (bytes int64) {
+func (e *Engine) growth(batch []kvstore.Write) (bytes int64) {
 	seen := make(map[string]bool, len(batch))
 	for _, w := range slices.Backward(batch) { // the last write of a key counts
 		if seen[string(w.Key)] {
@@ -213,14 +213,14 @@ func (e *Engine) growth(batch []core.Write) (bytes int64) {
 }
 
 // sizeAfter returns the memory that the key of a write needs after it.
-func sizeAfter(w core.Write) int64 {
+func sizeAfter(w kvstore.Write) int64 {
 	if w.Delete {
 		return 0
 	}
 	return int64(len(w.Key)+len(w.Value)) + pairOverhead
 }
 
-func (e *Engine) write(w core.Write) {
+func (e *Engine) write(w kvstore.Write) {
 	old := e.pairs[string(w.Key)]
 	e.bytes += sizeAfter(w)
 	if old != nil {

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
@@ -26,27 +26,27 @@ func BenchmarkEngine(b *testing.B) { storagetest.Bench(b, open) }
 // TestUsedBytes checks that MemoryBytes follows the stored data.
 func TestUsedBytes(t *testing.T) {
 	e := memory.New()
-	write := func(w core.Write) int64 {
-		e.Commit([]core.Write{w}, core.Sync, func(err error) {
+	write := func(w kvstore.Write) int64 {
+		e.Commit([]kvstore.Write{w}, kvstore.Sync, func(err error) {
 			if err != nil {
 				t.Error(err)
 			}
 		})
 		return e.Stats().MemoryBytes
 	}
-	one := write(core.Write{Key: []byte("key"), Value: make([]byte, 100)})
+	one := write(kvstore.Write{Key: []byte("key"), Value: make([]byte, 100)})
 	if one < 103 {
 		t.Errorf("%d bytes for a pair of 103 bytes", one)
 	}
-	if grown := write(core.Write{Key: []byte("key"), Value: make([]byte, 150)}); grown != one+50 {
+	if grown := write(kvstore.Write{Key: []byte("key"), Value: make([]byte, 150)}); grown != one+50 {
 		t.Errorf("%d bytes after a value grew by 50, want %d", grown, one+50)
 	}
-	if two := write(core.Write{Key: []byte("yek"), Value: make([]byte, 150)}); two != 2*(one+50) {
+	if two := write(kvstore.Write{Key: []byte("yek"), Value: make([]byte, 150)}); two != 2*(one+50) {
 		t.Errorf("%d bytes for two pairs, want %d", two, 2*(one+50))
 	}
-	write(core.Write{Key: []byte("absent"), Delete: true})
-	write(core.Write{Key: []byte("yek"), Delete: true})
-	if none := write(core.Write{Key: []byte("key"), Delete: true}); none != 0 {
+	write(kvstore.Write{Key: []byte("absent"), Delete: true})
+	write(kvstore.Write{Key: []byte("yek"), Delete: true})
+	if none := write(kvstore.Write{Key: []byte("key"), Delete: true}); none != 0 {
 		t.Errorf("%d bytes after all keys were deleted, want 0", none)
 	}
 }
@@ -65,18 +65,18 @@ func TestUnreachedLimit(t *testing.T) {
 func TestLongScanSeesOneMoment(t *testing.T) {
 	e := memory.New()
 	writeAll := func(value string) {
-		batch := make([]core.Write, 1000)
+		batch := make([]kvstore.Write, 1000)
 		for i := range batch {
-			batch[i] = core.Write{Key: fmt.Append(nil, i), Value: []byte(value)}
+			batch[i] = kvstore.Write{Key: fmt.Append(nil, i), Value: []byte(value)}
 		}
-		if err := storage.Commit(e, core.Sync, batch...); err != nil {
+		if err := storage.Commit(e, kvstore.Sync, batch...); err != nil {
 			t.Fatal(err)
 		}
 	}
 	writeAll("old")
 	for _, want := range []string{"old", "new"} {
 		n := 0
-		_, err := e.Scan(nil, nil, core.Limit{Keys: 2000, Bytes: 1 << 20}, func(_, value []byte) bool {
+		_, err := e.Scan(nil, nil, kvstore.Limit{Keys: 2000, Bytes: 1 << 20}, func(_, value []byte) bool {
 			if n == 0 {
 				writeAll("new")
 			}
@@ -94,11 +94,11 @@ func TestLongScanSeesOneMoment(t *testing.T) {
 // Only the last write of a key in a batch counts for the limit.
 func TestLimitCountsTheLastWriteOfAKey(t *testing.T) {
 	e := memory.NewLimited(1000)
-	small, large := core.Write{Key: []byte("k"), Value: make([]byte, 600)}, core.Write{Key: []byte("k"), Value: make([]byte, 2000)}
-	if err := storage.Commit(e, core.Sync, large, small, small); err != nil {
+	small, large := kvstore.Write{Key: []byte("k"), Value: make([]byte, 600)}, kvstore.Write{Key: []byte("k"), Value: make([]byte, 2000)}
+	if err := storage.Commit(e, kvstore.Sync, large, small, small); err != nil {
 		t.Errorf("a batch that ends with a small value: %v", err)
 	}
-	if err := storage.Commit(e, core.Sync, small, large); !errors.Is(err, storage.ErrFull) {
+	if err := storage.Commit(e, kvstore.Sync, small, large); !errors.Is(err, storage.ErrFull) {
 		t.Errorf("a batch that ends with a large value: %v", err)
 	}
 }

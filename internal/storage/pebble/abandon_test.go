@@ -15,7 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
@@ -91,7 +91,7 @@ func TestIngestInLogOnFullDisk(t *testing.T) {
 func TestFolderCannotBeOpened(t *testing.T) {
 	disk := faultfs.NewDisk()
 	e := mustOpen(t, options(disk.FS(), true))
-	mustCommit(t, e, "k", nil, core.Sync)
+	mustCommit(t, e, "k", nil, kvstore.Sync)
 	mustClose(t, e)
 	var flushes atomic.Bool
 	fs := faultfs.Watch(disk.FS(), func(op faultfs.Op) error {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
@@ -19,7 +19,7 @@ func TestSmallCacheKeepsBlocks(t *testing.T) {
 	defer func() { _ = e.Close() }()
 	inTable, inLog := []byte("a"), []byte("b")
 	for range 8 { // the memtables reach their full size, as after the replay of a segment
-		if err := e.replay(slices.Values([]core.Write{{Key: inTable, Value: make([]byte, 1<<20)}}), 0); err != nil {
+		if err := e.replay(slices.Values([]kvstore.Write{{Key: inTable, Value: make([]byte, 1<<20)}}), 0); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -30,7 +30,7 @@ func TestSmallCacheKeepsBlocks(t *testing.T) {
 		t.Fatal(err)
 	}
 	done := make(chan error, 1)
-	e.Commit([]core.Write{{Key: inLog, Value: []byte("v")}}, core.Sync, func(err error) { done <- err })
+	e.Commit([]kvstore.Write{{Key: inLog, Value: []byte("v")}}, kvstore.Sync, func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -59,7 +59,7 @@ type checker struct {
 	fs          vfs.FS
 	disk        *vfs.FailStop // receives fatal errors, for which pebble would end the process
 	x           storage.Examiner
-	logged      []core.Write // the writes that are not written back
+	logged      []kvstore.Write // the writes that are not written back
 	done, total int64
 }
 
@@ -89,7 +89,7 @@ func (c *checker) files() ([]string, error) {
 }
 
 // checkTables verifies the blocks that the store uses, and all blocks of the tables that it does not list.
-func (c *checker) checkTables(names []string, used map[string]core.Lost) {
+func (c *checker) checkTables(names []string, used map[string]kvstore.Lost) {
 	for _, name := range names {
 		if !strings.HasSuffix(name, tableSuffix) {
 			continue

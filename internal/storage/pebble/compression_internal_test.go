@@ -14,7 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/sstable"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -88,15 +88,15 @@ func overwrite(b *testing.B, e *Engine, rng *rand.Rand, values [][]byte, puts in
 	const batch = 16
 	done := make(chan error, 1)
 	for first := 0; first < puts; first += batch {
-		writes := make([]core.Write, 0, batch)
+		writes := make([]kvstore.Write, 0, batch)
 		for i := first; i < first+batch; i++ {
 			key := i
 			if key >= compressedKeys {
 				key = rng.IntN(compressedKeys)
 			}
-			writes = append(writes, core.Write{Key: compressedKey(key), Value: values[rng.IntN(len(values))]})
+			writes = append(writes, kvstore.Write{Key: compressedKey(key), Value: values[rng.IntN(len(values))]})
 		}
-		e.Commit(writes, core.NoSync, func(err error) { done <- err })
+		e.Commit(writes, kvstore.NoSync, func(err error) { done <- err })
 		if err := <-done; err != nil {
 			b.Fatal(err)
 		}

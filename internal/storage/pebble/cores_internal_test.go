@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
@@ -25,7 +25,7 @@ func BenchmarkParallelCompactions(b *testing.B) {
 			for i := 0; b.Loop(); i++ {
 				value := make([]byte, 1<<10)
 				_, _ = rng.Read(value[:len(value)/2]) // never fails
-				e.Commit([]core.Write{{Key: core.NewKey(value[:16]).Data(), Value: value}}, core.NoSync, func(error) {})
+				e.Commit([]kvstore.Write{{Key: kvstore.NewKey(value[:16]).Data(), Value: value}}, kvstore.NoSync, func(error) {})
 				if i%500 == 0 {
 					n := e.db.Metrics().Compact.NumInProgress
 					running += n

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -16,7 +16,7 @@ import (
 )
 
 // commit commits a batch and waits for its completion.
-func commit(e storage.Engine, d core.Durability, batch ...core.Write) error {
+func commit(e storage.Engine, d kvstore.Durability, batch ...kvstore.Write) error {
 	done := make(chan error, 1)
 	e.Commit(batch, d, func(err error) { done <- err })
 	return <-done
@@ -81,7 +81,7 @@ func manyWrites(t *testing.T, e storage.Engine) {
 		for j := range value {
 			value[j] = byte(i * j)
 		}
-		if err := commit(e, core.Sync, core.Write{Key: []byte{'k', byte(i)}, Value: value}); err != nil {
+		if err := commit(e, kvstore.Sync, kvstore.Write{Key: []byte{'k', byte(i)}, Value: value}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -118,10 +118,10 @@ func TestDamagedTable(t *testing.T) {
 	if !errors.Is(failure, storage.ErrFailed) {
 		t.Fatalf("reading a damaged table: %v, want ErrFailed", failure)
 	}
-	if err := commit(e, core.NoSync, core.Write{Key: []byte("k")}); !errors.Is(err, storage.ErrFailed) {
+	if err := commit(e, kvstore.NoSync, kvstore.Write{Key: []byte("k")}); !errors.Is(err, storage.ErrFailed) {
 		t.Errorf("commit after that: %v, want ErrFailed", err)
 	}
-	if _, err := e.Scan(nil, nil, core.Limit{}, nil); !errors.Is(err, storage.ErrFailed) {
+	if _, err := e.Scan(nil, nil, kvstore.Limit{}, nil); !errors.Is(err, storage.ErrFailed) {
 		t.Errorf("scan after that: %v, want ErrFailed", err)
 	}
 	if err := e.Close(); !errors.Is(err, storage.ErrFailed) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -111,7 +111,7 @@ func (o *Options) discardFrom(e *Engine, tables []string) error {
 	if err != nil {
 		return err
 	}
-	lost, err := o.Discard(e, core.Discarded{Lost: damaged, Each: x.each})
+	lost, err := o.Discard(e, kvstore.Discarded{Lost: damaged, Each: x.each})
 	if err != nil {
 		return o.leaveDamage(e, tables, err)
 	}
@@ -138,7 +138,7 @@ func (o *Options) leaveDamage(e *Engine, tables []string, reason error) error {
 
 // confirmDamage reads some tables again from the disk, and returns the keys that their damage affects. It returns an error if
 // a read fails without proving damage.
-func (o *Options) confirmDamage(ctx context.Context, db *pebble.DB, tables []string) (lost core.Lost, unproven error) {
+func (o *Options) confirmDamage(ctx context.Context, db *pebble.DB, tables []string) (lost kvstore.Lost, unproven error) {
 	used := usedKeys(db)
 	for i, name := range tables {
 		if used[name] == nil {

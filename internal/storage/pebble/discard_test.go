@@ -14,7 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -39,12 +39,12 @@ func layeredValue(layer byte, i int) []byte {
 }
 
 // discarding returns options whose Discard stores a mark, and adds the ranges to lost.
-func discarding(fs vfs.FS, lost *core.Lost) pebble.Options {
+func discarding(fs vfs.FS, lost *kvstore.Lost) pebble.Options {
 	o := options(fs, false)
 	o.MemTableBytes, o.MayLog = 4<<20, nil
-	o.Discard = func(e storage.Engine, damaged core.Discarded) (core.Lost, error) {
+	o.Discard = func(e storage.Engine, damaged kvstore.Discarded) (kvstore.Lost, error) {
 		*lost = lost.Join(damaged.Lost)
-		return damaged.Lost, storage.Commit(e, core.Sync, core.Write{Key: []byte("mark")})
+		return damaged.Lost, storage.Commit(e, kvstore.Sync, kvstore.Write{Key: []byte("mark")})
 	}
 	return o
 }
@@ -53,13 +53,13 @@ func discarding(fs vfs.FS, lost *core.Lost) pebble.Options {
 func twoLayers(t *testing.T) (disk *faultfs.Disk, table string) {
 	t.Helper()
 	disk = faultfs.NewDisk()
-	o := discarding(disk.FS(), new(core.Lost))
+	o := discarding(disk.FS(), new(kvstore.Lost))
 	for layer := range byte(3) { // each start writes the log of the previous one to a table
 		o.Create = layer == 0
 		e := mustOpen(t, o)
 		for i := 0; i < layeredKeys && layer < 2; i++ {
 			value := layeredValue(layer+1, i)
-			if err := commit(e, core.NoSync, core.Write{Key: layeredKey(i), Value: value, Delete: value == nil}); err != nil {
+			if err := commit(e, kvstore.NoSync, kvstore.Write{Key: layeredKey(i), Value: value, Delete: value == nil}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -120,18 +120,18 @@ func readAll(o pebble.Options) error {
 
 // checkLayers checks that the lost keys are missing, and that the others have their newest version. It returns the number
 // of the lost ones.
-func checkLayers(t *testing.T, e storage.Engine, lost core.Lost) (missing int) {
+func checkLayers(t *testing.T, e storage.Engine, lost kvstore.Lost) (missing int) {
 	t.Helper()
 	for i := range layeredKeys {
 		want := layeredValue(2, i)
 		if lost.Has(layeredKey(i)) {
 			want, missing = nil, missing+1
 		}
-		if got, err := e.Get(layeredKey(i)); !bytes.Equal(got, want) || err != nil && !errors.Is(err, core.ErrNotFound) {
+		if got, err := e.Get(layeredKey(i)); !bytes.Equal(got, want) || err != nil && !errors.Is(err, kvstore.ErrNotFound) {
 			t.Fatalf("key %d has %d bytes, want %d others: %v; lost are %q", i, len(got), len(want), err, lost)
 		}
 	}
-	if _, err := e.Scan(nil, nil, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(_, _ []byte) bool { return true }); err != nil {
+	if _, err := e.Scan(nil, nil, kvstore.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(_, _ []byte) bool { return true }); err != nil {
 		t.Fatal(err)
 	}
 	return missing
@@ -183,7 +183,7 @@ func TestDiscardDamage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				disk, table := twoLayers(t)
-				fs, lost := disk.FS(), core.Lost{}
+				fs, lost := disk.FS(), kvstore.Lost{}
 				flip(t, fs, table, c.offsets...)
 				o := discarding(fs, &lost)
 				if err := readAll(o); !errors.Is(err, storage.ErrReopen) {
@@ -210,14 +210,14 @@ func TestDiscardDamage(t *testing.T) {
 }
 
 // compactAway writes between the keys until compactions have removed a table.
-func compactAway(t *testing.T, fs vfs.FS, table string, lost core.Lost) {
+func compactAway(t *testing.T, fs vfs.FS, table string, lost kvstore.Lost) {
 	t.Helper()
 	e := mustOpen(t, options(fs, false))
 	for n := 0; slices.Contains(filesOf(t, fs, ".sst"), table); n++ {
 		if n == 5000 {
 			t.Fatalf("%s stays", table)
 		}
-		mustCommit(t, e, string(layeredKey(n*37%layeredKeys))+"+", layeredValue(1, n), core.NoSync)
+		mustCommit(t, e, string(layeredKey(n*37%layeredKeys))+"+", layeredValue(1, n), kvstore.NoSync)
 		time.Sleep(time.Millisecond)
 	}
 	checkLayers(t, e, lost)
@@ -230,7 +230,7 @@ func TestPowerCutWhileDiscarding(t *testing.T) {
 	long.Only(t)
 	disk, table := twoLayers(t)
 	flip(t, disk.FS(), table, 50_000, 300_000)
-	var lost core.Lost
+	var lost kvstore.Lost
 	if err := readAll(discarding(disk.FS(), &lost)); !errors.Is(err, storage.ErrReopen) {
 		t.Fatal(err)
 	}
@@ -246,7 +246,7 @@ func TestPowerCutWhileDiscarding(t *testing.T) {
 	mustClose(t, mustOpen(t, discarding(watched, &lost)))
 	close(cuts)
 	for cut := range cuts {
-		e, kept := openKeeping(t, discarding(cut.FS(), new(core.Lost)))
+		e, kept := openKeeping(t, discarding(cut.FS(), new(kvstore.Lost)))
 		checkKept(t, kept, 20)
 		if _, err := e.Get([]byte("mark")); err != nil || checkLayers(t, e, lost) == 0 {
 			t.Fatalf("the mark: %v", err)
@@ -258,7 +258,7 @@ func TestPowerCutWhileDiscarding(t *testing.T) {
 // TestReadErrors lets the disk refuse reads of a table during several starts. That proves no damage, and costs no key.
 func TestReadErrors(t *testing.T) {
 	disk, table := twoLayers(t)
-	var lost core.Lost
+	var lost kvstore.Lost
 	o := discarding(withBadSector(disk.FS(), table), &lost)
 	if err := readAll(o); !errors.Is(err, storage.ErrReopen) {
 		t.Fatal(err)
@@ -288,10 +288,10 @@ func TestExciseMeetsReadError(t *testing.T) {
 	disk, table := twoLayers(t)
 	older := filesOf(t, disk.FS(), ".sst")[0]
 	flip(t, disk.FS(), older, 180_000)
-	var lost core.Lost
+	var lost kvstore.Lost
 	o := discarding(disk.FS(), &lost)
 	e := mustOpen(t, o)
-	_, _ = e.Scan(nil, nil, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(_, _ []byte) bool { return true })
+	_, _ = e.Scan(nil, nil, kvstore.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(_, _ []byte) bool { return true })
 	if err := e.Close(); !errors.Is(err, storage.ErrReopen) {
 		t.Fatal(err)
 	}
@@ -317,7 +317,7 @@ func TestRefusedDiscard(t *testing.T) {
 		flip(t, disk.FS(), table, 180_000)
 		refusal, failures := errors.New("the only copy"), make(chan error, 1)
 		o := discarding(disk.FS(), nil)
-		o.Discard = func(storage.Engine, core.Discarded) (core.Lost, error) { return nil, refusal }
+		o.Discard = func(storage.Engine, kvstore.Discarded) (kvstore.Lost, error) { return nil, refusal }
 		o.ScrubInterval, o.OnFailure = scrubInterval, func(err error) { failures <- err }
 		e := mustOpen(t, o)
 		if err := <-failures; !errors.Is(err, storage.ErrReopen) || e.Close() == nil {

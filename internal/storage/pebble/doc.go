@@ -14,7 +14,7 @@
 //
 // # Ingests
 //
-// A batch with core.Bulk is written once, as a table of the last level (ingest.go). Through the log, a refill writes each byte
+// A batch with kvstore.Bulk is written once, as a table of the last level (ingest.go). Through the log, a refill writes each byte
 // four times.
 //
 // # New keys

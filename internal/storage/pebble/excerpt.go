@@ -9,13 +9,13 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // excerpt lists the tables that have some ranges of keys, and reads them without their damaged blocks. Pebble's own iterators
 // end at the first damage. The engine writes no range deletions, so the newest entry of a key decides alone.
 type excerpt struct {
-	Lost core.Lost
+	Lost kvstore.Lost
 	// Runs has the tables of level 0 one by one, and then the other levels. An earlier run has the newer entries.
 	Runs [][]tablePart
 
@@ -37,7 +37,7 @@ type entry struct {
 }
 
 // newExcerpt writes the memtables of a store to tables, and lists the tables with some keys.
-func newExcerpt(o Options, db *pebble.DB, lost core.Lost) (*excerpt, error) {
+func newExcerpt(o Options, db *pebble.DB, lost kvstore.Lost) (*excerpt, error) {
 	if err := db.Flush(); err != nil {
 		return nil, err
 	}
@@ -71,11 +71,11 @@ func (x *excerpt) tables() (names []string) {
 	return slices.Compact(names)
 }
 
-// each implements core.Discarded.Each.
+// each implements kvstore.Discarded.Each.
 func (x *excerpt) each(from, to []byte, f func(key, value []byte) error) error {
 	entries := slices.Values([]entry{})
 	for _, run := range x.Runs {
-		entries = merged(entries, x.entries(run, core.Lost{{From: from, To: to}}))
+		entries = merged(entries, x.entries(run, kvstore.Lost{{From: from, To: to}}))
 	}
 	var previous []byte
 	for e := range entries {
@@ -117,7 +117,7 @@ func merged(newer, older iter.Seq[entry]) iter.Seq[entry] {
 }
 
 // entries returns the readable entries that a run has for the wanted keys.
-func (x *excerpt) entries(run []tablePart, wanted core.Lost) iter.Seq[entry] {
+func (x *excerpt) entries(run []tablePart, wanted kvstore.Lost) iter.Seq[entry] {
 	return func(yield func(entry) bool) {
 		for _, part := range run {
 			for _, keys := range wanted.Within(part.From, part.To) {
@@ -130,7 +130,7 @@ func (x *excerpt) entries(run []tablePart, wanted core.Lost) iter.Seq[entry] {
 }
 
 // readTable yields the entries that the intact blocks of a table have in a range. A table without an intact index has none.
-func (x *excerpt) readTable(name string, keys core.KeyRange, yield func(entry) bool) (more bool) {
+func (x *excerpt) readTable(name string, keys kvstore.KeyRange, yield func(entry) bool) (more bool) {
 	ctx := context.Background()
 	f, err := x.o.openTable(x.o.FS.PathJoin(x.folder, name), &x.err)
 	if err != nil {
@@ -145,7 +145,7 @@ func (x *excerpt) readTable(name string, keys core.KeyRange, yield func(entry) b
 	blocks, _ := dataBlocks(ctx, r)
 	for _, b := range blocks {
 		end := keyAfter(b.limit)
-		for _, inBlock := range (core.Lost{keys}).Within(keys.From, end) {
+		for _, inBlock := range (kvstore.Lost{keys}).Within(keys.From, end) {
 			if !readEntries(r, inBlock, yield) {
 				return false
 			}
@@ -156,7 +156,7 @@ func (x *excerpt) readTable(name string, keys core.KeyRange, yield func(entry) b
 }
 
 // readEntries yields the entries of a range, up to the first error.
-func readEntries(r *sstable.Reader, keys core.KeyRange, yield func(entry) bool) (more bool) {
+func readEntries(r *sstable.Reader, keys kvstore.KeyRange, yield func(entry) bool) (more bool) {
 	it, err := r.NewIter(sstable.NoTransforms, keys.From, keys.To, sstable.AssertNoBlobHandles)
 	if err != nil {
 		return true

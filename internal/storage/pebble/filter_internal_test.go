@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
@@ -25,7 +25,7 @@ func TestFiltersOfLevels(t *testing.T) {
 	const keys = 512 // fit into the first memtable
 	for range 2 {    // create two overlapping tables, so that neither can move to the next level unchanged
 		for i := range keys {
-			e.Commit([]core.Write{{Key: fmt.Appendf(nil, "key-%04d", i), Value: make([]byte, 100)}}, core.NoSync, func(error) {})
+			e.Commit([]kvstore.Write{{Key: fmt.Appendf(nil, "key-%04d", i), Value: make([]byte, 100)}}, kvstore.NoSync, func(error) {})
 		}
 		if err := e.db.Flush(); err != nil {
 			t.Fatal(err)
@@ -68,7 +68,7 @@ func readMissing(t *testing.T, e *Engine, keys int64) (hits, misses int64) {
 	t.Helper()
 	before := e.db.Metrics().Filter
 	for i := range keys {
-		if _, err := e.Get(fmt.Appendf(nil, "key-%04d-", i)); !errors.Is(err, core.ErrNotFound) {
+		if _, err := e.Get(fmt.Appendf(nil, "key-%04d-", i)); !errors.Is(err, kvstore.ErrNotFound) {
 			t.Fatalf("get: %v", err)
 		}
 	}

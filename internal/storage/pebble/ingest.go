@@ -19,7 +19,7 @@ import (
 	pebblefs "github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/storage/writeback"
@@ -34,7 +34,7 @@ const (
 	allParts = maxWorkers
 )
 
-// ingester writes each batch with core.Bulk as one table of the last level, without the log and without compactions.
+// ingester writes each batch with kvstore.Bulk as one table of the last level, without the log and without compactions.
 //
 // A table can only go there if no level above has keys of its range. So it also gets the pairs that the store has in
 // this range, and pebble removes these from all levels in the same step. Nobody may use the range meanwhile.
@@ -105,9 +105,9 @@ func (g *ingester) changeRunning(change func([]*ingest) []*ingest) {
 }
 
 // begin starts to ingest a batch.
-func (g *ingester) begin(batch []core.Write, done func(error)) {
+func (g *ingester) begin(batch []kvstore.Write, done func(error)) {
 	batch = slices.Clone(batch)
-	slices.SortFunc(batch, func(a, b core.Write) int { return bytes.Compare(a.Key, b.Key) }) // encryption may change the order
+	slices.SortFunc(batch, func(a, b kvstore.Write) int { return bytes.Compare(a.Key, b.Key) }) // encryption may change the order
 	first, end := batch[0].Key, keyAfter(batch[len(batch)-1].Key)
 	g.awaitRange(first, end)
 	i := &ingest{pebble.KeyRange{Start: toPebbleKey(first), End: toPebbleKey(end)}, make(chan struct{})}
@@ -127,7 +127,7 @@ func (g *ingester) begin(batch []core.Write, done func(error)) {
 }
 
 // ingest replaces a range of the store by a table with its pairs and those of a sorted batch.
-func (g *ingester) ingest(batch []core.Write, span pebble.KeyRange) error {
+func (g *ingester) ingest(batch []kvstore.Write, span pebble.KeyRange) error {
 	if err := g.settle(batch, span); err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func (g *ingester) ingest(batch []core.Write, span pebble.KeyRange) error {
 }
 
 // settle makes all commits durable, and takes the keys of a batch out of the log, where they would hide the ingested values.
-func (g *ingester) settle(batch []core.Write, span pebble.KeyRange) error {
+func (g *ingester) settle(batch []kvstore.Write, span pebble.KeyRange) error {
 	for i := range batch {
 		if _, isLogged := g.log.Get(batch[i].Key); isLogged {
 			return g.log.Settle(fromPebbleKey(span.Start), fromPebbleKey(span.End))
@@ -205,7 +205,7 @@ func (g *ingester) install(add func() error) error {
 }
 
 // fill writes a sorted batch to a table, and the other pairs that the store has in its range.
-func (g *ingester) fill(table *sstable.Writer, batch []core.Write, span pebble.KeyRange) (err error) {
+func (g *ingester) fill(table *sstable.Writer, batch []kvstore.Write, span pebble.KeyRange) (err error) {
 	stored, err := g.db.NewIter(&pebble.IterOptions{LowerBound: span.Start, UpperBound: span.End})
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -23,7 +23,7 @@ import (
 // pairsOf returns all pairs of an engine.
 func pairsOf(e storage.Engine) (map[string]string, error) {
 	pairs := map[string]string{}
-	_, err := e.Scan(nil, nil, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(k, v []byte) bool {
+	_, err := e.Scan(nil, nil, kvstore.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(k, v []byte) bool {
 		pairs[string(k)] = string(v)
 		return true
 	})
@@ -39,7 +39,7 @@ type ingestScript struct {
 }
 
 // commit commits a batch, and waits for it only if it is synced.
-func (s *ingestScript) commit(e storage.Engine, d core.Durability, batch []core.Write) error {
+func (s *ingestScript) commit(e storage.Engine, d kvstore.Durability, batch []kvstore.Write) error {
 	s.mu.Lock()
 	state := maps.Clone(s.states[len(s.states)-1])
 	for _, w := range batch {
@@ -54,11 +54,11 @@ func (s *ingestScript) commit(e storage.Engine, d core.Durability, batch []core.
 	e.Commit(batch, d, func(err error) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if done <- err; err == nil && d != core.NoSync {
+		if done <- err; err == nil && d != kvstore.NoSync {
 			s.acknowledged = max(s.acknowledged, number)
 		}
 	})
-	if d == core.Sync {
+	if d == kvstore.Sync {
 		return <-done
 	}
 	return nil
@@ -68,15 +68,15 @@ func (s *ingestScript) run(e storage.Engine, rng *rand.Rand) error {
 	key := func(n int) []byte { return fmt.Appendf(nil, "d%03d", n) }
 	for round := range 6 {
 		value := bytes.Repeat([]byte{byte('a' + round)}, 700)
-		batch := []core.Write{{Key: []byte("outside"), Value: value}, {Key: key(50), Value: value}}
+		batch := []kvstore.Write{{Key: []byte("outside"), Value: value}, {Key: key(50), Value: value}}
 		for range 12 {
-			batch = append(batch, core.Write{Key: key(rng.IntN(100)), Value: value, Delete: rng.IntN(3) == 0})
+			batch = append(batch, kvstore.Write{Key: key(rng.IntN(100)), Value: value, Delete: rng.IntN(3) == 0})
 		}
-		var bulk []core.Write
+		var bulk []kvstore.Write
 		for _, n := range append(rng.Perm(49)[:8], 51+round, 99) {
-			bulk = append(bulk, core.Write{Key: key(n), Value: bytes.ToUpper(value)})
+			bulk = append(bulk, kvstore.Write{Key: key(n), Value: bytes.ToUpper(value)})
 		}
-		if err := errors.Join(s.commit(e, core.Durability(round%2), batch), s.commit(e, core.Bulk, bulk)); err != nil {
+		if err := errors.Join(s.commit(e, kvstore.Durability(round%2), batch), s.commit(e, kvstore.Bulk, bulk)); err != nil {
 			return err
 		}
 	}
@@ -199,13 +199,13 @@ func TestIngestHoldsOnlyItsRange(t *testing.T) {
 	}), true))
 	open.Store(true)
 	ingested, read := make(chan error, 1), make(chan string, 1)
-	e.Commit([]core.Write{{Key: []byte("b"), Value: []byte("1")}, {Key: []byte("d"), Value: []byte("2")}}, core.Bulk, func(err error) { ingested <- err })
+	e.Commit([]kvstore.Write{{Key: []byte("b"), Value: []byte("1")}, {Key: []byte("d"), Value: []byte("2")}}, kvstore.Bulk, func(err error) { ingested <- err })
 	go func() {
 		value, err := e.Get([]byte("d"))
 		read <- fmt.Sprint(string(value), " ", err)
 	}()
-	err := storage.Commit(e, core.Sync, core.Write{Key: []byte("a")}, core.Write{Key: []byte("d0")})
-	_, scanErr := e.Scan(nil, []byte("b"), core.Limit{}, func(_, _ []byte) bool { return true })
+	err := storage.Commit(e, kvstore.Sync, kvstore.Write{Key: []byte("a")}, kvstore.Write{Key: []byte("d0")})
+	_, scanErr := e.Scan(nil, []byte("b"), kvstore.Limit{}, func(_, _ []byte) bool { return true })
 	close(goOn)
 	if got := <-read; got != "2 <nil>" {
 		t.Errorf("a get in the range returns %s; want 2", got)
@@ -226,15 +226,15 @@ func TestIngestKeepsWhatIsWrittenBackMeanwhile(t *testing.T) {
 	}()
 	for round := range 100 {
 		logged := fmt.Sprintf("d%03d-0500-logged", round)
-		mustCommit(t, e, logged, []byte("v"), core.Sync)
-		var bulk []core.Write
+		mustCommit(t, e, logged, []byte("v"), kvstore.Sync)
+		var bulk []kvstore.Write
 		for i := range 2000 {
-			bulk = append(bulk, core.Write{Key: fmt.Appendf(nil, "d%03d-%04d", round, i), Value: []byte("v")})
+			bulk = append(bulk, kvstore.Write{Key: fmt.Appendf(nil, "d%03d-%04d", round, i), Value: []byte("v")})
 		}
 		ingested := make(chan error, 1)
-		e.Commit(bulk, core.Bulk, func(err error) { ingested <- err })
+		e.Commit(bulk, kvstore.Bulk, func(err error) { ingested <- err })
 		for range 2 { // each fills a segment
-			mustCommit(t, e, "outside", make([]byte, smallMemTable), core.Sync)
+			mustCommit(t, e, "outside", make([]byte, smallMemTable), kvstore.Sync)
 		}
 		if err := <-ingested; err != nil {
 			t.Fatal(err)
@@ -248,15 +248,15 @@ func TestIngestKeepsWhatIsWrittenBackMeanwhile(t *testing.T) {
 func TestIngestWritesBackOnlyForItsOwnKeys(t *testing.T) {
 	e := mustOpen(t, options(faultfs.NewDisk().FS(), true))
 	for _, key := range []string{"y", "z", "y", "b"} { // the log begins meanwhile
-		mustCommit(t, e, key, []byte("logged"), core.Sync)
+		mustCommit(t, e, key, []byte("logged"), kvstore.Sync)
 	}
 	before := e.Stats().Flushes
 	ingested := make(chan error, 1)
-	e.Commit([]core.Write{{Key: []byte("a"), Value: []byte("v")}, {Key: []byte("c"), Value: []byte("v")}}, core.Bulk, func(err error) { ingested <- err })
+	e.Commit([]kvstore.Write{{Key: []byte("a"), Value: []byte("v")}, {Key: []byte("c"), Value: []byte("v")}}, kvstore.Bulk, func(err error) { ingested <- err })
 	if err := <-ingested; err != nil || e.Stats().Flushes != before {
 		t.Errorf("an ingest around a logged key causes %d write-backs: %v", e.Stats().Flushes-before, err)
 	}
-	mustCommit(t, e, "b", []byte("ingested"), core.Bulk)
+	mustCommit(t, e, "b", []byte("ingested"), kvstore.Bulk)
 	pairs, err := pairsOf(e)
 	if err := errors.Join(err, e.Close()); err != nil || pairs["b"] != "ingested" {
 		t.Errorf("the store has %v: %v", pairs, err)

@@ -14,7 +14,7 @@ import (
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -106,14 +106,14 @@ func (k keptTables) report() error {
 	if err = cmp.Or(err, k.o.FS.RemoveAll(k.path(unfinishedFolder))); err != nil || len(all) == 0 {
 		return err
 	}
-	kept := &storage.Kept{Discarded: core.Discarded{Each: k.each}, Folder: k.path(keptFolder), Remove: k.remove, SetAside: k.setAside}
+	kept := &storage.Kept{Discarded: kvstore.Discarded{Each: k.each}, Folder: k.path(keptFolder), Remove: k.remove, SetAside: k.setAside}
 	for _, x := range all {
 		kept.Lost = kept.Lost.Join(x.Lost)
 	}
 	return k.o.OnKept(kept)
 }
 
-// each implements core.Discarded.Each.
+// each implements kvstore.Discarded.Each.
 func (k keptTables) each(from, to []byte, f func(key, value []byte) error) error {
 	all, err := k.load()
 	for _, x := range all {

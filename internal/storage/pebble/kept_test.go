@@ -11,7 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -76,7 +76,7 @@ func TestKeptTables(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			disk, table := twoLayers(t)
 			c.harm(t, disk.FS(), table)
-			var lost core.Lost
+			var lost kvstore.Lost
 			o := discarding(disk.FS(), &lost)
 			if err := readAll(o); !errors.Is(err, storage.ErrReopen) || !strings.Contains(err.Error(), table) {
 				t.Fatalf("reading the damage: %v", err)
@@ -99,7 +99,7 @@ func TestKeptTables(t *testing.T) {
 // TestSalvageOfBadSector checks that only an operator can give up blocks whose reads fail.
 func TestSalvageOfBadSector(t *testing.T) {
 	disk, table := twoLayers(t)
-	var lost core.Lost
+	var lost kvstore.Lost
 	o := discarding(withBadSector(disk.FS(), table), &lost)
 	o.Salvage = func(_, _ int) error { return nil }
 	e, kept := openKeeping(t, o)

@@ -10,7 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -58,14 +58,14 @@ func newKeyFilter(db *pebble.DB, o Options) *keyFilter {
 }
 
 // isFiltered reports whether a key is in one of the filteredRanges.
-func isFiltered(key []byte) bool { return core.IsDataKey(key) || core.IsGuardedKey(key) }
+func isFiltered(key []byte) bool { return kvstore.IsDataKey(key) || kvstore.IsGuardedKey(key) }
 
 // filteredRanges returns the ranges of the keys that a filter has.
-func filteredRanges() []core.KeyRange {
-	var data, guarded core.KeyRange
-	data.From, data.To = core.AllData()
-	guarded.From, guarded.To = core.GuardedRange(0, math.MaxUint64)
-	return []core.KeyRange{data, guarded}
+func filteredRanges() []kvstore.KeyRange {
+	var data, guarded kvstore.KeyRange
+	data.From, data.To = kvstore.AllData()
+	guarded.From, guarded.To = kvstore.GuardedRange(0, math.MaxUint64)
+	return []kvstore.KeyRange{data, guarded}
 }
 
 // bitsOf returns the word of a key, and its four bits there.
@@ -81,7 +81,7 @@ func (s *keySet) add(key []byte) {
 }
 
 // addBatch adds the keys that a batch stores. s may be nil.
-func (s *keySet) addBatch(batch iter.Seq[core.Write]) {
+func (s *keySet) addBatch(batch iter.Seq[kvstore.Write]) {
 	if s == nil {
 		return
 	}
@@ -94,7 +94,7 @@ func (s *keySet) addBatch(batch iter.Seq[core.Write]) {
 
 // addDuring adds the keys of a batch, and calls write, which makes the batch visible. A scan that begins meanwhile may miss the
 // batch, so the set of that scan gets the keys too.
-func (f *keyFilter) addDuring(batch iter.Seq[core.Write], write func()) {
+func (f *keyFilter) addDuring(batch iter.Seq[kvstore.Write], write func()) {
 	before := f.current.Load()
 	before.addBatch(batch)
 	write()
@@ -167,7 +167,7 @@ func (f *keyFilter) scan(ctx context.Context, s *keySet) bool {
 			if err != nil {
 				return false
 			}
-			if from, err = scanWithin(core.Limit{Keys: math.MaxInt, Bytes: scanStepBytes}, stored, nil, add); err != nil || free < 0 {
+			if from, err = scanWithin(kvstore.Limit{Keys: math.MaxInt, Bytes: scanStepBytes}, stored, nil, add); err != nil || free < 0 {
 				return false
 			}
 		}

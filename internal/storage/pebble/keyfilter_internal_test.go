@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
@@ -69,19 +69,19 @@ func (f *filtered) scan() (ran bool) {
 	return ran
 }
 
-func recordsOf(name string, keys, valueBytes int) (batch []core.Write) {
+func recordsOf(name string, keys, valueBytes int) (batch []kvstore.Write) {
 	for i := range keys {
-		key := core.NewKey(fmt.Append(nil, name, i))
+		key := kvstore.NewKey(fmt.Append(nil, name, i))
 		storeKey := key.Data()
 		if i%2 == 1 {
-			storeKey = core.NewGuardedKey(1, key).Data()
+			storeKey = kvstore.NewGuardedKey(1, key).Data()
 		}
-		batch = append(batch, core.Write{Key: storeKey, Value: make([]byte, valueBytes)})
+		batch = append(batch, kvstore.Write{Key: storeKey, Value: make([]byte, valueBytes)})
 	}
 	return batch
 }
 
-func (f *filtered) store(batch []core.Write, d core.Durability) []core.Write {
+func (f *filtered) store(batch []kvstore.Write, d kvstore.Durability) []kvstore.Write {
 	done := make(chan error, 1)
 	f.Commit(batch, d, func(err error) { done <- err })
 	if err := <-done; err != nil {
@@ -91,7 +91,7 @@ func (f *filtered) store(batch []core.Write, d core.Durability) []core.Write {
 }
 
 // get reads the keys of a batch, and returns how many needed a lookup that found nothing.
-func (f *filtered) get(batch []core.Write, want error) (misses uint64) {
+func (f *filtered) get(batch []kvstore.Write, want error) (misses uint64) {
 	f.t.Helper()
 	before := f.filter.misses.Load()
 	for _, w := range batch {
@@ -104,7 +104,7 @@ func (f *filtered) get(batch []core.Write, want error) (misses uint64) {
 
 func (f *filtered) getMissing() (misses uint64) {
 	f.t.Helper()
-	return f.get(recordsOf("missing", minMisses, 0), core.ErrNotFound)
+	return f.get(recordsOf("missing", minMisses, 0), kvstore.ErrNotFound)
 }
 
 func (f *filtered) wantFewLookups() {
@@ -117,12 +117,12 @@ func (f *filtered) wantFewLookups() {
 // Commits and ingests come before the scan, between its steps, and after it.
 func TestKeyFilterHasAllKeys(t *testing.T) {
 	testFiltered(t, func(f *filtered) {
-		all := f.store(append(recordsOf("old", 300, scanStepBytes/100), core.Write{Key: core.NewKey([]byte("k")).Hint(), Value: []byte("v")}), core.NoSync)
+		all := f.store(append(recordsOf("old", 300, scanStepBytes/100), kvstore.Write{Key: kvstore.NewKey([]byte("k")).Hint(), Value: []byte("v")}), kvstore.NoSync)
 		f.getMissing()
 		steps := 0
 		for ; f.step(); steps++ {
-			all = append(all, f.store(recordsOf(fmt.Sprint(steps, "committed"), 50, 1), core.Sync)...)
-			all = append(all, f.store(recordsOf(fmt.Sprint(steps, "ingested"), 50, 1), core.Bulk)...)
+			all = append(all, f.store(recordsOf(fmt.Sprint(steps, "committed"), 50, 1), kvstore.Sync)...)
+			all = append(all, f.store(recordsOf(fmt.Sprint(steps, "ingested"), 50, 1), kvstore.Bulk)...)
 			f.get(all, nil)
 		}
 		if steps < 3 {
@@ -138,7 +138,7 @@ func TestKeyFilterIsBuiltDuringACommit(t *testing.T) {
 		f.filter.addDuring(slices.Values(batch), func() {
 			f.getMissing()
 			f.scan()
-			if _, err := f.apply(batch, core.NoSync); err != nil {
+			if _, err := f.apply(batch, kvstore.NoSync); err != nil {
 				f.t.Fatal(err)
 			}
 		})
@@ -151,11 +151,11 @@ func TestKeyFilterDropsRemovedKeys(t *testing.T) {
 	testFiltered(t, func(f *filtered) {
 		f.getMissing()
 		f.scan()
-		removed := f.store(recordsOf("missing", minMisses, 1), core.NoSync)
+		removed := f.store(recordsOf("missing", minMisses, 1), kvstore.NoSync)
 		for i := range removed {
-			removed[i] = core.Write{Key: removed[i].Key, Delete: true}
+			removed[i] = kvstore.Write{Key: removed[i].Key, Delete: true}
 		}
-		f.store(removed, core.NoSync)
+		f.store(removed, kvstore.NoSync)
 		f.getMissing()
 		f.scan()
 		f.wantFewLookups()
@@ -164,7 +164,7 @@ func TestKeyFilterDropsRemovedKeys(t *testing.T) {
 
 func TestKeysThatDoNotFitNeedNoFilter(t *testing.T) {
 	testFiltered(t, func(f *filtered) {
-		all := f.store(recordsOf("old", filteredKeys+1, 1), core.NoSync)
+		all := f.store(recordsOf("old", filteredKeys+1, 1), kvstore.NoSync)
 		f.getMissing()
 		if !f.scan() || f.filter.current.Load() != nil {
 			f.t.Error("want a scan that leaves no filter")

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/writeback"
 )
@@ -77,7 +77,7 @@ func (e *Engine) openLog(o Options, found *writeback.Found, cache *pebble.Cache)
 }
 
 // replay applies the writes of a segment as one batch.
-func (e *Engine) replay(writes iter.Seq[core.Write], size int) error {
+func (e *Engine) replay(writes iter.Seq[kvstore.Write], size int) error {
 	b := e.db.NewBatchWithSize(size)
 	for w := range writes {
 		if err := addWrite(b, w); err != nil {
@@ -101,12 +101,12 @@ func (e *Engine) beginDirectCommit() bool {
 func (e *Engine) endDirectCommits() error {
 	e.direct.Close()
 	done := make(chan error, 1)
-	e.commitDirectly(nil, core.Sync, func(err error) { done <- err })
+	e.commitDirectly(nil, kvstore.Sync, func(err error) { done <- err })
 	return <-done
 }
 
 // writeBack ingests sorted writes. Pebble puts them into level 0, unless they overlap nothing there.
-func (e *Engine) writeBack(pieces []iter.Seq[core.Write]) error {
+func (e *Engine) writeBack(pieces []iter.Seq[kvstore.Write]) error {
 	g := e.ingester
 	e.countLogStalls(storage.StallMemory)
 	e.splitter.update(e.db.Metrics().DiskSpaceUsage())
@@ -131,8 +131,8 @@ func (e *Engine) writeBack(pieces []iter.Seq[core.Write]) error {
 func hasSpaceInLevel0(m *pebble.Metrics) bool { return m.Levels[0].Sublevels < l0StopTables }
 
 // joined yields the writes of all pieces.
-func joined(pieces []iter.Seq[core.Write]) iter.Seq[core.Write] {
-	return func(yield func(core.Write) bool) {
+func joined(pieces []iter.Seq[kvstore.Write]) iter.Seq[kvstore.Write] {
+	return func(yield func(kvstore.Write) bool) {
 		for _, piece := range pieces {
 			for w := range piece {
 				if !yield(w) {
@@ -144,7 +144,7 @@ func joined(pieces []iter.Seq[core.Write]) iter.Seq[core.Write] {
 }
 
 // writePieces calls writeTables for all pieces in parallel.
-func (g *ingester) writePieces(pieces []iter.Seq[core.Write], split *splitter) ([]string, error) {
+func (g *ingester) writePieces(pieces []iter.Seq[kvstore.Write], split *splitter) ([]string, error) {
 	paths := make([][]string, len(pieces))
 	var writers errgroup.Group
 	for i, piece := range pieces {
@@ -158,7 +158,7 @@ func (g *ingester) writePieces(pieces []iter.Seq[core.Write], split *splitter) (
 }
 
 // writeTables writes sorted writes to new tables for level 0.
-func (g *ingester) writeTables(writes iter.Seq[core.Write], split *splitter) (paths []string, err error) {
+func (g *ingester) writeTables(writes iter.Seq[kvstore.Write], split *splitter) (paths []string, err error) {
 	var table *sstable.Writer
 	size := 0
 	var end []byte // of the table; nil: only its size ends it

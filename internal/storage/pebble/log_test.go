@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
@@ -33,7 +33,9 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func pair(key, value string) core.Write { return core.Write{Key: []byte(key), Value: []byte(value)} }
+func pair(key, value string) kvstore.Write {
+	return kvstore.Write{Key: []byte(key), Value: []byte(value)}
+}
 
 func mustHave(t *testing.T, e storage.Engine, want map[string]string) {
 	t.Helper()
@@ -58,7 +60,7 @@ func TestLogMarksDirectory(t *testing.T) {
 	must(t, err)
 	defer mustClose(t, e)
 	for _, want := range []bool{false, true} {
-		if must(t, commit(e, core.Sync, pair("a", "1"))); isMarked() != want {
+		if must(t, commit(e, kvstore.Sync, pair("a", "1"))); isMarked() != want {
 			t.Errorf("marked is %v, want %v", !want, want)
 		}
 	}
@@ -68,7 +70,7 @@ func TestSetAsideKeepsLog(t *testing.T) {
 	o := storage.Options{Engine: pebble.Name, Dir: "data", Node: "n1", FS: faultfs.NewDisk().FS(), MayLog: logAfter(0)}
 	e, _, err := storage.Open(o, pebble.Driver())
 	must(t, err)
-	must(t, errors.Join(commit(e, core.NoSync, pair("a", "1")), commit(e, core.NoSync, pair("b", "2")), e.Close()))
+	must(t, errors.Join(commit(e, kvstore.NoSync, pair("a", "1")), commit(e, kvstore.NoSync, pair("b", "2")), e.Close()))
 	folder, err := storage.SetAside(o, pebble.Driver())
 	must(t, err)
 	e, _, err = storage.Open(o, pebble.Driver())
@@ -84,11 +86,11 @@ func TestSetAsideKeepsLog(t *testing.T) {
 // A write of a discarded key that only the log has is kept like those in tables, and no later start brings it back.
 func TestDiscardWithLog(t *testing.T) {
 	disk, table := twoLayers(t)
-	var lost core.Lost
+	var lost kvstore.Lost
 	o := discarding(disk.FS(), &lost)
 	o.MayLog = logAfter(0)
 	e := mustOpen(t, o)
-	must(t, errors.Join(commit(e, core.Sync, pair("k0001", "discarded"), pair("other", "stays")), e.Close()))
+	must(t, errors.Join(commit(e, kvstore.Sync, pair("k0001", "discarded"), pair("other", "stays")), e.Close()))
 	flip(t, o.FS, table, 10)
 	write(t, o.FS, strings.TrimSuffix(table, ".sst")+".damaged", nil)
 	for range 2 {
@@ -111,7 +113,7 @@ func TestAcceptLostEndOfLog(t *testing.T) {
 	o := options(faultfs.NewDisk().FS(), true)
 	o.MayLog = logAfter(0)
 	e := mustOpen(t, o)
-	must(t, errors.Join(commit(e, core.Sync, pair("a", "1")), commit(e, core.Sync, pair("b", "lost")), commit(e, core.Sync, pair("c", "3")), e.Close()))
+	must(t, errors.Join(commit(e, kvstore.Sync, pair("a", "1")), commit(e, kvstore.Sync, pair("b", "lost")), commit(e, kvstore.Sync, pair("c", "3")), e.Close()))
 	content := read(t, o.FS, "data/0.wal")
 	flip(t, o.FS, "data/0.wal", strings.Index(string(content), "lost"))
 	o.Create = false
@@ -143,10 +145,10 @@ func TestCommitsWaitForWriteBack(t *testing.T) {
 		e, large := mustOpen(t, o), strings.Repeat("x", smallMemTable)
 		defer mustClose(t, e)
 		open.Store(true)
-		must(t, commit(e, core.Sync, pair("a", large), pair("b", "old"), pair("c", "old")))
-		must(t, commit(e, core.Sync, pair("b", large), core.Write{Key: []byte("c"), Delete: true}))
+		must(t, commit(e, kvstore.Sync, pair("a", large), pair("b", "old"), pair("c", "old")))
+		must(t, commit(e, kvstore.Sync, pair("b", large), kvstore.Write{Key: []byte("c"), Delete: true}))
 		third := make(chan error, 1)
-		go func() { third <- commit(e, core.Sync, pair("d", "new")) }()
+		go func() { third <- commit(e, kvstore.Sync, pair("d", "new")) }()
 		synctest.Wait()
 		mustHave(t, e, map[string]string{"a": large, "b": large})
 		if stalls := e.Stats().StallsBy[storage.StallMemory].Count; len(third) > 0 || stalls != 1 {
@@ -167,15 +169,15 @@ func TestLogOfGrowingValue(t *testing.T) {
 	defer mustClose(t, e)
 	const size, steps = 100 << 10, 50
 	value := make([]byte, size, 2*size)
-	grow := func() core.Write {
+	grow := func() kvstore.Write {
 		kept := len(value)
 		value = fmt.Append(value, kept)
-		return core.Write{Key: []byte("a"), Value: value, Kept: kept}
+		return kvstore.Write{Key: []byte("a"), Value: value, Kept: kept}
 	}
 	for round := range 3 {
 		before := e.Stats().LogBytes
 		for range steps {
-			must(t, commit(e, core.Sync, grow(), grow()))
+			must(t, commit(e, kvstore.Sync, grow(), grow()))
 		}
 		if logged := e.Stats().LogBytes - before; logged > 2*size {
 			t.Errorf("round %d has logged %d bytes for a value of %d", round, logged, size)
@@ -186,9 +188,9 @@ func TestLogOfGrowingValue(t *testing.T) {
 		mustHave(t, recovered, map[string]string{"a": string(value)})
 		mustClose(t, recovered)
 		if round == 0 { // the previous value has the same length, but other bytes
-			must(t, commit(e, core.Sync, pair("a", strings.Repeat("x", len(value)))))
+			must(t, commit(e, kvstore.Sync, pair("a", strings.Repeat("x", len(value)))))
 		} else { // an ingest writes the segment back
-			must(t, commit(e, core.Bulk, pair("a", string(value))))
+			must(t, commit(e, kvstore.Bulk, pair("a", string(value))))
 		}
 	}
 }
@@ -220,15 +222,15 @@ func TestPowerCutDuringParallelWriteBack(t *testing.T) {
 		return nil
 	}), true)
 
-	var batch []core.Write
+	var batch []kvstore.Write
 	want := map[string]string{}
 	for key := range strings.SplitSeq("abcdefgh", "") {
 		want[key] = strings.Repeat(key, smallMemTable/8)
 		batch = append(batch, pair(key, want[key]))
 	}
-	must(t, commit(e, core.Sync, batch...))
+	must(t, commit(e, kvstore.Sync, batch...))
 	cutting.Store(true)
-	must(t, commit(e, core.Sync, batch[0])) // seals the full segment
+	must(t, commit(e, kvstore.Sync, batch[0])) // seals the full segment
 	mustClose(t, e)
 
 	if len(tables) != 4 {

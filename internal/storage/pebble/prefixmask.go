@@ -9,11 +9,11 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Keys are stored in the order of their hashes, so the keys with a prefix are spread over the whole store. Each block and each table
-// therefore has a mask of its keys' prefixes and databases, as a block property, and a scan with a core.KeyFilter skips the others.
+// therefore has a mask of its keys' prefixes and databases, as a block property, and a scan with a kvstore.KeyFilter skips the others.
 //
 // Deletes count too, so a scan sees all versions of a matching key. Tables of older releases have no masks, and are read whole until a
 // compaction rewrites them. Older releases ignore the masks.
@@ -87,10 +87,10 @@ func (*maskCollector) Name() string { return maskName }
 
 func (c *maskCollector) AddPointKey(key pebble.InternalKey, _ []byte) error {
 	switch k := key.UserKey; {
-	case core.IsGuardedKey(k):
-		c.block.add(core.GuardedKeyAt(k).Database(), k[core.HeaderLen(k):])
-	case core.IsDataKey(k), core.IsHintKey(k):
-		c.block.add(0, k[core.HeaderLen(k):])
+	case kvstore.IsGuardedKey(k):
+		c.block.add(kvstore.GuardedKeyAt(k).Database(), k[kvstore.HeaderLen(k):])
+	case kvstore.IsDataKey(k), kvstore.IsHintKey(k):
+		c.block.add(0, k[kvstore.HeaderLen(k):])
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (*maskCollector) AddCollectedWithSuffixReplacement(_, _, _ []byte) error {
 type maskFilter struct{ wanted prefixMask }
 
 // blockFilters returns the PointKeyFilters for a scan.
-func blockFilters(only core.KeyFilter) []pebble.BlockPropertyFilter {
+func blockFilters(only kvstore.KeyFilter) []pebble.BlockPropertyFilter {
 	var f maskFilter
 	f.wanted.add(only.Database, []byte(only.Prefix))
 	if f.wanted == (prefixMask{}) {

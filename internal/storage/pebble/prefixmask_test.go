@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
@@ -13,12 +13,12 @@ import (
 func TestFilteredScanSkipsOtherKeys(t *testing.T) {
 	const sessions = 3000
 	for name, test := range map[string]struct {
-		only  core.KeyFilter
+		only  kvstore.KeyFilter
 		keyOf func(prefix string, i int) []byte
 	}{
-		"prefix": {core.KeyFilter{Prefix: "menu::"}, func(prefix string, i int) []byte { return core.NewKey(prefix + strconv.Itoa(i)).Data() }},
-		"database": {core.KeyFilter{Database: 15}, func(prefix string, i int) []byte {
-			return core.NewGuardedKey(map[string]uint8{"menu::": 15, "session:": 2}[prefix], core.NewKey(strconv.Itoa(i))).Data()
+		"prefix": {kvstore.KeyFilter{Prefix: "menu::"}, func(prefix string, i int) []byte { return kvstore.NewKey(prefix + strconv.Itoa(i)).Data() }},
+		"database": {kvstore.KeyFilter{Database: 15}, func(prefix string, i int) []byte {
+			return kvstore.NewGuardedKey(map[string]uint8{"menu::": 15, "session:": 2}[prefix], kvstore.NewKey(strconv.Itoa(i))).Data()
 		}},
 	} {
 		o := options(faultfs.NewDisk().FS(), true)
@@ -26,22 +26,22 @@ func TestFilteredScanSkipsOtherKeys(t *testing.T) {
 		e := mustOpen(t, o)
 		want := map[string]string{}
 		for i := range sessions {
-			batch := []core.Write{{Key: test.keyOf("session:", i), Value: make([]byte, 1000)}}
+			batch := []kvstore.Write{{Key: test.keyOf("session:", i), Value: make([]byte, 1000)}}
 			if i%100 == 99 {
-				w := core.Write{Key: test.keyOf("menu::", i/100%10), Delete: i/100%4 == 0}
+				w := kvstore.Write{Key: test.keyOf("menu::", i/100%10), Delete: i/100%4 == 0}
 				if delete(want, string(w.Key)); !w.Delete {
 					w.Value = []byte(strconv.Itoa(i))
 					want[string(w.Key)] = string(w.Value)
 				}
 				batch = append(batch, w)
 			}
-			must(t, commit(e, core.NoSync, batch...))
+			must(t, commit(e, kvstore.NoSync, batch...))
 		}
 		got := map[string]string{}
 		passed := 0
 		for from := []byte{1}; from != nil; {
 			var err error
-			from, err = e.Scan(from, nil, core.Limit{Keys: 20, Bytes: 1 << 20, Only: test.only}, func(key, value []byte) bool {
+			from, err = e.Scan(from, nil, kvstore.Limit{Keys: 20, Bytes: 1 << 20, Only: test.only}, func(key, value []byte) bool {
 				if passed++; test.only.Matches(key) {
 					got[string(key)] = string(value)
 				}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/writeback"
@@ -55,24 +55,24 @@ type keyspace struct {
 
 func newReclaimer(db *pebble.DB, log *writeback.Log, split *splitter, b storage.Background, minimum int64) *reclaimer {
 	r := &reclaimer{db: db, log: log, splitter: split, background: b, minimum: minimum, due: make(chan struct{}, 1)}
-	r.ordinary.rangeOf = core.DataRange
-	r.guarded.rangeOf = core.GuardedRange
+	r.ordinary.rangeOf = kvstore.DataRange
+	r.guarded.rangeOf = kvstore.GuardedRange
 	r.enough.Store(minimum)
 	return r
 }
 
 // count counts the writes of a batch. Pebble's own compactions remove about as much garbage as is
 // written.
-func (r *reclaimer) count(batch []core.Write) {
+func (r *reclaimer) count(batch []kvstore.Write) {
 	garbage := 0
 	for _, w := range batch {
 		garbage += w.Frees - len(w.Key) - len(w.Value[w.Kept:])
 		switch freed := int64(w.Frees - len(w.Value)); {
 		case freed <= 0:
-		case w.Delete && core.IsDataKey(w.Key):
-			r.ordinary.removed[core.DataPosition(w.Key)>>arcShift].Add(freed)
-		case core.IsGuardedKey(w.Key): // its delete first leaves a small record, so any write that shrinks it counts
-			r.guarded.removed[core.GuardedKeyAt(w.Key).Position()>>arcShift].Add(freed)
+		case w.Delete && kvstore.IsDataKey(w.Key):
+			r.ordinary.removed[kvstore.DataPosition(w.Key)>>arcShift].Add(freed)
+		case kvstore.IsGuardedKey(w.Key): // its delete first leaves a small record, so any write that shrinks it counts
+			r.guarded.removed[kvstore.GuardedKeyAt(w.Key).Position()>>arcShift].Add(freed)
 		}
 	}
 	switch sum := r.garbage.Add(int64(garbage)); {

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
@@ -44,8 +44,8 @@ func openReclaiming(t *testing.T, minGarbage int64, lowOnSpace bool) (*pebble.En
 // ones have replaced them, although hardly anything is written.
 func TestSpaceOfReplacedValues(t *testing.T) {
 	long.Only(t)
-	t.Run("ordinary", func(t *testing.T) { testSpaceOfReplacedValues(t, core.DataRange) })
-	t.Run("guarded", func(t *testing.T) { testSpaceOfReplacedValues(t, core.GuardedRange) })
+	t.Run("ordinary", func(t *testing.T) { testSpaceOfReplacedValues(t, kvstore.DataRange) })
+	t.Run("guarded", func(t *testing.T) { testSpaceOfReplacedValues(t, kvstore.GuardedRange) })
 }
 
 func testSpaceOfReplacedValues(t *testing.T, rangeOf func(first, last ring.Position) (from, to []byte)) {
@@ -53,9 +53,9 @@ func testSpaceOfReplacedValues(t *testing.T, rangeOf func(first, last ring.Posit
 	e, background := openReclaiming(t, keys*size/4, false)
 	random := rand.NewChaCha8([32]byte{})
 	value := make([]byte, size)
-	write := func(n int, w core.Write) {
+	write := func(n int, w kvstore.Write) {
 		w.Key, _ = rangeOf(ring.Position(n)*(^ring.Position(0)/keys), 0)
-		e.Commit([]core.Write{w}, core.NoSync, func(err error) {
+		e.Commit([]kvstore.Write{w}, kvstore.NoSync, func(err error) {
 			if err != nil {
 				t.Error(err)
 			}
@@ -63,11 +63,11 @@ func testSpaceOfReplacedValues(t *testing.T, rangeOf func(first, last ring.Posit
 	}
 	for n := range keys {
 		_, _ = random.Read(value)
-		write(n, core.Write{Value: value})
+		write(n, kvstore.Write{Value: value})
 	}
 	before := e.Stats().DiskBytes
 	for n := range keys - 1 {
-		write(n, core.Write{Value: []byte("small"), Frees: size})
+		write(n, kvstore.Write{Value: []byte("small"), Frees: size})
 	}
 	eventually.True(t, "the disk space to be freed", func() bool { return e.Stats().DiskBytes <= before/2 })
 	if admitted := background.bytes.Load(); admitted < keys*size/8 {
@@ -78,21 +78,21 @@ func testSpaceOfReplacedValues(t *testing.T, rangeOf func(first, last ring.Posit
 // A node that gives an eighth of its partitions away gets their space back, although it writes nothing else, and does
 // not rewrite the others.
 func TestSpaceOfRemovedPartitions(t *testing.T) {
-	t.Run("ordinary", func(t *testing.T) { testSpaceOfRemovedPartitions(t, core.DataRange) })
+	t.Run("ordinary", func(t *testing.T) { testSpaceOfRemovedPartitions(t, kvstore.DataRange) })
 	t.Run("guarded", func(t *testing.T) {
 		long.Only(t)
-		testSpaceOfRemovedPartitions(t, core.GuardedRange)
+		testSpaceOfRemovedPartitions(t, kvstore.GuardedRange)
 	})
 }
 
 func testSpaceOfRemovedPartitions(t *testing.T, rangeOf func(first, last ring.Position) (from, to []byte)) {
 	e, background := openReclaiming(t, ringBytes/32, false)
 	writes := fillRing(t, e, rangeOf)
-	before, removed := e.Stats().DiskBytes, []core.Write{}
+	before, removed := e.Stats().DiskBytes, []kvstore.Write{}
 	for _, w := range writes[ringKeys/8 : ringKeys/4] {
-		removed = append(removed, core.Write{Key: w.Key, Delete: true, Frees: len(w.Value)})
+		removed = append(removed, kvstore.Write{Key: w.Key, Delete: true, Frees: len(w.Value)})
 	}
-	commitAndWait(t, e, removed, core.Sync)
+	commitAndWait(t, e, removed, kvstore.Sync)
 	eventually.True(t, "the disk space to be freed", func() bool { return e.Stats().DiskBytes <= before-ringBytes/10 })
 	if admitted := background.bytes.Load(); admitted > ringBytes/3 {
 		t.Errorf("%d bytes were compacted, to remove %d", admitted, ringBytes/8)
@@ -103,12 +103,12 @@ func testSpaceOfRemovedPartitions(t *testing.T, rangeOf func(first, last ring.Po
 func TestLowSpaceReclaimsEarlier(t *testing.T) {
 	long.Only(t)
 	e, _ := openReclaiming(t, ringBytes/4, true)
-	writes := fillRing(t, e, core.DataRange)
-	before, deletes := e.Stats().DiskBytes, []core.Write{}
+	writes := fillRing(t, e, kvstore.DataRange)
+	before, deletes := e.Stats().DiskBytes, []kvstore.Write{}
 	for n := 0; n < ringKeys; n += 10 {
-		deletes = append(deletes, core.Write{Key: writes[n].Key, Value: []byte("tombstone"), Frees: len(writes[n].Value)})
+		deletes = append(deletes, kvstore.Write{Key: writes[n].Key, Value: []byte("tombstone"), Frees: len(writes[n].Value)})
 	}
-	commitAndWait(t, e, deletes, core.Sync)
+	commitAndWait(t, e, deletes, kvstore.Sync)
 	eventually.True(t, "the disk space to be freed", func() bool { return e.Stats().DiskBytes <= before-ringBytes/20 })
 }
 
@@ -116,9 +116,9 @@ func TestLowSpaceReclaimsEarlier(t *testing.T) {
 const ringKeys, ringBytes = 16 << 10, 16 << 20
 
 // fillRing spreads random values evenly over the ring, and returns their writes in order.
-func fillRing(t *testing.T, e *pebble.Engine, rangeOf func(first, last ring.Position) (from, to []byte)) []core.Write {
+func fillRing(t *testing.T, e *pebble.Engine, rangeOf func(first, last ring.Position) (from, to []byte)) []kvstore.Write {
 	t.Helper()
-	random, writes := rand.NewChaCha8([32]byte{}), make([]core.Write, ringKeys)
+	random, writes := rand.NewChaCha8([32]byte{}), make([]kvstore.Write, ringKeys)
 	for n := range writes {
 		position, _ := rangeOf(ring.Position(n)*(^ring.Position(0)/ringKeys+1), 0)
 		writes[n].Key = slices.Concat(position, []byte("\x02key"))
@@ -126,12 +126,12 @@ func fillRing(t *testing.T, e *pebble.Engine, rangeOf func(first, last ring.Posi
 		_, _ = random.Read(writes[n].Value)
 	}
 	for table := range slices.Chunk(writes, ringKeys/32) {
-		commitAndWait(t, e, table, core.Bulk)
+		commitAndWait(t, e, table, kvstore.Bulk)
 	}
 	return writes
 }
 
-func commitAndWait(t *testing.T, e *pebble.Engine, batch []core.Write, d core.Durability) {
+func commitAndWait(t *testing.T, e *pebble.Engine, batch []kvstore.Write, d kvstore.Durability) {
 	t.Helper()
 	done := make(chan error, 1)
 	e.Commit(batch, d, func(err error) { done <- err })

@@ -9,7 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
@@ -60,7 +60,7 @@ func testFailedWork(t *testing.T, damage []int, failing []errorfs.OpKind) {
 	// Each batch becomes a table that overlaps the others, so a compaction gets due. Commits fail once the engine has.
 	for range 4 {
 		time.Sleep(time.Millisecond)
-		_ = commit(e, core.Sync, core.Write{Key: layeredKey(0)}, core.Write{Key: layeredKey(layeredKeys), Value: make([]byte, smallMemTable)})
+		_ = commit(e, kvstore.Sync, kvstore.Write{Key: layeredKey(0)}, kvstore.Write{Key: layeredKey(layeredKeys), Value: make([]byte, smallMemTable)})
 	}
 	time.Sleep(wait)
 	if n := accesses.Load(); n > mostAccesses {

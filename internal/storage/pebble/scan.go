@@ -6,12 +6,12 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
-// Scan implements core.Store.
-func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte, err error) {
+// Scan implements kvstore.Store.
+func (e *Engine) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) (next []byte, err error) {
 	e.ingester.awaitRange(from, to)
 	if err := e.calls.BeginRead(e.failed); err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byt
 }
 
 // scanWithin is eachPair with a limit. next is the first key that f did not get, or nil.
-func scanWithin(limit core.Limit, stored *pebble.Iterator, logged []core.Write, f func(key, value []byte) bool) (next []byte, err error) {
+func scanWithin(limit kvstore.Limit, stored *pebble.Iterator, logged []kvstore.Write, f func(key, value []byte) bool) (next []byte, err error) {
 	budget, stopped := storage.NewBudget(limit), false
 	err = eachPair(stored, logged, func(key, value []byte) bool {
 		if stopped || budget.Spent() {
@@ -57,7 +57,7 @@ func scanWithin(limit core.Limit, stored *pebble.Iterator, logged []core.Write, 
 
 // eachPair calls f for the pairs of an iterator, as the sorted writes of the log have changed them, until f returns false. It
 // closes the iterator. The arguments of f are valid only during the call.
-func eachPair(stored *pebble.Iterator, logged []core.Write, f func(key, value []byte) bool) (err error) {
+func eachPair(stored *pebble.Iterator, logged []kvstore.Write, f func(key, value []byte) bool) (err error) {
 	defer func() { err = cmp.Or(err, stored.Close()) }()
 	for hasStored := stored.First(); hasStored || len(logged) > 0 && stored.Error() == nil; {
 		order := -1 // of the stored key, against the logged one
@@ -66,7 +66,7 @@ func eachPair(stored *pebble.Iterator, logged []core.Write, f func(key, value []
 		} else if len(logged) > 0 {
 			order = bytes.Compare(fromPebbleKey(stored.Key()), logged[0].Key)
 		}
-		var w core.Write
+		var w kvstore.Write
 		if order >= 0 {
 			w, logged = logged[0], logged[1:]
 		} else {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -118,7 +118,7 @@ func (s *scrubber) scrubTable(ctx context.Context, name string) {
 
 // verify reads a table from the disk, and returns its damage. The page cache may have the correct data long after the disk has
 // damaged it.
-func (s *scrubber) verify(ctx context.Context, path string, used core.Lost) error {
+func (s *scrubber) verify(ctx context.Context, path string, used kvstore.Lost) error {
 	f, err := s.o.FS.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -30,7 +30,7 @@ func scrubbed(t *testing.T, b storage.Background, log *bytes.Buffer) (*pebble.En
 	random, value := rand.NewChaCha8([32]byte{}), make([]byte, 1<<10)
 	for i := range 250 {
 		_, _ = random.Read(value)
-		mustCommit(t, e, string([]byte{'k', byte(i)}), bytes.Clone(value), core.Sync)
+		mustCommit(t, e, string([]byte{'k', byte(i)}), bytes.Clone(value), kvstore.Sync)
 	}
 	time.Sleep(time.Second)
 	return e, fs
@@ -53,7 +53,7 @@ func TestScrubbing(t *testing.T) {
 		if s := e.Stats().Scrub; s.Passes != 2 || s.Found != uint64(tables) || tables == 0 {
 			t.Errorf("after %d tables were damaged: %+v", tables, s)
 		}
-		mustCommit(t, e, "the engine goes on", nil, core.Sync)
+		mustCommit(t, e, "the engine goes on", nil, kvstore.Sync)
 		if err := e.Close(); err != nil {
 			t.Error(err)
 		}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
@@ -38,7 +38,7 @@ func BenchmarkSize(b *testing.B) {
 		b.ReportMetric(float64(m.DiskSpaceUsage())/bytes, "disk-B/B")
 		b.ReportMetric(float64(total.TablesCount), "tables")
 		b.ReportMetric(perOp(b, gets, func() { getRandom(b, e, 0, keys, gets, nil) }), "cpu-µs/get")
-		b.ReportMetric(perOp(b, gets, func() { getRandom(b, e, keys, keys, gets, core.ErrNotFound) }), "cpu-µs/missing")
+		b.ReportMetric(perOp(b, gets, func() { getRandom(b, e, keys, keys, gets, kvstore.ErrNotFound) }), "cpu-µs/missing")
 		if err := e.Close(); err != nil {
 			b.Fatal(err)
 		}
@@ -51,15 +51,15 @@ func fill(b *testing.B, e *Engine, keys int) {
 	const batch, batchesPerWait = 16, 64
 	done := make(chan error, 1)
 	for first := 0; first < keys; first += batch {
-		writes := make([]core.Write, 0, batch)
+		writes := make([]kvstore.Write, 0, batch)
 		for n := first; n < min(keys, first+batch); n++ {
 			key := compressedKey(n)
-			if _, err := e.Get(key); !errors.Is(err, core.ErrNotFound) {
+			if _, err := e.Get(key); !errors.Is(err, kvstore.ErrNotFound) {
 				b.Fatal(err)
 			}
-			writes = append(writes, core.Write{Key: key, Value: randomValue(uint64(n))})
+			writes = append(writes, kvstore.Write{Key: key, Value: randomValue(uint64(n))})
 		}
-		e.Commit(writes, core.NoSync, func(err error) { done <- err })
+		e.Commit(writes, kvstore.NoSync, func(err error) { done <- err })
 		if err := <-done; err != nil {
 			b.Fatal(err)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -42,7 +42,7 @@ func TestCompressionFollowsTheFreeSpace(t *testing.T) {
 				t.Fatal(err)
 			}
 			for range 2 { // tables that overlap, so that the compaction rewrites them
-				e.Commit([]core.Write{{Key: []byte("k"), Value: []byte(strings.Repeat("v", 1000))}}, core.NoSync, func(error) {})
+				e.Commit([]kvstore.Write{{Key: []byte("k"), Value: []byte(strings.Repeat("v", 1000))}}, kvstore.NoSync, func(error) {})
 				err = errors.Join(err, e.log.Settle(nil, nil))
 			}
 			err = errors.Join(err, e.db.Compact(t.Context(), []byte("a"), []byte("z"), false))

@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -75,14 +75,14 @@ func (s *splitter) tableEnd(first []byte) (end []byte) {
 		return nil
 	}
 	from, to := ring.Position(0), ^ring.Position(0)
-	if len(first) >= core.KeyHeaderBytes && (core.IsDataKey(first) || core.IsGuardedKey(first)) {
-		from, to = pieceRange(uint64(core.DataPosition(first))/(math.MaxUint64/pieces+1), pieces)
+	if len(first) >= kvstore.KeyHeaderBytes && (kvstore.IsDataKey(first) || kvstore.IsGuardedKey(first)) {
+		from, to = pieceRange(uint64(kvstore.DataPosition(first))/(math.MaxUint64/pieces+1), pieces)
 	}
 	// The starts count too. A table with other records could otherwise span all keys without having any.
-	ordinaryStart, _ := core.AllData()
-	guardedStart, _ := core.GuardedRange(0, 0)
-	_, ordinaryEnd := core.DataRange(from, to)
-	_, guardedEnd := core.GuardedRange(from, to)
+	ordinaryStart, _ := kvstore.AllData()
+	guardedStart, _ := kvstore.GuardedRange(0, 0)
+	_, ordinaryEnd := kvstore.DataRange(from, to)
+	_, guardedEnd := kvstore.GuardedRange(from, to)
 	for _, boundary := range [][]byte{ordinaryStart, ordinaryEnd, guardedStart, guardedEnd} {
 		if bytes.Compare(boundary, first) > 0 && (end == nil || bytes.Compare(boundary, end) < 0) {
 			end = boundary

@@ -8,7 +8,7 @@ import (
 
 	pebblefs "github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -53,20 +53,20 @@ func widestTableAfterDeletes(t *testing.T, storeBytes, free uint64, useLog bool)
 	}})
 	check(err)
 	defer func() { check(e.Close()) }()
-	commit := func(batch []core.Write, d core.Durability) {
+	commit := func(batch []kvstore.Write, d kvstore.Durability) {
 		done := make(chan error, 1)
 		e.Commit(batch, d, func(err error) { done <- err })
 		check(<-done)
 	}
 	value := make([]byte, storeBytes/keys)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value)
-	var deletes []core.Write
+	var deletes []kvstore.Write
 	for n := range ring.Position(keys) {
-		key, _ := core.DataRange(n*(^ring.Position(0)/keys+1), 0)
-		commit([]core.Write{{Key: key, Value: value}}, core.Bulk)
-		deletes = append(deletes, core.Write{Key: key, Value: []byte("tombstone")})
+		key, _ := kvstore.DataRange(n*(^ring.Position(0)/keys+1), 0)
+		commit([]kvstore.Write{{Key: key, Value: value}}, kvstore.Bulk)
+		deletes = append(deletes, kvstore.Write{Key: key, Value: []byte("tombstone")})
 	}
-	commit(deletes, core.Sync)
+	commit(deletes, kvstore.Sync)
 	_, err = e.reclaimer.measure()
 	check(err)
 	check(e.log.Settle(nil, nil))

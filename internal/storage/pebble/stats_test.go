@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
@@ -19,8 +19,8 @@ func TestStats(t *testing.T) {
 	commit := func(i int) {
 		t.Helper()
 		done := make(chan error, 1)
-		batch := []core.Write{{Key: fmt.Append(nil, i%512), Value: value}}
-		e.Commit(batch, core.Sync, func(err error) { done <- err })
+		batch := []kvstore.Write{{Key: fmt.Append(nil, i%512), Value: value}}
+		e.Commit(batch, kvstore.Sync, func(err error) { done <- err })
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}

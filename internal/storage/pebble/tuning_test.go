@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
@@ -18,10 +18,10 @@ import (
 )
 
 // mustCommit commits one pair and waits for its completion.
-func mustCommit(t *testing.T, e *pebble.Engine, key string, value []byte, d core.Durability) {
+func mustCommit(t *testing.T, e *pebble.Engine, key string, value []byte, d kvstore.Durability) {
 	t.Helper()
 	done := make(chan error, 1)
-	e.Commit([]core.Write{{Key: []byte(key), Value: value}}, d, func(err error) { done <- err })
+	e.Commit([]kvstore.Write{{Key: []byte(key), Value: value}}, d, func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func stallsWhile(t *testing.T, held func(op faultfs.Op) bool) (during, after sto
 			case <-stop:
 				return
 			default:
-				e.Commit([]core.Write{{Key: fmt.Append(nil, i%64), Value: value}}, core.NoSync, func(error) {})
+				e.Commit([]kvstore.Write{{Key: fmt.Append(nil, i%64), Value: value}}, kvstore.NoSync, func(error) {})
 			}
 		}
 	}()
@@ -98,7 +98,7 @@ func TestCacheBytes(t *testing.T) {
 		o.CacheBytes = cacheBytes
 		e := mustOpen(t, o)
 		for i := range keys {
-			mustCommit(t, e, fmt.Sprintf("key-%04d", i), make([]byte, size), core.NoSync)
+			mustCommit(t, e, fmt.Sprintf("key-%04d", i), make([]byte, size), kvstore.NoSync)
 		}
 		readAll := func() storage.Stats {
 			for i := range keys {

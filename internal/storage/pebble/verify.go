@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable/block/blockkind"
 	"github.com/cockroachdb/pebble/v2/sstable/colblk"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -22,8 +22,8 @@ const maxDamagedBlocks = 32
 
 // usedKeys returns the ranges of keys that the store reads from each table, by its file name. After an excise, these are only
 // parts of the file.
-func usedKeys(db *pebble.DB) map[string]core.Lost {
-	used := map[string]core.Lost{}
+func usedKeys(db *pebble.DB) map[string]kvstore.Lost {
+	used := map[string]kvstore.Lost{}
 	levels, _ := db.SSTables() // it fails only if a table is missing, which noteWrongSizes handles
 	for _, level := range levels {
 		for i := range level {
@@ -36,7 +36,7 @@ func usedKeys(db *pebble.DB) map[string]core.Lost {
 }
 
 // allKeys returns a range that has every key of a node.
-func allKeys() core.Lost { return core.Lost{{To: []byte{0xff, 0xff}}} }
+func allKeys() kvstore.Lost { return kvstore.Lost{{To: []byte{0xff, 0xff}}} }
 
 func keyAfter(key []byte) []byte { return append(slices.Clip(key), 0) }
 
@@ -55,7 +55,7 @@ func newTableReader(ctx context.Context, f vfs.File) (*sstable.Reader, error) {
 
 // verifyTable verifies the blocks of a table that the used keys need, and closes it. It returns the keys whose reads may fail,
 // and the first error. If ctx ends, the result means nothing.
-func verifyTable(ctx context.Context, f vfs.File, used core.Lost) (lost core.Lost, cause error) {
+func verifyTable(ctx context.Context, f vfs.File, used kvstore.Lost) (lost kvstore.Lost, cause error) {
 	r, err := newTableReader(ctx, f)
 	if err != nil {
 		return used, err

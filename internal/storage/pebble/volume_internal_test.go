@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/bench"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -63,7 +63,7 @@ func sessionKey(n int) []byte { return binary.BigEndian.AppendUint64([]byte("ses
 func (s sessionStore) ingestAll() {
 	const batch = 10_000
 	for first := 0; first < s.keys; first += batch {
-		s.commit(batch, core.Bulk, func(i int) int { return first + i })
+		s.commit(batch, kvstore.Bulk, func(i int) int { return first + i })
 	}
 }
 
@@ -79,16 +79,16 @@ func (s sessionStore) read(count int) {
 func (s sessionStore) overwrite(count int) {
 	const batch = 16
 	for range count / batch {
-		s.commit(batch, core.Sync, func(int) int { return s.random.IntN(s.keys) })
+		s.commit(batch, kvstore.Sync, func(int) int { return s.random.IntN(s.keys) })
 	}
 	s.engine.ingester.await(nil, func(m *pebble.Metrics) bool { return m.Compact.NumInProgress == 0 })
 }
 
-func (s sessionStore) commit(count int, d core.Durability, number func(i int) int) {
+func (s sessionStore) commit(count int, d kvstore.Durability, number func(i int) int) {
 	const size = 1 << 10
-	writes := make([]core.Write, count)
+	writes := make([]kvstore.Write, count)
 	for i := range writes {
-		writes[i] = core.Write{Key: sessionKey(number(i)), Value: bench.AppendSession(make([]byte, 0, 2*size), size, s.random)}
+		writes[i] = kvstore.Write{Key: sessionKey(number(i)), Value: bench.AppendSession(make([]byte, 0, 2*size), size, s.random)}
 	}
 	done := make(chan error, 1)
 	s.engine.Commit(writes, d, func(err error) { done <- err })

@@ -5,7 +5,7 @@
 // Each table has one segment of the log. There are at most two: the active one, and the sealed one that is being written back.
 // Commits wait while both are full.
 //
-// If a value continues one that the active segment has (core.Write.Kept), only the new bytes are logged. So a segment never depends on
+// If a value continues one that the active segment has (kvstore.Write.Kept), only the new bytes are logged. So a segment never depends on
 // another one, or on pebble.
 //
 // # Crashes

@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
@@ -29,7 +29,7 @@ const (
 type pairs map[string]string
 
 // with returns a copy of the pairs after some writes.
-func (p pairs) with(writes ...core.Write) pairs {
+func (p pairs) with(writes ...kvstore.Write) pairs {
 	next := pairs{}
 	maps.Copy(next, p)
 	for _, w := range writes {
@@ -44,12 +44,14 @@ func (p pairs) with(writes ...core.Write) pairs {
 
 func (p pairs) equal(other pairs) bool { return maps.Equal(p, other) }
 
-func put(key, value string) core.Write { return core.Write{Key: []byte(key), Value: []byte(value)} }
+func put(key, value string) kvstore.Write {
+	return kvstore.Write{Key: []byte(key), Value: []byte(value)}
+}
 
-func remove(key string) core.Write { return core.Write{Key: []byte(key), Delete: true} }
+func remove(key string) kvstore.Write { return kvstore.Write{Key: []byte(key), Delete: true} }
 
 // fill returns a write that fills a segment, so that the next commit seals the segment.
-func fill(key string) core.Write { return put(key, strings.Repeat("x", segmentBytes)) }
+func fill(key string) kvstore.Write { return put(key, strings.Repeat("x", segmentBytes)) }
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -76,7 +78,7 @@ func newStore(t *testing.T) *store {
 	return &store{t: t, disk: disk, fs: disk.FS()}
 }
 
-func (s *store) writeBack(pieces ...iter.Seq[core.Write]) error {
+func (s *store) writeBack(pieces ...iter.Seq[kvstore.Write]) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, writes := range pieces {
@@ -129,7 +131,7 @@ func (s *store) replay() uint32 {
 	found, err := s.read()
 	must(s.t, err)
 	want := s.writtenBack().with(found.Latest()...)
-	next, err := found.Replay(s.folder(), func(writes iter.Seq[core.Write], _ int) error { return s.writeBack(writes) })
+	next, err := found.Replay(s.folder(), func(writes iter.Seq[kvstore.Write], _ int) error { return s.writeBack(writes) })
 	must(s.t, err)
 	if got := s.writtenBack(); !got.equal(want) {
 		s.t.Errorf("Replay leaves %.20q, but Latest %.20q", got, want)
@@ -164,7 +166,7 @@ func (s *store) open(changes ...func(*Options)) openLog {
 	o := Options{
 		Disk: disk, Folder: folder, Marks: marks, First: first, SegmentBytes: segmentBytes,
 		Prepare: func() error { return nil }, Pieces: 4,
-		WriteBack: func(pieces []iter.Seq[core.Write]) error { return s.writeBack(pieces...) },
+		WriteBack: func(pieces []iter.Seq[kvstore.Write]) error { return s.writeBack(pieces...) },
 	}
 	for _, change := range changes {
 		change(&o)
@@ -183,7 +185,7 @@ func (s *store) openBlocked() (l openLog, release func()) {
 	s.t.Helper()
 	released := make(chan struct{})
 	l = s.open(func(o *Options) {
-		o.WriteBack = func(pieces []iter.Seq[core.Write]) error {
+		o.WriteBack = func(pieces []iter.Seq[kvstore.Write]) error {
 			<-released
 			return s.writeBack(pieces...)
 		}
@@ -193,13 +195,13 @@ func (s *store) openBlocked() (l openLog, release func()) {
 	return l, release
 }
 
-func (l openLog) tryCommit(d core.Durability, batch ...core.Write) error {
+func (l openLog) tryCommit(d kvstore.Durability, batch ...kvstore.Write) error {
 	done := make(chan error, 1)
 	l.Commit(batch, d, func(err error) { done <- err })
 	return <-done
 }
 
-func (l openLog) commit(d core.Durability, batch ...core.Write) {
+func (l openLog) commit(d kvstore.Durability, batch ...kvstore.Write) {
 	l.t.Helper()
 	must(l.t, l.tryCommit(d, batch...))
 }

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/groupcommit"
 	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
@@ -32,13 +32,13 @@ type Options struct {
 	First uint32
 	// SegmentBytes limits the size of a segment, and the memory of its table. A larger batch gets a segment of its own.
 	SegmentBytes int
-	// ContinuedBytes is further space in each segment, for the beginnings of continued values (core.Write.Kept).
+	// ContinuedBytes is further space in each segment, for the beginnings of continued values (kvstore.Write.Kept).
 	ContinuedBytes int
 	// Prepare is called before the log creates its first file. It must make all earlier commits of the engine durable.
 	Prepare func() error
 	// WriteBack makes sorted writes durable in the engine, in one atomic step. They come in consecutive pieces, which it may read
 	// concurrently. Each piece has a write.
-	WriteBack func(pieces []iter.Seq[core.Write]) error
+	WriteBack func(pieces []iter.Seq[kvstore.Write]) error
 	// Pieces limits the number of these pieces. 0 means one.
 	Pieces int
 }
@@ -111,8 +111,8 @@ func (l *Log) Flusher() storage.Log { return l.flusher }
 // HasBegun reports whether the log has got a commit. It must then get all later ones.
 func (l *Log) HasBegun() bool { return l.begun.Load() }
 
-// Commit is that of storage.Engine, without core.Bulk.
-func (l *Log) Commit(batch []core.Write, d core.Durability, done func(error)) {
+// Commit is that of storage.Engine, without kvstore.Bulk.
+func (l *Log) Commit(batch []kvstore.Write, d kvstore.Durability, done func(error)) {
 	size := logframe.FrameBytes(nil)
 	for i := range batch {
 		size += 2*len(batch[i].Key) + len(batch[i].Value) - batch[i].Kept + entryBytes
@@ -132,11 +132,11 @@ func (l *Log) Commit(batch []core.Write, d core.Durability, done func(error)) {
 
 // enter is the part of a commit that needs l.mu. It appends the stripes that the caller must sort to unsorted. later is the result of
 // Flusher.Complete.
-func (l *Log) enter(batch []core.Write, size int, d core.Durability, done func(error), unsorted []*stripe) (_ []*stripe, later bool, err error) {
+func (l *Log) enter(batch []kvstore.Write, size int, d kvstore.Durability, done func(error), unsorted []*stripe) (_ []*stripe, later bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.begun.Swap(true) {
-		d = core.Sync // so that it completes after Prepare, and so after the earlier commits
+		d = kvstore.Sync // so that it completes after Prepare, and so after the earlier commits
 	}
 	if len(batch) > 0 {
 		unsorted, err = l.append(batch, size, unsorted)
@@ -147,7 +147,7 @@ func (l *Log) enter(batch []core.Write, size int, d core.Durability, done func(e
 }
 
 // append adds a batch to the log and the table. The caller holds l.mu.
-func (l *Log) append(batch []core.Write, size int, unsorted []*stripe) ([]*stripe, error) {
+func (l *Log) append(batch []kvstore.Write, size int, unsorted []*stripe) ([]*stripe, error) {
 	if err := l.flusher.WaitForSpace(size, l.makeSpace); err != nil {
 		return nil, err
 	}
@@ -178,7 +178,7 @@ func (l *Log) append(batch []core.Write, size int, unsorted []*stripe) ([]*strip
 }
 
 // continues reports whether the bytes that a write keeps are the previous value of its key.
-func continues(w *core.Write, previous []byte) bool {
+func continues(w *kvstore.Write, previous []byte) bool {
 	return w.Kept == len(previous) && &w.Value[0] == &previous[0]
 }
 
@@ -260,7 +260,7 @@ func (l *Log) Sync() error {
 		return nil
 	}
 	done := make(chan error, 1)
-	l.Commit(nil, core.Sync, func(err error) { done <- err })
+	l.Commit(nil, kvstore.Sync, func(err error) { done <- err })
 	return <-done
 }
 
@@ -295,7 +295,7 @@ func (l *Log) Get(key []byte) (value []byte, found bool) {
 
 // Range returns the sorted writes that a scan must merge with a snapshot of the engine. snapshot must take that snapshot, and must
 // not wait.
-func (l *Log) Range(from, to []byte, limit core.Limit, snapshot func()) []core.Write {
+func (l *Log) Range(from, to []byte, limit kvstore.Limit, snapshot func()) []kvstore.Write {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	snapshot()

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -32,8 +32,8 @@ func TestSettle(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				s := newStore(t)
 				l, release := s.openBlocked()
-				l.commit(core.Sync, fill("b"))
-				l.commit(core.NoSync, put("d", "1"))
+				l.commit(kvstore.Sync, fill("b"))
+				l.commit(kvstore.NoSync, put("d", "1"))
 				settled := inBackground(func() error { return l.Settle(c.from, c.to) })
 				synctest.Wait()
 				if waits := len(settled) == 0; waits != c.waits {
@@ -55,9 +55,9 @@ func TestSettle(t *testing.T) {
 func TestDirectWriteAfterSettle(t *testing.T) {
 	s := newStore(t)
 	l := s.open()
-	l.commit(core.Sync, put("a", "logged"))
+	l.commit(kvstore.Sync, put("a", "logged"))
 	must(t, l.Settle(nil, nil))
-	must(t, s.writeBack(slices.Values([]core.Write{put("a", "direct")})))
+	must(t, s.writeBack(slices.Values([]kvstore.Write{put("a", "direct")})))
 	if value, found := l.Get([]byte("a")); found {
 		t.Errorf("the log still has %q", value)
 	}
@@ -66,17 +66,17 @@ func TestDirectWriteAfterSettle(t *testing.T) {
 
 func TestReadsFindLatestWrites(t *testing.T) {
 	l, _ := newStore(t).openBlocked()
-	l.commit(core.Sync, put("a", "sealed"), put("b", "sealed"), put("c", "sealed"), fill("z"))
-	l.commit(core.NoSync, put("b", "active"), remove("c"), core.Write{Key: []byte("d")})
-	want := []core.Write{put("a", "sealed"), put("b", "active"), remove("c"), put("d", "")}
+	l.commit(kvstore.Sync, put("a", "sealed"), put("b", "sealed"), put("c", "sealed"), fill("z"))
+	l.commit(kvstore.NoSync, put("b", "active"), remove("c"), kvstore.Write{Key: []byte("d")})
+	want := []kvstore.Write{put("a", "sealed"), put("b", "active"), remove("c"), put("d", "")}
 	for _, w := range want {
 		value, found := l.Get(w.Key)
-		if got := (core.Write{Key: w.Key, Value: value, Delete: value == nil}); !found || !sameWrite(got, w) {
+		if got := (kvstore.Write{Key: w.Key, Value: value, Delete: value == nil}); !found || !sameWrite(got, w) {
 			t.Errorf("Get(%q) = %#v, %v; want %+v", w.Key, value, found, w)
 		}
 	}
 	snapshots := 0
-	got := l.Range(nil, []byte("z"), core.Limit{Keys: 10, Bytes: segmentBytes}, func() { snapshots++ })
+	got := l.Range(nil, []byte("z"), kvstore.Limit{Keys: 10, Bytes: segmentBytes}, func() { snapshots++ })
 	if !slices.EqualFunc(got, want, sameWrite) || snapshots != 1 {
 		t.Errorf("Range returns %+v with %d snapshots, want %+v with one", got, snapshots, want)
 	}
@@ -86,9 +86,9 @@ func TestCommitWaitsWhileBothSegmentsAreFull(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newStore(t)
 		l, release := s.openBlocked()
-		l.commit(core.Sync, fill("a"))
-		l.commit(core.Sync, fill("b"))
-		third := inBackground(func() error { return l.tryCommit(core.Sync, put("c", "1")) })
+		l.commit(kvstore.Sync, fill("a"))
+		l.commit(kvstore.Sync, fill("b"))
+		third := inBackground(func() error { return l.tryCommit(kvstore.Sync, put("c", "1")) })
 		synctest.Wait()
 		if len(third) > 0 || l.Stalls().Count != 1 {
 			t.Errorf("%d commits have completed and %d have waited, want 0 and 1", len(third), l.Stalls().Count)
@@ -108,10 +108,10 @@ func TestCommitWaitsWhileBothSegmentsAreFull(t *testing.T) {
 func TestFailedWriteBackKeepsItsSegment(t *testing.T) {
 	s := newStore(t)
 	l := s.open(func(o *Options) {
-		o.WriteBack = func([]iter.Seq[core.Write]) error { return faultfs.ErrInjected }
+		o.WriteBack = func([]iter.Seq[kvstore.Write]) error { return faultfs.ErrInjected }
 	})
-	l.commit(core.Sync, put("a", "1"))
-	for _, err := range []error{l.Settle(nil, nil), l.tryCommit(core.NoSync, put("b", "2"))} {
+	l.commit(kvstore.Sync, put("a", "1"))
+	for _, err := range []error{l.Settle(nil, nil), l.tryCommit(kvstore.NoSync, put("b", "2"))} {
 		if !errors.Is(err, storage.ErrFailed) || !errors.Is(err, faultfs.ErrInjected) {
 			t.Errorf("%v, want ErrFailed with its cause", err)
 		}
@@ -132,7 +132,7 @@ func TestNoFileBeforePrepare(t *testing.T) {
 	l := s.open(func(o *Options) {
 		o.Prepare = func() error { return faultfs.ErrInjected }
 	})
-	if err := l.tryCommit(core.NoSync, put("a", "1")); !errors.Is(err, faultfs.ErrInjected) {
+	if err := l.tryCommit(kvstore.NoSync, put("a", "1")); !errors.Is(err, faultfs.ErrInjected) {
 		t.Errorf("the first commit returns %v, want the error of Prepare", err)
 	}
 	l.stop()
@@ -144,8 +144,8 @@ func TestNoFileBeforePrepare(t *testing.T) {
 func TestCloseMakesCommitsDurable(t *testing.T) {
 	s := newStore(t)
 	l := s.open()
-	l.commit(core.Sync, put("a", "1"))
-	l.commit(core.NoSync, put("b", "2"))
+	l.commit(kvstore.Sync, put("a", "1"))
+	l.commit(kvstore.NoSync, put("b", "2"))
 	l.stop()
 	s.mustRecover(pairs{"a": "1", "b": "2"})
 }
@@ -154,22 +154,22 @@ func TestCloseMakesCommitsDurable(t *testing.T) {
 func TestContinuedValue(t *testing.T) {
 	const beginning = "the beginning"
 	for name, c := range map[string]struct {
-		between []core.Write
+		between []kvstore.Write
 		copies  int // of the beginning in the files
 	}{
 		"at once":             {nil, 1},
-		"after a delete":      {[]core.Write{remove("a")}, 2},
-		"after another value": {[]core.Write{put("a", strings.ToUpper(beginning))}, 2},
-		"in the next segment": {[]core.Write{fill("z")}, 2},
+		"after a delete":      {[]kvstore.Write{remove("a")}, 2},
+		"after another value": {[]kvstore.Write{put("a", strings.ToUpper(beginning))}, 2},
+		"in the next segment": {[]kvstore.Write{fill("z")}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStore(t)
 			l, _ := s.openBlocked()
 			value := []byte(beginning + " and the end")
-			first := append([]core.Write{{Key: []byte("a"), Value: value[:len(beginning)]}}, c.between...)
-			continued := core.Write{Key: []byte("a"), Value: value, Kept: len(beginning)}
-			l.commit(core.Sync, first...)
-			l.commit(core.Sync, continued)
+			first := append([]kvstore.Write{{Key: []byte("a"), Value: value[:len(beginning)]}}, c.between...)
+			continued := kvstore.Write{Key: []byte("a"), Value: value, Kept: len(beginning)}
+			l.commit(kvstore.Sync, first...)
+			l.commit(kvstore.Sync, continued)
 			s.mustRecover(pairs{}.with(first...).with(continued))
 			files, err := faultfs.ReadImage(s.fs, folder)
 			must(t, err)
@@ -197,8 +197,8 @@ func TestContinuedValuesHaveTheirOwnSpace(t *testing.T) {
 			want := pairs{}
 			for kept := beginning; kept < len(value); kept++ {
 				for key := range byte(keys) {
-					w := core.Write{Key: []byte{key}, Value: value[:kept+1], Kept: kept}
-					l.commit(core.Sync, w)
+					w := kvstore.Write{Key: []byte{key}, Value: value[:kept+1], Kept: kept}
+					l.commit(kvstore.Sync, w)
 					want = want.with(w)
 				}
 			}

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
@@ -35,7 +35,7 @@ func (s *foundSegment) end() uint32 {
 func (s *foundSegment) addTo(t table) {
 	for i := range s.frames {
 		for _, r := range s.frames[i].Records {
-			w := core.Write{Key: []byte(r.Key), Value: slices.Clip(s.content[r.Off:][:r.Size]), Delete: r.Kind == logframe.KindDelete}
+			w := kvstore.Write{Key: []byte(r.Key), Value: slices.Clip(s.content[r.Off:][:r.Size]), Delete: r.Kind == logframe.KindDelete}
 			if r.Kind == logframe.KindAppend {
 				w.Value = append(t.valueOf(w.Key), w.Value...)
 			}
@@ -92,7 +92,7 @@ func (f *Found) check(durable []logframe.Position) error {
 }
 
 // Latest returns the latest write of each key, in the order of the keys.
-func (f *Found) Latest() []core.Write {
+func (f *Found) Latest() []kvstore.Write {
 	t := newTable()
 	for i := range f.segments {
 		f.segments[i].addTo(t)
@@ -102,7 +102,7 @@ func (f *Found) Latest() []core.Write {
 
 // Replay passes the writes of each segment to apply, which must make them durable in one atomic step. Then it retires the segments.
 // size is more than that of the keys and values. Replay returns the number for the next segment.
-func (f *Found) Replay(d Folder, apply func(writes iter.Seq[core.Write], size int) error) (next uint32, err error) {
+func (f *Found) Replay(d Folder, apply func(writes iter.Seq[kvstore.Write], size int) error) (next uint32, err error) {
 	if len(f.segments[0].content) == 0 && len(f.segments[1].content) == 0 {
 		return f.state.first, nil
 	}

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
@@ -52,12 +52,12 @@ func testPowerCuts(t *testing.T, seed uint64) {
 		for range batches {
 			n := len(states)
 			value := fmt.Sprint(n, strings.Repeat("x", random.IntN(segmentBytes/4)))
-			batch := []core.Write{put(randomKey(), value), remove(randomKey()), put("batch", fmt.Sprint(n))}
+			batch := []kvstore.Write{put(randomKey(), value), remove(randomKey()), put("batch", fmt.Sprint(n))}
 			states = append(states, states[n-1].with(batch...))
 			if random.IntN(2) == 0 {
-				l.commit(core.NoSync, batch...)
+				l.commit(kvstore.NoSync, batch...)
 			} else {
-				l.commit(core.Sync, batch...)
+				l.commit(kvstore.Sync, batch...)
 				durable.Store(int64(n))
 			}
 		}
@@ -76,13 +76,13 @@ func testPowerCuts(t *testing.T, seed uint64) {
 // and the log loses it, a second replay puts the older value of a beside the new key b.
 func TestPowerCutDuringReplay(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		unsynced := []core.Write{put("a", "new"), put("b", strings.Repeat("x", logframe.FlushBytes))} // large enough to be written
+		unsynced := []kvstore.Write{put("a", "new"), put("b", strings.Repeat("x", logframe.FlushBytes))} // large enough to be written
 		before := pairs{"a": "old"}
 		after := before.with(unsynced...)
 		s := newStore(t)
 		l := s.open(func(o *Options) { o.SegmentBytes = 2 * logframe.FlushBytes })
-		l.commit(core.Sync, put("a", "old"))
-		l.commit(core.NoSync, unsynced...)
+		l.commit(kvstore.Sync, put("a", "old"))
+		l.commit(kvstore.NoSync, unsynced...)
 		synctest.Wait()
 		l.kill()
 		s.mustRecover(before)
@@ -106,10 +106,10 @@ func twoSegments(t *testing.T) faultfs.Image {
 	s := newStore(t)
 	l, _ := s.openBlocked()
 	half := put("half", strings.Repeat("x", segmentBytes/2))
-	l.commit(core.Sync, put("a", "first"), half)
-	l.commit(core.Sync, put("a", "second"))
-	l.commit(core.Sync, put("a", "third"), half)
-	l.commit(core.Sync, put("a", "fourth"), remove("half"))
+	l.commit(kvstore.Sync, put("a", "first"), half)
+	l.commit(kvstore.Sync, put("a", "second"))
+	l.commit(kvstore.Sync, put("a", "third"), half)
+	l.commit(kvstore.Sync, put("a", "fourth"), remove("half"))
 	files, err := faultfs.ReadImage(s.fs, folder)
 	must(t, err)
 	return files
@@ -126,13 +126,13 @@ func TestReplayRetiresSegmentsOnlyAfterSuccess(t *testing.T) {
 	s := storeWith(t, twoSegments(t))
 	found, err := s.read()
 	must(t, err)
-	_, err = found.Replay(s.folder(), func(iter.Seq[core.Write], int) error { return faultfs.ErrInjected })
+	_, err = found.Replay(s.folder(), func(iter.Seq[kvstore.Write], int) error { return faultfs.ErrInjected })
 	if !errors.Is(err, faultfs.ErrInjected) {
 		t.Errorf("Replay returns %v, want the error of the engine", err)
 	}
 	s.replay()
 	s.mustRecover(pairs{"a": "fourth"})
-	must(t, s.writeBack(slices.Values([]core.Write{put("a", "direct")})))
+	must(t, s.writeBack(slices.Values([]kvstore.Write{put("a", "direct")})))
 	s.mustRecover(pairs{"a": "direct"})
 }
 
@@ -174,7 +174,7 @@ func TestReadRefusesOutdatedState(t *testing.T) {
 	s := newStore(t)
 	l := s.open()
 	for range segmentFiles + 1 {
-		l.commit(core.Sync, fill("a"))
+		l.commit(kvstore.Sync, fill("a"))
 	}
 	l.stop()
 	must(t, s.folder().save(state{first: 0, salt: l.salt}))

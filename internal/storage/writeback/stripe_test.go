@@ -12,7 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -39,9 +39,9 @@ func TestStoreKeysAreSpreadOverStripes(t *testing.T) {
 		keys := map[int]int{}
 		for p := range partitions {
 			at := ring.Position(p) * (math.MaxUint64/ring.Position(partitions) + 1)
-			ordinary, _ := core.DataRange(at, at)
-			guarded, _ := core.GuardedRange(at, at)
-			for _, key := range [][]byte{ordinary, guarded, core.DueKey(ring.Partition(p), 0, 1, nil)} {
+			ordinary, _ := kvstore.DataRange(at, at)
+			guarded, _ := kvstore.GuardedRange(at, at)
+			for _, key := range [][]byte{ordinary, guarded, kvstore.DueKey(ring.Partition(p), 0, 1, nil)} {
 				keys[entryOf(key).stripeNumber()]++
 			}
 		}
@@ -54,13 +54,13 @@ func TestStoreKeysAreSpreadOverStripes(t *testing.T) {
 func TestPiecesHaveAllWritesInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		one := remove("")
-		latest := map[string]core.Write{}
+		latest := map[string]kvstore.Write{}
 		whole := genTable(t, "value", latest)
 		whole.add(&one)
 		latest[""] = one
 
 		n := rapid.IntRange(1, 8).Draw(t, "pieces")
-		var got []core.Write
+		var got []kvstore.Write
 		for i, piece := range whole.split(n, 1) {
 			writes := slices.Collect(piece)
 			if len(writes) == 0 || i >= n {
@@ -68,7 +68,7 @@ func TestPiecesHaveAllWritesInOrder(t *testing.T) {
 			}
 			got = append(got, writes...)
 		}
-		want := slices.SortedFunc(maps.Values(latest), func(a, b core.Write) int { return bytes.Compare(a.Key, b.Key) })
+		want := slices.SortedFunc(maps.Values(latest), func(a, b kvstore.Write) int { return bytes.Compare(a.Key, b.Key) })
 		if !slices.EqualFunc(got, want, sameWrite) {
 			t.Errorf("the pieces have %+v, want %+v", got, want)
 		}
@@ -81,7 +81,7 @@ func TestConcurrentCommitsAreAtomicAndOrdered(t *testing.T) {
 	l := s.open()
 	scan := func() pairs {
 		var stored pairs
-		logged := l.Range(nil, nil, core.Limit{Keys: 100, Bytes: math.MaxInt32}, func() { stored = s.writtenBack() })
+		logged := l.Range(nil, nil, kvstore.Limit{Keys: 100, Bytes: math.MaxInt32}, func() { stored = s.writtenBack() })
 		return stored.with(logged...)
 	}
 	var writers sync.WaitGroup
@@ -90,7 +90,7 @@ func TestConcurrentCommitsAreAtomicAndOrdered(t *testing.T) {
 			own := fmt.Sprint("own", writer)
 			for i := range 200 {
 				value := fmt.Sprint(writer, i)
-				if err := l.tryCommit(core.NoSync, put("a", value), put(own, value), put("z", value)); err != nil {
+				if err := l.tryCommit(kvstore.NoSync, put("a", value), put(own, value), put("z", value)); err != nil {
 					t.Error(err)
 				}
 				got, found := l.Get([]byte(own))

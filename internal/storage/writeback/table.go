@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"iter"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -40,8 +40,8 @@ func less(a, b entry) bool {
 	return bytes.Compare(a.key, b.key) < 0
 }
 
-func (e entry) write() core.Write {
-	return core.Write{Key: e.key, Value: e.value, Delete: e.value == nil}
+func (e entry) write() kvstore.Write {
+	return kvstore.Write{Key: e.key, Value: e.value, Delete: e.value == nil}
 }
 
 // isBefore reports whether the key is before the end of a range. A nil to is the end of the store.
@@ -57,7 +57,7 @@ type table struct {
 func newTable() table { return table{new([kinds]*[kindStripes]*stripe)} }
 
 // add adds a write. If the write is the first in the queue of its stripe, add returns the stripe, which the caller should sort.
-func (t table) add(w *core.Write) (unsorted *stripe) {
+func (t table) add(w *kvstore.Write) (unsorted *stripe) {
 	e := entryOf(w.Key)
 	switch {
 	case w.Delete:
@@ -115,8 +115,8 @@ func (t table) sortedStripes(first, last int) iter.Seq2[int, *stripe] {
 }
 
 // writes yields the writes of the stripes with the numbers first to last.
-func (t table) writes(first, last int) iter.Seq[core.Write] {
-	return func(yield func(core.Write) bool) {
+func (t table) writes(first, last int) iter.Seq[kvstore.Write] {
+	return func(yield func(kvstore.Write) bool) {
 		c := cursor{table: t, next: first, last: last}
 		for more := c.nextStripe(entry{}); more && yield(c.Item().write()); {
 			more = c.Next()
@@ -125,11 +125,11 @@ func (t table) writes(first, last int) iter.Seq[core.Write] {
 }
 
 // all yields the writes.
-func (t table) all(yield func(core.Write) bool) { t.writes(0, allStripes-1)(yield) }
+func (t table) all(yield func(kvstore.Write) bool) { t.writes(0, allStripes-1)(yield) }
 
 // split divides the writes into at most n consecutive pieces of similar size. It makes fewer pieces if they would have less than
 // minBytes on average.
-func (t table) split(n, minBytes int) (pieces []iter.Seq[core.Write]) {
+func (t table) split(n, minBytes int) (pieces []iter.Seq[kvstore.Write]) {
 	total := 0
 	for _, s := range t.sortedStripes(0, allStripes-1) {
 		total += s.bytes
@@ -155,7 +155,7 @@ func (t table) overlaps(from, to []byte) bool {
 
 // mergeRange returns the latest writes of two tables in [from, to). It ends with the first value beyond a limit, because a scan
 // with this limit needs no later one.
-func mergeRange(newer, older table, from, to []byte, limit core.Limit) (writes []core.Write) {
+func mergeRange(newer, older table, from, to []byte, limit kvstore.Limit) (writes []kvstore.Write) {
 	n, o := newer.cursor(to), older.cursor(to)
 	budget := storage.NewBudget(limit)
 	for hasNewer, hasOlder := n.Seek(entryOf(from)), o.Seek(entryOf(from)); hasNewer || hasOlder; {

@@ -10,11 +10,11 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
-func sameWrite(a, b core.Write) bool {
+func sameWrite(a, b kvstore.Write) bool {
 	return bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) && a.Delete == b.Delete
 }
 
@@ -25,11 +25,11 @@ func genKey(t *rapid.T) string {
 }
 
 // genTable returns a table with a value or a delete for some keys. It adds these writes to latest.
-func genTable(t *rapid.T, value string, latest map[string]core.Write) table {
+func genTable(t *rapid.T, value string, latest map[string]kvstore.Write) table {
 	generated := newTable()
 	for range rapid.IntRange(0, 20).Draw(t, "writes") {
 		key := genKey(t)
-		w := rapid.SampledFrom([]core.Write{put(key, value), remove(key)}).Draw(t, "write")
+		w := rapid.SampledFrom([]kvstore.Write{put(key, value), remove(key)}).Draw(t, "write")
 		generated.add(&w)
 		latest[key] = w
 	}
@@ -38,14 +38,14 @@ func genTable(t *rapid.T, value string, latest map[string]core.Write) table {
 
 func TestMergeRangeAgreesWithMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		latest := map[string]core.Write{}
+		latest := map[string]kvstore.Write{}
 		older := genTable(t, "older", latest)
 		newer := genTable(t, "newer", latest)
 		from := []byte(genKey(t))
 		to := rapid.SampledFrom([][]byte{nil, []byte(genKey(t))}).Draw(t, "to")
-		limit := core.Limit{Keys: rapid.IntRange(1, 20).Draw(t, "limit"), Bytes: math.MaxInt32}
+		limit := kvstore.Limit{Keys: rapid.IntRange(1, 20).Draw(t, "limit"), Bytes: math.MaxInt32}
 
-		var want []core.Write
+		var want []kvstore.Write
 		for _, key := range slices.Sorted(maps.Keys(latest)) {
 			inRange := key >= string(from) && (to == nil || key < string(to))
 			values := len(pairs{}.with(want...))

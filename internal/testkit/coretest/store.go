@@ -7,10 +7,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
-// Store implements core.Store with a map. It is not safe for concurrent use.
+// Store implements kvstore.Store with a map. It is not safe for concurrent use.
 type Store struct {
 	pairs   map[string][]byte
 	sorted  []string // the keys of pairs, and perhaps deleted ones; nil: Scan must sort them again
@@ -22,7 +22,7 @@ type Store struct {
 func NewStore() *Store { return &Store{pairs: make(map[string][]byte)} }
 
 // Commit applies a batch.
-func (s *Store) Commit(batch []core.Write) {
+func (s *Store) Commit(batch []kvstore.Write) {
 	for _, w := range batch {
 		delete(s.damaged, string(w.Key))
 		if w.Delete {
@@ -45,7 +45,7 @@ func (s *Store) Damage(key []byte) {
 // Len returns the number of keys, without those of the index of rows.
 func (s *Store) Len() (n int) {
 	for key := range s.pairs {
-		if _, _, _, isIndex := core.ParseRowIndexKey([]byte(key)); !isIndex {
+		if _, _, _, isIndex := kvstore.ParseRowIndexKey([]byte(key)); !isIndex {
 			n++
 		}
 	}
@@ -57,23 +57,23 @@ func (s *Store) Clone() *Store {
 	return &Store{pairs: maps.Clone(s.pairs), damaged: maps.Clone(s.damaged)}
 }
 
-// Get implements core.Store.
+// Get implements kvstore.Store.
 func (s *Store) Get(key []byte) ([]byte, error) {
 	if s.Broken != nil {
 		return nil, s.Broken
 	}
 	if s.damaged[string(key)] {
-		return nil, fmt.Errorf("%w by the test", core.ErrDamaged)
+		return nil, fmt.Errorf("%w by the test", kvstore.ErrDamaged)
 	}
 	v, ok := s.pairs[string(key)]
 	if !ok {
-		return nil, core.ErrNotFound
+		return nil, kvstore.ErrNotFound
 	}
 	return v, nil
 }
 
-// Scan implements core.Store.
-func (s *Store) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+// Scan implements kvstore.Store.
+func (s *Store) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	if s.Broken != nil {
 		return nil, s.Broken
 	}

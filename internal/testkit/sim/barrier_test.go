@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -148,12 +149,12 @@ func (s *drainStage) moreOwnersThanTarget() {
 func (s *drainStage) fullOwner(source, target int) {
 	full := s.w.nodes[s.eu[target]]
 	s.leaveXOn(s.us[source])
-	s.w.input(full, controlLoop, core.SpaceReport{Total: diskBytes})
+	s.w.input(full, controlLoop, kvstore.SpaceReport{Total: diskBytes})
 	s.drain()
 	if !s.drainedWithin(30 * time.Second) {
 		s.expectProgress("waiting for " + string(full.id))
 	}
-	s.w.input(full, controlLoop, core.SpaceReport{Left: diskBytes, Total: diskBytes})
+	s.w.input(full, controlLoop, kvstore.SpaceReport{Left: diskBytes, Total: diskBytes})
 }
 
 func (s *drainStage) expectProgress(want string) {
@@ -264,7 +265,7 @@ func TestFullDatacentreDrains(t *testing.T) {
 	s := newDrainStage(t, 3, 0)
 	s.leaveXOn(s.eu...)
 	for _, n := range s.us {
-		s.w.input(s.w.nodes[n], controlLoop, core.SpaceReport{Total: diskBytes})
+		s.w.input(s.w.nodes[n], controlLoop, kvstore.SpaceReport{Total: diskBytes})
 	}
 	s.drain()
 	if !s.drainedWithin(20 * time.Second) {

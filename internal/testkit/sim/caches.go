@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -69,7 +70,7 @@ func (g *guardedRun) noteEviction(e sent) {
 }
 
 // firstEviction returns when the first matching eviction of a key began, or 0.
-func (g *guardedRun) firstEviction(key core.GuardedKey, matches func(eviction) bool) time.Duration {
+func (g *guardedRun) firstEviction(key kvstore.GuardedKey, matches func(eviction) bool) time.Duration {
 	all := g.evictions[string(key.Data())]
 	if i := slices.IndexFunc(all, matches); i >= 0 {
 		return all[i].began
@@ -98,12 +99,12 @@ func (g *guardedRun) checkCaches() {
 }
 
 func checkCachesOf(p *process) error {
-	records := p.disk.data.between(core.GuardedRange(0, ^ring.Position(0)))
+	records := p.disk.data.between(kvstore.GuardedRange(0, ^ring.Position(0)))
 	values := uint64(0)
 	for _, c := range p.ctl.control.Status().Caches {
 		var stored core.CacheSize
 		for _, r := range records {
-			key := core.GuardedKeyAt(r.key)
+			key := kvstore.GuardedKeyAt(r.key)
 			_, accepted, v, _ := guarded.Inspect(r.value)
 			switch {
 			case key.Database() != c.Database || accepted == 0:
@@ -119,8 +120,8 @@ func checkCachesOf(p *process) error {
 		}
 		values += stored.Keys
 	}
-	from, _ := core.CacheEntryRange(0, 0, 0)
-	to, _ := core.CacheEntryRange(ring.Partition(p.view.Guard.Partitions()), 0, 0)
+	from, _ := kvstore.CacheEntryRange(0, 0, 0)
+	to, _ := kvstore.CacheEntryRange(ring.Partition(p.view.Guard.Partitions()), 0, 0)
 	if entries := len(p.disk.data.between(from, to)); uint64(entries) != values {
 		return fmt.Errorf("%v has %d entries in its cache index for %d values", p.id, entries, values)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -239,9 +240,9 @@ func (w *facts) mayRefuseByClock(code contract.Code, began time.Duration, nodes 
 }
 
 // keepsPartition reports whether discarded ranges have replicas or hints of a request's partition.
-func keepsPartition(kept core.Lost, at reach) bool {
+func keepsPartition(kept kvstore.Lost, at reach) bool {
 	first, last := at.coordinator.view.ReadLayout().Range(at.partition)
-	return kept.Overlaps(core.DataRange(first, last)) || kept.Overlaps(core.HintRange(first, last))
+	return kept.Overlaps(kvstore.DataRange(first, last)) || kept.Overlaps(kvstore.HintRange(first, last))
 }
 
 // lacksFilled reports whether lost disks have left fewer filled working owners during a request than a strict read needs.

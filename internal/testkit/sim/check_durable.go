@@ -3,6 +3,7 @@ package sim
 import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -20,7 +21,7 @@ func (c durabilityChecker) observe(e event) {
 	case watched:
 		c.checkDurable(e.at, &operation{key: e.key}, &core.Result{Set: e.set})
 	case written:
-		if core.IsGuardedKey(e.write.Key) && !e.loop.out.Sync {
+		if kvstore.IsGuardedKey(e.write.Key) && !e.loop.out.Sync {
 			c.fail("durable", "%v writes a guarded key in a batch that need not be synced", e.by.id)
 		}
 	case keyGivenAway:

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -156,7 +157,7 @@ func (c hintChecker) checkRelayed(p *process, k *keyHistory, dc *core.Datacentre
 func (c hintChecker) checkTallies() {
 	for p := range c.members() {
 		var records, counted, bytes uint64
-		for _, row := range p.disk.data.between(core.AllHintTallies()) {
+		for _, row := range p.disk.data.between(kvstore.AllHintTallies()) {
 			n, size, err := replica.StoredTally(row.value)
 			if err != nil {
 				c.fail("store", "%v has an invalid hint tally: %v", p.id, err)

@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -70,7 +71,7 @@ func (c oldDiskChecker) checkSetAside(p *process, kept table) {
 	hints := make(map[string]version.Clock)
 	for _, row := range kept {
 		if _, set, err := replica.StoredHint(row.value); err == nil {
-			hints[string(core.ClientKey(row.key))] = set.Clock
+			hints[string(kvstore.ClientKey(row.key))] = set.Clock
 		}
 	}
 	mayKeepNothing := len(kept) == 0 && c.mayBeFormerHolder(p)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -22,7 +23,7 @@ func (c spaceChecker) observe(e event) {
 
 // checkSpace checks the writes of a full shard. It may remove records, and change records
 // without making them larger.
-func (c spaceChecker) checkSpace(p *process, l *loop, wr core.Write, earlier []core.Write) {
+func (c spaceChecker) checkSpace(p *process, l *loop, wr kvstore.Write, earlier []kvstore.Write) {
 	if l.view == nil || l.view.Space == nil || l.view.Space.State != core.SpaceFull {
 		return
 	}
@@ -33,20 +34,20 @@ func (c spaceChecker) checkSpace(p *process, l *loop, wr core.Write, earlier []c
 		limit += tombstoneGrowth
 	}
 	if len(wr.Value) > limit {
-		c.fail("space", "%v has no space left, but a record of %q grows from %d to %d bytes", p.id, core.ClientKey(wr.Key), len(before), len(wr.Value))
+		c.fail("space", "%v has no space left, but a record of %q grows from %d to %d bytes", p.id, kvstore.ClientKey(wr.Key), len(before), len(wr.Value))
 	}
 }
 
 // recordOf returns a record as it was before a write, which earlier writes of the same batch
 // may have changed.
-func (c spaceChecker) recordOf(p *process, key []byte, earlier []core.Write) []byte {
+func (c spaceChecker) recordOf(p *process, key []byte, earlier []kvstore.Write) []byte {
 	for _, e := range slices.Backward(earlier) {
 		if string(e.Key) == string(key) {
 			return e.Value
 		}
 	}
 	value, err := p.disk.Get(key)
-	if err != nil && !errors.Is(err, core.ErrNotFound) {
+	if err != nil && !errors.Is(err, kvstore.ErrNotFound) {
 		panic("sim: cannot read the disk of a running process: " + err.Error())
 	}
 	return value

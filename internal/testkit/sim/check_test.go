@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -335,7 +336,7 @@ func (s *story) remove(set version.Siblings, at ...int) version.Siblings {
 
 // removeRecord lets node n remove its record of the key.
 func (s *story) removeRecord(n int) {
-	s.w.history.recordRemoved(s.w.nodes[n], &loop{view: s.view()}, core.NewKey(s.k.key).Data())
+	s.w.history.recordRemoved(s.w.nodes[n], &loop{view: s.view()}, kvstore.NewKey(s.k.key).Data())
 }
 
 func (s *story) view() *core.View {
@@ -491,7 +492,7 @@ func (s *story) hintRecord(set version.Siblings) []byte {
 	r := replica.New(replica.Config{Self: "n1", Start: 1, Shards: 1, MaxHintBytes: 1 << 20}, store)
 	var out core.Out
 	r.OpenHints(1, &out)
-	if _, why := r.Hint(core.Now{}, &core.Hint{Key: core.NewKey(s.k.key), Set: set, Owner: "n2"}, false, &out); why != 0 {
+	if _, why := r.Hint(core.Now{}, &core.Hint{Key: kvstore.NewKey(s.k.key), Set: set, Owner: "n2"}, false, &out); why != 0 {
 		s.t.Fatal(why)
 	}
 	return out.Writes[0].Value
@@ -532,7 +533,7 @@ func TestHintsCountAsDurable(t *testing.T) {
 func TestWrongTally(t *testing.T) {
 	s := newStory(t)
 	_, set, _ := s.put(version.Siblings{}, nil)
-	if _, err := s.w.nodes[0].disk.Append([]core.Write{{Key: core.NewKey(s.k.key).Hint(), Value: s.hintRecord(set)}}); err != nil {
+	if _, err := s.w.nodes[0].disk.Append([]kvstore.Write{{Key: kvstore.NewKey(s.k.key).Hint(), Value: s.hintRecord(set)}}); err != nil {
 		t.Fatal(err)
 	}
 	hintChecker{s.w.facts}.checkTallies()

@@ -6,7 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/forest"
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -31,20 +31,20 @@ func (c treeChecker) observe(e event) {
 // checkSaved checks that the hash trees on p's disk match the data there, because the next
 // start uses them without a check.
 func (c treeChecker) checkSaved(p *process) {
-	saved := p.disk.data.between(core.SavedTrees())
+	saved := p.disk.data.between(kvstore.SavedTrees())
 	if len(saved) == 0 {
 		return
 	}
 	var journals forest.Journals
-	for _, row := range p.disk.data.between(core.AllJournals()) {
-		key, _ := core.ParseJournalKey(row.key)
+	for _, row := range p.disk.data.between(kvstore.AllJournals()) {
+		key, _ := kvstore.ParseJournalKey(row.key)
 		if err := journals.Add(key, row.value); err != nil {
 			c.fail("trees", "%v starts with an invalid record of a journal: %v", p.id, err)
 		}
 	}
 	sums := c.hashData(p)
 	for _, row := range saved {
-		partition, _ := core.TreePartition(row.key)
+		partition, _ := kvstore.TreePartition(row.key)
 		tree, _, err := journals.Tree(partition, row.value)
 		if err != nil || !sums[partition].match(tree) {
 			c.fail("trees", "%v starts with a saved hash tree of partition %d that does not match its data: %v", p.id, partition, err)
@@ -69,14 +69,14 @@ func (c treeChecker) checkTrees(p *process) {
 // checkSavedGuarded is checkSaved for guarded keys.
 func (c treeChecker) checkSavedGuarded(p *process) {
 	var journals forest.Journals
-	for _, row := range p.disk.data.between(core.AllGuardedJournals()) {
-		key, _ := core.GuardedTrees.ParseJournalKey(row.key)
+	for _, row := range p.disk.data.between(kvstore.AllGuardedJournals()) {
+		key, _ := kvstore.GuardedTrees.ParseJournalKey(row.key)
 		if err := journals.Add(key, row.value); err != nil {
 			c.fail("trees", "%v starts with an invalid record of a journal for guarded keys: %v", p.id, err)
 		}
 	}
 	c.checkGuarded(p, func(partition ring.Partition) *merkle.Tree {
-		saved := p.disk.data.between(core.GuardedTrees.TreeKey(partition), core.GuardedTrees.TreeKey(partition+1))
+		saved := p.disk.data.between(kvstore.GuardedTrees.TreeKey(partition), kvstore.GuardedTrees.TreeKey(partition+1))
 		if len(saved) == 0 {
 			return nil
 		}
@@ -92,9 +92,9 @@ func (c treeChecker) checkSavedGuarded(p *process) {
 func (c treeChecker) checkGuarded(p *process, treeOf func(ring.Partition) *merkle.Tree) {
 	roots := make([]merkle.Hash, c.plan.Partitions)
 	lacksEntry := make([]bool, c.plan.Partitions)
-	for _, row := range p.disk.data.between(core.GuardedRange(0, ^ring.Position(0))) {
-		at := c.partitionOf(core.DataPosition(row.key))
-		hash, entry := guarded.IndexOf(at, core.GuardedKeyAt(row.key), row.value)
+	for _, row := range p.disk.data.between(kvstore.GuardedRange(0, ^ring.Position(0))) {
+		at := c.partitionOf(kvstore.DataPosition(row.key))
+		hash, entry := guarded.IndexOf(at, kvstore.GuardedKeyAt(row.key), row.value)
 		roots[at] = roots[at].Plus(hash)
 		if entry != nil && len(p.disk.data.between(entry, append(slices.Clip(entry), 0))) == 0 {
 			lacksEntry[at] = true
@@ -119,7 +119,7 @@ func (c treeChecker) hashData(p *process) map[ring.Partition]treeSums {
 		if err != nil || set.IsEmpty() {
 			continue // other checks report invalid records
 		}
-		position, h := core.DataPosition(row.key), merkle.HashOf(replica.HashInput(nil, core.ClientKey(row.key), set))
+		position, h := kvstore.DataPosition(row.key), merkle.HashOf(replica.HashInput(nil, kvstore.ClientKey(row.key), set))
 		at, offset := c.partitionOf(position), merkle.Offset(uint64(position), uint8(partitionBits(c.plan.Partitions)))
 		sums[at] = treeSums{sums[at].root.Plus(h), sums[at].cell.Plus(merkle.CellOf(offset, h)), sums[at].keys + 1}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -34,7 +35,7 @@ type questionID struct {
 
 // keyVotes has the votes for a key by one guard.
 type keyVotes struct {
-	key      core.GuardedKey
+	key      kvstore.GuardedKey
 	promised [maxNodes]core.Ballot // by index; the highest promise that has left each owner
 	accepted []*question           // the recent proposals that an owner has accepted
 	erased   core.Ballot           // the highest one whose records the owners may erase
@@ -76,7 +77,7 @@ func (c *voteChecker) excuseAll() {
 	}
 }
 
-func (c *voteChecker) votesOf(key core.GuardedKey, guard ring.Name) *keyVotes {
+func (c *voteChecker) votesOf(key kvstore.GuardedKey, guard ring.Name) *keyVotes {
 	name := keyInGuard{string(key.Data()), guard}
 	if c.keys[name] == nil {
 		c.keys[name] = &keyVotes{key: key}
@@ -170,8 +171,8 @@ func (c *voteChecker) checkPromise(p *process, q *question) {
 }
 
 // voteNumberIn returns the number of the votes in a batch, or 0.
-func voteNumberIn(batch []core.Write) uint64 {
-	i := slices.IndexFunc(batch, func(w core.Write) bool { return core.IsVoteClockKey(w.Key) })
+func voteNumberIn(batch []kvstore.Write) uint64 {
+	i := slices.IndexFunc(batch, func(w kvstore.Write) bool { return core.IsVoteClockKey(w.Key) })
 	if i < 0 {
 		return 0
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -79,7 +80,7 @@ func (w *workload) addKey(name string) *keyHistory {
 	k := &keyHistory{index: len(h.keys), key: []byte(name)}
 	if withRows && w.plan.Rows { // "k" and "k/1" are rows in the partition of the key "k"
 		collection, sortKey, _ := strings.Cut(name, "/")
-		k.row = core.NewCollection(w.plan.Partitions, collection).Row([]byte(cmp.Or(sortKey, "-")))
+		k.row = kvstore.NewCollection(w.plan.Partitions, collection).Row([]byte(cmp.Or(sortKey, "-")))
 		k.key = k.row.Bytes()
 	}
 	h.keys, h.byKey[name], h.byKey[string(k.key)] = append(h.keys, k), k, k

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -17,24 +18,24 @@ const (
 )
 
 // collectionList returns a request for the collections in the partition of one.
-func collectionList(of core.Collection, prefix string, limit int) *core.Request {
+func collectionList(of kvstore.Collection, prefix string, limit int) *core.Request {
 	low := ^ring.Position(0) >> partitionBits(of.Partitions())
 	return &core.Request{
 		Op: core.OpList, Range: &core.Range{First: of.Position() &^ low, Last: of.Position() | low},
-		List: &core.ListOptions{Collections: true, Prefix: []byte(prefix), Data: true, Limit: core.Limit{Keys: limit}},
+		List: &core.ListOptions{Collections: true, Prefix: []byte(prefix), Data: true, Limit: kvstore.Limit{Keys: limit}},
 	}
 }
 
 // startCollectionList sends a list that covers a collection, and checks the last rows of that.
 func (w *workload) startCollectionList(c *client) {
 	of := w.plan.collection(c.ranges.IntN(2))
-	keys, prefix := w.rowsOf(core.RowRange{Collection: of}), of.Name()[:c.ranges.IntN(len(of.Name())+1)]
+	keys, prefix := w.rowsOf(kvstore.RowRange{Collection: of}), of.Name()[:c.ranges.IntN(len(of.Name())+1)]
 	w.readRows(c, keys[max(0, len(keys)-rangeKeys):], collectionList(of, prefix, c.ranges.IntN(2)))
 }
 
 // answerCollectionList gives the attempt of each key what the page says about it.
 func (w *workload) answerCollectionList(p *process, all []*attempt, reply *core.Reply) {
-	rows := &core.RowRange{Collection: all[0].operation.key.row.Collection(), Reverse: true}
+	rows := &kvstore.RowRange{Collection: all[0].operation.key.row.Collection(), Reverse: true}
 	result := reply.Result
 	if page := result.Page; page != nil {
 		w.report.Stats.Rows.CollectionLists++

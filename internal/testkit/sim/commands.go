@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
@@ -232,7 +233,7 @@ func (w *workload) listRequest(r *core.Request) {
 	first := r.Key.Position() >> shift << shift
 	r.Range = &core.Range{First: first, Last: first + 1<<shift - 1}
 	r.List = &core.ListOptions{Prefix: r.Key.Bytes(), Data: true}
-	r.Key = core.Key{}
+	r.Key = kvstore.Key{}
 }
 
 // listed turns the result of a list into that of a get of the key.

@@ -19,6 +19,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -202,7 +203,7 @@ func guardedNames() (names []string) {
 		default:
 			names = append(names, "Guarded.Delete")
 		}
-		if c.key.database != core.DefaultDatabase {
+		if c.key.database != kvstore.DefaultDatabase {
 			names = append(names, "database")
 		}
 	}
@@ -339,7 +340,7 @@ func (b *recorder) Enqueue(q *core.Request, timeout time.Duration, to core.Resul
 func (b *recorder) Process() {}
 
 // Refuses implements rules.Backend.
-func (b *recorder) Refuses(core.Connection, core.Op, core.Key, time.Duration) contract.Code {
+func (b *recorder) Refuses(core.Connection, core.Op, kvstore.Key, time.Duration) contract.Code {
 	return contract.CodeOK
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -78,7 +79,7 @@ func (w *injector) damageDisk(i int, p *process) bool {
 }
 
 // drawRange draws some neighbouring records. They often begin with replicas, and otherwise with any kind of record.
-func (w *injector) drawRange(data table) core.Lost {
+func (w *injector) drawRange(data table) kvstore.Lost {
 	var kinds []int // the index of the first record of each kind
 	for i := range data {
 		if i == 0 || data[i].key[0] != data[i-1].key[0] {
@@ -88,11 +89,11 @@ func (w *injector) drawRange(data table) core.Lost {
 	kind := max(0, w.rng.IntN(len(kinds)+2)-2)
 	first := kinds[kind] + w.rng.IntN(append(kinds, len(data))[kind+1]-kinds[kind])
 	last := min(len(data)-1, first+w.rng.IntN(pick(w.rng, 1, 8, 64)))
-	return core.Lost{{From: data[first].key, To: append(slices.Clip(data[last].key), 0)}}
+	return kvstore.Lost{{From: data[first].key, To: append(slices.Clip(data[last].key), 0)}}
 }
 
 // discard removes some ranges from the disk of a process that has ended, unless the node refuses that.
-func (w *injector) discard(p *process, lost core.Lost, unreadable func(row) bool) {
+func (w *injector) discard(p *process, lost kvstore.Lost, unreadable func(row) bool) {
 	data := slices.Clone(p.disk.data)
 	var d node.Discard
 	for range 1 + w.rng.IntN(2) { // a crash before the keys are removed repeats it
@@ -108,13 +109,13 @@ func (w *injector) discard(p *process, lost core.Lost, unreadable func(row) bool
 	w.trace.printf(w.now, "%v discards %x: data of %v, hints of %v, its vote: %v", p.id, d.Lost, d.Data, d.Hints, d.Vote)
 	w.report.Stats.LostDisks.Damaged++
 	own, hinted := p.durable, p.hints.durable
-	guarded := slices.ContainsFunc(data, func(r row) bool { return core.IsGuardedKey(r.key) && d.Lost.Has(r.key) })
+	guarded := slices.ContainsFunc(data, func(r row) bool { return kvstore.IsGuardedKey(r.key) && d.Lost.Has(r.key) })
 	w.keep(p, lost, slices.DeleteFunc(slices.Clone(data), func(r row) bool { return !lost.Has(r.key) || unreadable(r) }))
 	p.disk.replace(slices.DeleteFunc(data, func(r row) bool { return d.Lost.Has(r.key) }))
 	w.loadDisk(p)
 	p.lostDisk.discard = discardState{start: p.start, hints: p.lostDisk.discard.hints && p.lostDisk.notRestored || len(d.Hints) > 0}
 	p.lostDisk.hasLostData = true
-	if lost.Overlaps(core.AllGuarded()) {
+	if lost.Overlaps(kvstore.AllGuarded()) {
 		p.loseVotes()
 	}
 	if guarded {

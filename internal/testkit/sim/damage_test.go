@@ -7,20 +7,21 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 func readable(row) bool   { return false }
 func unreadable(row) bool { return true }
 
 // key returns k, which may be a row.
-func (s *fillStage) key() core.Key { return s.w.history.byKey["k"].stored() }
+func (s *fillStage) key() kvstore.Key { return s.w.history.byKey["k"].stored() }
 
 // damage lets a node discard the record at a store key, and starts it again.
 func (s *fillStage) damage(node int, key []byte, isLost func(row) bool) {
 	p := s.w.nodes[node]
 	s.cutPower(p)
 	p.disk.Recover()
-	s.w.faults.discard(p, core.Lost{{From: key, To: append(key, 0)}}, isLost)
+	s.w.faults.discard(p, kvstore.Lost{{From: key, To: append(key, 0)}}, isLost)
 	s.w.start(p)
 	s.run(10 * time.Second)
 }
@@ -38,7 +39,7 @@ func damagedBlockRead(t *testing.T) string {
 	}
 	s.put(s.a, true, s.c)
 	s.noPulls = true
-	s.damage(s.a, core.NewKey([]byte("k")).Data(), unreadable)
+	s.damage(s.a, kvstore.NewKey([]byte("k")).Data(), unreadable)
 	mayStop := s.refusal(s.c, core.StopNode, s.b) == ""
 	s.cutPower(s.w.nodes[s.b])
 	if r := s.get(s.c, true); r.Code == contract.CodeNotFound || mayStop {

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // ErrDown is the error of a Disk between a crash and its recovery.
@@ -44,14 +44,14 @@ type DiskStats struct {
 type record struct {
 	number uint64
 	length int // number of writes that the batch had
-	writes []core.Write
-	undo   []core.Write // the changes that revert the writes, in the same order
+	writes []kvstore.Write
+	undo   []kvstore.Write // the changes that revert the writes, in the same order
 }
 
 // NewDisk returns an empty disk.
 func NewDisk() *Disk { return &Disk{} }
 
-// Get returns the value of a key, or core.ErrNotFound.
+// Get returns the value of a key, or kvstore.ErrNotFound.
 func (d *Disk) Get(key []byte) ([]byte, error) {
 	if d.down {
 		return nil, ErrDown
@@ -59,11 +59,11 @@ func (d *Disk) Get(key []byte) ([]byte, error) {
 	if i, ok := d.data.find(key); ok {
 		return d.data[i].value, nil
 	}
-	return nil, core.ErrNotFound
+	return nil, kvstore.ErrNotFound
 }
 
-// Scan implements core.Store. A nil to means the end of all keys.
-func (d *Disk) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte, err error) {
+// Scan implements kvstore.Store. A nil to means the end of all keys.
+func (d *Disk) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) (next []byte, err error) {
 	if d.down {
 		return nil, ErrDown
 	}
@@ -80,7 +80,7 @@ func (d *Disk) Scan(from, to []byte, limit core.Limit, f func(key, value []byte)
 
 // Append commits a batch, which is visible at once. It survives crashes when an fsync has
 // covered its number. The caller must not change the batch's keys and values afterwards.
-func (d *Disk) Append(batch []core.Write) (number uint64, err error) {
+func (d *Disk) Append(batch []kvstore.Write) (number uint64, err error) {
 	if d.down {
 		return 0, ErrDown
 	}
@@ -88,7 +88,7 @@ func (d *Disk) Append(batch []core.Write) (number uint64, err error) {
 	d.stats.Batches++
 	r := record{
 		number: d.number, length: len(batch),
-		writes: append([]core.Write(nil), batch...), undo: make([]core.Write, 0, len(batch)),
+		writes: append([]kvstore.Write(nil), batch...), undo: make([]kvstore.Write, 0, len(batch)),
 	}
 	for _, w := range batch {
 		r.undo = append(r.undo, d.data.apply(w))
@@ -176,7 +176,7 @@ func (d *Disk) durable() table {
 // durableValue returns the synced value of a key, or nil. It also works while the machine is down.
 func (d *Disk) durableValue(key []byte) []byte {
 	for i := range d.log {
-		if at := slices.IndexFunc(d.log[i].undo, func(w core.Write) bool { return bytes.Equal(w.Key, key) }); at >= 0 {
+		if at := slices.IndexFunc(d.log[i].undo, func(w kvstore.Write) bool { return bytes.Equal(w.Key, key) }); at >= 0 {
 			return d.log[i].undo[at].Value
 		}
 	}
@@ -200,7 +200,7 @@ type table []row
 
 type row struct {
 	key, value []byte
-	headroom   int // as in core.Write
+	headroom   int // as in kvstore.Write
 }
 
 func (t table) find(key []byte) (int, bool) {
@@ -218,11 +218,11 @@ func (t table) between(from, to []byte) table {
 }
 
 // apply makes a change and returns the change that reverts it.
-func (t *table) apply(w core.Write) (undo core.Write) {
+func (t *table) apply(w kvstore.Write) (undo kvstore.Write) {
 	i, found := t.find(w.Key)
-	undo = core.Write{Key: w.Key, Delete: true}
+	undo = kvstore.Write{Key: w.Key, Delete: true}
 	if found {
-		undo = core.Write{Key: (*t)[i].key, Value: (*t)[i].value, Headroom: (*t)[i].headroom}
+		undo = kvstore.Write{Key: (*t)[i].key, Value: (*t)[i].value, Headroom: (*t)[i].headroom}
 	}
 	switch {
 	case w.Delete && found:

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
@@ -72,7 +72,7 @@ func (e *modelEngine) Get(key []byte) ([]byte, error) {
 	return e.on.disk.Get(key)
 }
 
-func (e *modelEngine) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+func (e *modelEngine) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	e.on.mu.Lock()
 	defer e.on.mu.Unlock()
 	if e.gone {
@@ -81,7 +81,7 @@ func (e *modelEngine) Scan(from, to []byte, limit core.Limit, f func(key, value 
 	return e.on.disk.Scan(from, to, limit, f)
 }
 
-func (e *modelEngine) Commit(batch []core.Write, d core.Durability, done func(error)) {
+func (e *modelEngine) Commit(batch []kvstore.Write, d kvstore.Durability, done func(error)) {
 	e.on.mu.Lock()
 	if e.gone {
 		e.on.mu.Unlock()
@@ -93,7 +93,7 @@ func (e *modelEngine) Commit(batch []core.Write, d core.Durability, done func(er
 	if err != nil {
 		panic(err) // a crash sets gone
 	}
-	e.waiting = append(e.waiting, waiting{number, d == core.Sync, done})
+	e.waiting = append(e.waiting, waiting{number, d == kvstore.Sync, done})
 	e.wake.Signal()
 }
 

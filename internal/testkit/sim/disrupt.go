@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -90,9 +91,9 @@ func (d *disruptor) noteSend(s sent) {
 }
 
 // writesTenure reports whether a batch changes what an owner stores for a whole partition.
-func writesTenure(batch []core.Write, p ring.Partition) bool {
-	key := core.TenureKey(p)
-	return slices.ContainsFunc(batch, func(w core.Write) bool { return bytes.Equal(w.Key, key) })
+func writesTenure(batch []kvstore.Write, p ring.Partition) bool {
+	key := kvstore.TenureKey(p)
+	return slices.ContainsFunc(batch, func(w kvstore.Write) bool { return bytes.Equal(w.Key, key) })
 }
 
 // beginIncident draws the faults that a proposal triggers.

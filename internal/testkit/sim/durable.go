@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -44,7 +44,7 @@ func (w *facts) loadDisk(p *process) {
 	p.unsynced = nil
 	p.durable = make([]version.Siblings, len(w.history.keys))
 	for _, row := range w.dataRows(p) {
-		k := w.history.byKey[string(core.ClientKey(row.key))]
+		k := w.history.byKey[string(kvstore.ClientKey(row.key))]
 		if set, err := replica.StoredSet(row.value); err == nil && k != nil {
 			p.durable[k.index] = set
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
@@ -127,8 +128,8 @@ type (
 	written struct {
 		by      *process
 		loop    *loop
-		write   *core.Write
-		earlier []core.Write // of the same batch
+		write   *kvstore.Write
+		earlier []kvstore.Write // of the same batch
 	}
 	// minted is a new version: the last mint of a write.
 	minted struct {
@@ -225,5 +226,5 @@ type (
 
 // isClientKey reports whether the record is the replica or the hint of an ordinary key.
 func (e written) isClientKey() bool {
-	return e.loop.shard != nil && (core.IsDataKey(e.write.Key) || core.IsHintKey(e.write.Key))
+	return e.loop.shard != nil && (kvstore.IsDataKey(e.write.Key) || kvstore.IsHintKey(e.write.Key))
 }

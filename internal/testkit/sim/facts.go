@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
@@ -112,7 +112,7 @@ func peerIndex(n id.Node) int { return int(n[1] - '1') }
 
 // dataRows returns the records of clients' keys on p's disk.
 func (w *facts) dataRows(p *process) table {
-	return p.disk.data.between(core.AllData())
+	return p.disk.data.between(kvstore.AllData())
 }
 
 // ownerCopy is an owner's replica of a key.
@@ -127,9 +127,9 @@ func (w *facts) ownerCopies() [][]ownerCopy {
 	for p := range w.members() {
 		for _, row := range w.dataRows(p) {
 			set, err := replica.StoredSet(row.value)
-			k := w.history.byKey[string(core.ClientKey(row.key))]
+			k := w.history.byKey[string(kvstore.ClientKey(row.key))]
 			if err != nil || k == nil {
-				w.fail("store", "%v has an invalid record of %q: %v", p.id, core.ClientKey(row.key), err)
+				w.fail("store", "%v has an invalid record of %q: %v", p.id, kvstore.ClientKey(row.key), err)
 				continue
 			}
 			if l := p.view.Layouts.Live[0]; l.Owns(p.id, l.At(k.position())) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -120,7 +121,7 @@ func (f *filler) fill() fillStep {
 		written++
 		k := f.newKey(pick(f.rng, databases...), size)
 		f.send(k.put(), func(r *core.Result) {
-			k.mustStay = r.Code == contract.CodeOK && k.database == core.DefaultDatabase // a read of an ordinary key may miss a hint
+			k.mustStay = r.Code == contract.CodeOK && k.database == kvstore.DefaultDatabase // a read of an ordinary key may miss a hint
 			k.deleted = r.Outcome == core.NotWritten
 			if r.Code == contract.CodeOK {
 				refusals = 0
@@ -289,9 +290,9 @@ func (f *filler) checkWrites() {
 // request returns an operation on an ordinary key, or else the one for a guarded key.
 func (k *fillerKey) request(ordinary, guarded core.Op) *core.Request {
 	if k.database == 0 {
-		return &core.Request{Op: ordinary, Key: core.NewKey(k.name)}
+		return &core.Request{Op: ordinary, Key: kvstore.NewKey(k.name)}
 	}
-	return &core.Request{Op: guarded, Key: core.NewKey(k.name), Guarded: &core.Guarded{Database: k.database}}
+	return &core.Request{Op: guarded, Key: kvstore.NewKey(k.name), Guarded: &core.Guarded{Database: k.database}}
 }
 
 func (k *fillerKey) get() *core.Request { return k.request(core.OpGet, core.OpGuardedGet) }

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -59,7 +59,7 @@ func (w *world) sendSpaceReport(p *process) {
 	if !p.up || !w.plan.measuresSpace {
 		return
 	}
-	r := core.SpaceReport{Left: diskBytes, Total: diskBytes}
+	r := kvstore.SpaceReport{Left: diskBytes, Total: diskBytes}
 	for _, i := range w.activeFaults {
 		f := &w.plan.Faults[i]
 		if f.Kind == Full && p.isIn(f.Nodes) {

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -116,7 +117,7 @@ type sentWrite struct {
 
 // guardedKey is a key with its history.
 type guardedKey struct {
-	name     core.Key
+	name     kvstore.Key
 	database uint8
 	expires  bool // its values may have an expiry
 	calls    []*guardedCall
@@ -125,7 +126,7 @@ type guardedKey struct {
 	retiredAt time.Duration
 }
 
-func (k *guardedKey) key() core.GuardedKey { return core.NewGuardedKey(k.database, k.name) }
+func (k *guardedKey) key() kvstore.GuardedKey { return kvstore.NewGuardedKey(k.database, k.name) }
 
 // guardedClient has one request at a time.
 type guardedClient struct {
@@ -178,7 +179,7 @@ func newGuardedRun(w *world) *guardedRun {
 }
 
 // replaceKeys ends the histories of some keys in use, and begins those of new ones.
-func (g *guardedRun) replaceKeys(isAffected func(core.Key) bool) {
+func (g *guardedRun) replaceKeys(isAffected func(kvstore.Key) bool) {
 	g.generation++
 	for i, k := range g.keys {
 		if isAffected(k.name) {
@@ -198,10 +199,10 @@ func (g *guardedRun) replaceKeys(isAffected func(core.Key) bool) {
 // newKey returns the next key at an index of keys. Each name is in two databases, and the last key is the lock.
 func (g *guardedRun) newKey(i int) *guardedKey {
 	if i == g.w.plan.Guarded.Keys {
-		g.lock = &guardedKey{name: core.NewKey(fmt.Sprint("lock", g.generation)), database: 1, expires: true}
+		g.lock = &guardedKey{name: kvstore.NewKey(fmt.Sprint("lock", g.generation)), database: 1, expires: true}
 		return g.lock
 	}
-	name := core.NewKey(fmt.Sprintf("g%d.%d", g.generation, i/2))
+	name := kvstore.NewKey(fmt.Sprintf("g%d.%d", g.generation, i/2))
 	return &guardedKey{name: name, database: uint8(1 + i%2), expires: g.rng.IntN(2) == 0}
 }
 
@@ -326,7 +327,7 @@ func (g *guardedRun) submit(p *process, l *loop, now core.Now, q *core.Request) 
 	q.Connection = g.w.connectionOf(q.Req)
 	l.shard.Submit(now, q, &l.out)
 	for serial := before + 1; serial <= l.shard.GuardedSerial(); serial++ {
-		g.sent[sentWrite{string(core.NewGuardedKey(q.Guarded.Database, q.Key).Data()), p.start, serial}] = call
+		g.sent[sentWrite{string(kvstore.NewGuardedKey(q.Guarded.Database, q.Key).Data()), p.start, serial}] = call
 	}
 }
 

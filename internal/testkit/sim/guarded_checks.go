@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -164,7 +165,7 @@ func (g *guardedRun) noteView(p *process, v *core.View) {
 		}
 	}
 	w.report.Stats.Excuses[unnoticedCopy]++
-	g.replaceKeys(func(core.Key) bool { return true })
+	g.replaceKeys(func(kvstore.Key) bool { return true })
 	g.votes.excuseAll()
 }
 
@@ -349,12 +350,12 @@ func (g *guardedRun) checkEnd() {
 		w.fail("guard", "the owners of guarded keys still change %v after all faults have ended", w.now-w.healedAt)
 		return
 	}
-	from, to := core.GuardedRange(0, ^ring.Position(0))
+	from, to := kvstore.GuardedRange(0, ^ring.Position(0))
 	end := w.now + eraseTimeout
 	for p := range w.members() {
 		for len(p.disk.data.between(from, to)) > 0 && p.up && !w.aborted {
 			if w.runUntil(w.now + time.Minute); w.now > end {
-				w.fail("erasure", "%v has a record of %v, %v after its delete", p.id, core.GuardedKeyAt(p.disk.data.between(from, to)[0].key), eraseTimeout)
+				w.fail("erasure", "%v has a record of %v, %v after its delete", p.id, kvstore.GuardedKeyAt(p.disk.data.between(from, to)[0].key), eraseTimeout)
 				return
 			}
 		}

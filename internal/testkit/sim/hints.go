@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -61,10 +62,10 @@ func (w *facts) recoverHints(p *process) {
 		return
 	}
 	for _, row := range w.hintRows(p) {
-		k := w.history.byKey[string(core.ClientKey(row.key))]
+		k := w.history.byKey[string(kvstore.ClientKey(row.key))]
 		owners, set, err := replica.StoredHint(row.value)
 		if err != nil || k == nil {
-			w.fail("store", "%v has an invalid hint record of %q: %v", p.id, core.ClientKey(row.key), err)
+			w.fail("store", "%v has an invalid hint record of %q: %v", p.id, kvstore.ClientKey(row.key), err)
 			continue
 		}
 		p.hints.current[k.index] = storedHint{owners, set}
@@ -74,5 +75,5 @@ func (w *facts) recoverHints(p *process) {
 
 // hintRows returns the hint records on p's disk.
 func (w *facts) hintRows(p *process) table {
-	return p.disk.data.between(core.AllHints())
+	return p.disk.data.between(kvstore.AllHints())
 }

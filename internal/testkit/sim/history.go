@@ -8,7 +8,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -34,8 +34,8 @@ type keyHistory struct {
 	audit.VersionGraph // of the mints
 	index              int
 	key                []byte
-	row                core.Key   // whose bytes are key; zero for an ordinary key
-	typ                types.Type // that clients use it as; None: whole values
+	row                kvstore.Key // whose bytes are key; zero for an ordinary key
+	typ                types.Type  // that clients use it as; None: whole values
 	mints              []mint
 
 	// acked has the mints of acknowledged writes, by their W.
@@ -156,9 +156,9 @@ func (h *history) observe(e event) {
 }
 
 // stored returns the key as nodes have it.
-func (k *keyHistory) stored() core.Key {
+func (k *keyHistory) stored() kvstore.Key {
 	if k.row.IsZero() {
-		return core.NewKey(k.key)
+		return kvstore.NewKey(k.key)
 	}
 	return k.row
 }
@@ -210,9 +210,9 @@ func (h *history) recordWritten(p *process, l *loop, dataKey, value []byte) {
 		h.fail("store", "%v writes an invalid record: %v", p.id, err)
 		return
 	}
-	k := h.byKey[string(core.ClientKey(dataKey))]
+	k := h.byKey[string(kvstore.ClientKey(dataKey))]
 	if k == nil {
-		h.fail("phantom", "%v writes the key %q, which no client wrote", p.id, core.ClientKey(dataKey))
+		h.fail("phantom", "%v writes the key %q, which no client wrote", p.id, kvstore.ClientKey(dataKey))
 		return
 	}
 	h.records++
@@ -220,7 +220,7 @@ func (h *history) recordWritten(p *process, l *loop, dataKey, value []byte) {
 	if withPlans && k.mixed != nil {
 		h.noteMixedRecord(p, l, k, &set)
 	}
-	hint := core.IsHintKey(dataKey)
+	hint := kvstore.IsHintKey(dataKey)
 	if hint {
 		h.emit(hintChanges{p, l, k, value})
 	} else {
@@ -246,12 +246,12 @@ func (h *history) recordWritten(p *process, l *loop, dataKey, value []byte) {
 // recordRemoved checks the removal of a record. It is a hint, a key that an owner has removed,
 // or an unowned key.
 func (h *history) recordRemoved(p *process, l *loop, dataKey []byte) {
-	k := h.byKey[string(core.ClientKey(dataKey))]
+	k := h.byKey[string(kvstore.ClientKey(dataKey))]
 	if k == nil {
 		return
 	}
 	h.noteWrongClocks(p, l.view, k)
-	if core.IsHintKey(dataKey) {
+	if kvstore.IsHintKey(dataKey) {
 		h.emit(hintChanges{p, l, k, nil})
 		p.noteRecord(k, true, version.Siblings{})
 		return

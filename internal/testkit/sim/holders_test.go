@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -111,7 +112,7 @@ func (s *holderStage) leaveHintAtF() {
 
 // releases returns the size of the record in which A notes who is released.
 func (s *holderStage) releases() int {
-	record, _ := s.w.nodes[s.a].disk.Get(core.ReleaseKey(s.partition))
+	record, _ := s.w.nodes[s.a].disk.Get(kvstore.ReleaseKey(s.partition))
 	return len(record)
 }
 

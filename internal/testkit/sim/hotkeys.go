@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // During the fault Disrupt, further clients use a few guarded keys through all nodes, with short pauses and timeouts. Each fault has
@@ -41,7 +42,7 @@ func (g *guardedRun) beginDisruption(fault int) {
 }
 
 func (g *guardedRun) newHotKey(expires bool) *guardedKey {
-	k := &guardedKey{name: core.NewKey(fmt.Sprint("hot", len(g.hot))), database: 1, expires: expires}
+	k := &guardedKey{name: kvstore.NewKey(fmt.Sprint("hot", len(g.hot))), database: 1, expires: expires}
 	g.hot = append(g.hot, k)
 	return k
 }

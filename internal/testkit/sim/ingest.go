@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const ingestCrashesPerHour = 8
@@ -42,7 +42,7 @@ func (p *Plan) drawSlices(rng *rand.Rand) {
 
 // ingest is a core.Out.Ingest that is not on the disk yet. A crash loses it, whatever later batches survive.
 type ingest struct {
-	records []core.Write
+	records []kvstore.Write
 	after   uint64 // the disk's batch that becomes durable before it
 }
 
@@ -56,14 +56,14 @@ type shardStore struct {
 	l *loop
 }
 
-// Get implements core.Store.
+// Get implements kvstore.Store.
 func (s shardStore) Get(key []byte) ([]byte, error) {
 	s.awaitKey(key)
 	return s.p.disk.Get(key)
 }
 
-// Scan implements core.Store.
-func (s shardStore) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+// Scan implements kvstore.Store.
+func (s shardStore) Scan(from, to []byte, limit kvstore.Limit, f func(key, value []byte) bool) ([]byte, error) {
 	s.await(from, func(first []byte) bool { return to == nil || bytes.Compare(first, to) < 0 })
 	return s.p.disk.Scan(from, to, limit, f)
 }
@@ -111,7 +111,7 @@ func (w *world) endIngest(p *process, l *loop) {
 	p.unsynced = nil
 	for _, r := range g.records {
 		if undo := p.disk.data.apply(r); !undo.Delete {
-			w.fail("ingest", "%v replaces its record of %q by an ingest", p.id, core.ClientKey(r.Key))
+			w.fail("ingest", "%v replaces its record of %q by an ingest", p.id, kvstore.ClientKey(r.Key))
 		}
 		if w.hasHistory() {
 			w.history.recordWritten(p, l, r.Key, r.Value)

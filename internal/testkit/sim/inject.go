@@ -5,16 +5,17 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // injector begins and ends the faults of a plan.
 type injector struct {
 	*world
-	waitingFaults  []int             // indexes of faults that wait for their triggers
-	faultStarted   []bool            // by index of the fault
-	diskCopies     map[int]*diskCopy // copies that faults will restore, by index of the fault
-	damagedRanges  map[int]core.Lost // by index of the fault
-	latestReceiver int               // index of the node to which the latest write was sent that triggers faults; see onForward
+	waitingFaults  []int                // indexes of faults that wait for their triggers
+	faultStarted   []bool               // by index of the fault
+	diskCopies     map[int]*diskCopy    // copies that faults will restore, by index of the fault
+	damagedRanges  map[int]kvstore.Lost // by index of the fault
+	latestReceiver int                  // index of the node to which the latest write was sent that triggers faults; see onForward
 }
 
 // scheduleFault starts a fault, or lets it wait for its trigger.

@@ -7,12 +7,13 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // keptRecords has the readable records that a node has discarded. Their versions do not count as lost.
 type keptRecords struct {
-	lost   core.Lost
+	lost   kvstore.Lost
 	tables []table               // one for each discard, the latest first
 	clocks map[int]version.Clock // of the replicas and hints, by index of the key; never iterated
 }
@@ -20,8 +21,8 @@ type keptRecords struct {
 func (k *keptRecords) exist() bool { return len(k.lost) > 0 }
 
 // discarded returns the records as an engine shows them.
-func (k *keptRecords) discarded() core.Discarded {
-	return core.Discarded{Lost: k.lost, Each: func(from, to []byte, f func(key, value []byte) error) error {
+func (k *keptRecords) discarded() kvstore.Discarded {
+	return kvstore.Discarded{Lost: k.lost, Each: func(from, to []byte, f func(key, value []byte) error) error {
 		for _, t := range k.tables {
 			for _, r := range t.between(from, to) {
 				if err := f(r.key, r.value); err != nil {
@@ -34,7 +35,7 @@ func (k *keptRecords) discarded() core.Discarded {
 }
 
 // keep adds the readable records of some ranges to those that a node keeps.
-func (w *injector) keep(p *process, lost core.Lost, readable table) {
+func (w *injector) keep(p *process, lost kvstore.Lost, readable table) {
 	kept := &p.lostDisk.kept
 	*kept = keptRecords{kept.lost.Join(lost), slices.Insert(kept.tables, 0, readable), map[int]version.Clock{}}
 	w.eachKeptSet(kept, func(k *keyHistory, set version.Siblings) { kept.clocks[k.index] = kept.clocks[k.index].Join(set.Clock) })
@@ -43,11 +44,11 @@ func (w *injector) keep(p *process, lost core.Lost, readable table) {
 // eachKeptSet calls f with each kept replica and hint.
 func (w *facts) eachKeptSet(kept *keptRecords, f func(*keyHistory, version.Siblings)) {
 	for _, r := range slices.Concat(kept.tables...) {
-		if !core.IsDataKey(r.key) && !core.IsHintKey(r.key) {
+		if !kvstore.IsDataKey(r.key) && !kvstore.IsHintKey(r.key) {
 			continue
 		}
 		if set, err := replica.StoredSet(r.value); err == nil {
-			f(w.history.byKey[string(core.ClientKey(r.key))], set)
+			f(w.history.byKey[string(kvstore.ClientKey(r.key))], set)
 		}
 	}
 }
@@ -72,7 +73,7 @@ func (w *world) compareKept(p *process, st *core.ClusterStatus) {
 		w.salvage(p)
 		return
 	}
-	result, err := node.CompareKept(&Disk{data: p.disk.durable()}, p.lostDisk.kept.discarded(), st, w.wall(p), func(core.Key) {})
+	result, err := node.CompareKept(&Disk{data: p.disk.durable()}, p.lostDisk.kept.discarded(), st, w.wall(p), func(kvstore.Key) {})
 	if err != nil {
 		w.fail("store", "%v cannot compare its kept records: %v", p.id, err)
 	}
@@ -86,7 +87,7 @@ func (w *world) compareKept(p *process, st *core.ClusterStatus) {
 func (w *world) salvage(p *process) {
 	w.stop(p)
 	disk := &Disk{data: slices.Clone(p.disk.data)}
-	s := node.Salvage{Store: disk, Self: p.id, Name: w.rng.Uint64() | 1, Commit: func(batch ...core.Write) error {
+	s := node.Salvage{Store: disk, Self: p.id, Name: w.rng.Uint64() | 1, Commit: func(batch ...kvstore.Write) error {
 		_, err := disk.Append(batch)
 		return err
 	}}

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // machine is what an event loop steps: a node.Shard or a node.Control.
@@ -185,7 +186,7 @@ func (w *world) step(p *process, l *loop, now core.Now, in input) {
 		l.control.Shard(now, in, out)
 	case core.LoadReport:
 		l.control.Load(now, in)
-	case core.SpaceReport:
+	case kvstore.SpaceReport:
 		l.control.MeasuredSpace(now, in)
 	case core.Kept:
 		l.control.SetKept(now, in, out)
@@ -282,7 +283,7 @@ func (w *world) carryOut(p *process, l *loop) {
 func (w *world) commit(p *process, l *loop, n uint64) {
 	out := &l.out
 	if len(out.Writes) > 0 {
-		out.Writes = core.JoinAppends(out.Writes)
+		out.Writes = kvstore.JoinAppends(out.Writes)
 		for _, wr := range out.Writes {
 			shardStore{w, p, l}.awaitKey(wr.Key)
 		}

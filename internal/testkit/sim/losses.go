@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -62,7 +63,7 @@ func (g *guardedRun) excuseLostPartitions(guard *decision.Guard) {
 	d.excused = append(d.excused, lost...)
 	if len(lost) > 0 {
 		g.w.report.Stats.Excuses[lossAccepted]++
-		g.replaceKeys(func(key core.Key) bool { return slices.Contains(lost, guard.At(key.Position())) })
+		g.replaceKeys(func(key kvstore.Key) bool { return slices.Contains(lost, guard.At(key.Position())) })
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -31,7 +32,7 @@ type lostDiskState struct {
 	notRestored bool            // some lost data is not restored
 	discard     discardState
 	kept        keptRecords
-	lastKept    core.Lost     // the ranges whose records it has last kept while it ran
+	lastKept    kvstore.Lost  // the ranges whose records it has last kept while it ran
 	keptAt      time.Duration // when
 	// provablyOld is set if the process runs on an old copy that other nodes can certainly
 	// recognize. wrongClock is set if the wall clock was wrong at its start, so that it may not
@@ -198,7 +199,7 @@ func (w *facts) isProvablyOld(p *process, age time.Duration) bool {
 
 // carryOver returns the records that a process keeps from a disk that it sets aside.
 func (w *world) carryOver(p *process, layouts []*ring.Layout) (kept table) {
-	err := replica.CarryOver(p.disk, p.id, p.start, layouts, func(batch []core.Write) error {
+	err := replica.CarryOver(p.disk, p.id, p.start, layouts, func(batch []kvstore.Write) error {
 		for _, write := range batch {
 			kept.apply(write)
 		}
@@ -269,7 +270,7 @@ func (w *world) startEmpty(p *process, seeds []string, kept table) {
 // replaceDisk replaces the disk of a process that has ended, and records what is lost.
 func (w *world) replaceDisk(p *process, data table) {
 	own, kept := p.durable, p.hints.durable
-	oldCopy := slices.ContainsFunc(data, func(r row) bool { return core.IsControlKey(r.key) })
+	oldCopy := slices.ContainsFunc(data, func(r row) bool { return kvstore.IsControlKey(r.key) })
 	p.disk.replace(data)
 	w.loadDisk(p)
 	w.loseKept(p)

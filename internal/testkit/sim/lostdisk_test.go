@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -158,7 +159,7 @@ func TestStrictReadAfterLostDisk(t *testing.T) {
 	s.w.replaceDisk(first, nil)
 	expect("with an empty disk", 1)
 	first.durable[s.k.index] = set
-	s.w.replaceDisk(first, table{{key: core.ControlKey("identity")}})
+	s.w.replaceDisk(first, table{{key: kvstore.ControlKey("identity")}})
 	expect("with an old copy", 0)
 	first.durable[s.k.index] = set
 	expect("while the third owner has nothing", 0)
@@ -182,7 +183,7 @@ func TestOldCopyAfterEmptyDisk(t *testing.T) {
 	first, stamp := s.w.nodes[0], core.Stamp{Layout: s.layout.Name(), Phase: core.PhaseDone}
 	first.stamp = stamp
 	s.w.replaceDisk(first, nil)
-	s.w.replaceDisk(first, table{{key: core.ControlKey("identity")}})
+	s.w.replaceDisk(first, table{{key: kvstore.ControlKey("identity")}})
 	s.allowExcuses()
 	if must := s.w.due(s.w.history.mustBeRead(s.k, 0, 2)); !must.IsEmpty() {
 		t.Errorf("a read must find %v, although the copy lacks it", must)
@@ -197,7 +198,7 @@ func TestOldCopyWhileAReadRuns(t *testing.T) {
 	s.ackStrictWrite()
 	get := s.w.clients[0].get(s.w, s.k)
 	get.mustSee = s.w.history.mustBeRead(s.k, 0, 2)
-	s.w.replaceDisk(s.w.nodes[0], table{{key: core.ControlKey("identity")}})
+	s.w.replaceDisk(s.w.nodes[0], table{{key: kvstore.ControlKey("identity")}})
 	s.allowExcuses()
 	if must := s.w.due(s.w.stillOwed(get, &core.Result{Code: contract.CodeNotFound}, get.mustSee)); !must.IsEmpty() {
 		t.Errorf("the read must find %v, although the copy lacks it", must)

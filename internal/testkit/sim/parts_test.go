@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
@@ -62,9 +62,9 @@ func TestTornBatchIsRemoved(t *testing.T) {
 		d := NewDisk()
 		rng := rand.New(rand.NewPCG(seed, 0))
 		for n := range 5 {
-			batch := []core.Write{{Key: []byte("a"), Value: []byte{byte(n)}}, {Key: []byte("b"), Value: []byte{byte(n)}}, {Key: []byte{byte('c' + n)}, Value: []byte{1}}}
+			batch := []kvstore.Write{{Key: []byte("a"), Value: []byte{byte(n)}}, {Key: []byte("b"), Value: []byte{byte(n)}}, {Key: []byte{byte('c' + n)}, Value: []byte{1}}}
 			if n == 3 {
-				batch[2] = core.Write{Key: []byte("c"), Delete: true}
+				batch[2] = kvstore.Write{Key: []byte("c"), Delete: true}
 			}
 			if _, err := d.Append(batch); err != nil {
 				t.Fatal(err)

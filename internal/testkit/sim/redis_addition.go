@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/increments"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
@@ -24,7 +25,7 @@ func guardedAddition(key []byte, options []string, wall time.Duration) onekey.Co
 		w.Value.TTL = milliseconds(options[1])
 		w.Value.Expires = int64(wall + w.Value.TTL)
 	}
-	q := &core.Request{Key: core.NewKey(key), Guarded: &core.Guarded{Write: w}, Increment: &core.Increment{Amount: 1}}
+	q := &core.Request{Key: kvstore.NewKey(key), Guarded: &core.Guarded{Write: w}, Increment: &core.Increment{Amount: 1}}
 	return increments.NewAddition(q).Command()
 }
 

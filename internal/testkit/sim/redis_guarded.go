@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
@@ -128,7 +129,7 @@ type redisKey struct {
 	retiredAt                 time.Duration // see guardedKey
 }
 
-func (k *redisKey) database() uint8 { return cmp.Or(k.cache, core.DefaultDatabase) }
+func (k *redisKey) database() uint8 { return cmp.Or(k.cache, kvstore.DefaultDatabase) }
 
 func (k *redisKey) member(i int) []byte { return fmt.Appendf(nil, "%s.%d", k.name, i) }
 
@@ -459,7 +460,7 @@ func (r *redisRun) add(s redisServer, job *batch.Job) {
 	case n.queues[key] != nil:
 		n.queues[key].Add(job)
 	default:
-		n.queues[key] = batch.NewQueue(s.limits(), job.Database, core.NewKey(key), r.rng)
+		n.queues[key] = batch.NewQueue(s.limits(), job.Database, kvstore.NewKey(key), r.rng)
 		n.queues[key].Add(job)
 		r.step(n, key)
 	}
@@ -590,7 +591,7 @@ func (r *redisRun) noteEvictions(k *redisKey) {
 		return
 	}
 	for i := range k.members {
-		key := core.NewGuardedKey(k.cache, core.NewKey(k.member(i)))
+		key := kvstore.NewGuardedKey(k.cache, kvstore.NewKey(k.member(i)))
 		for _, call := range k.calls {
 			call.evictable[i] = r.w.guarded.firstEviction(key, func(e eviction) bool { return e.began >= call.began })
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -163,7 +164,7 @@ func (r *redisRun) steadyGroup(first *process) uint32 {
 func (r *redisRun) hasMajorities(c *redisCrowd, call *redisCall, group uint32) bool {
 	guard := r.w.nodes[bits.TrailingZeros32(group)].view.Guard
 	for _, command := range call.commands {
-		partition := guard.At(core.NewKey(c.member(command.on)).Position())
+		partition := guard.At(kvstore.NewKey(c.member(command.on)).Position())
 		votes := 0
 		for _, d := range guard.Newest().Owners(partition) {
 			if p := r.w.nodes[peerIndex(d.Node)]; p.isIn(group) && p.view.Acceptor == d.Instance {

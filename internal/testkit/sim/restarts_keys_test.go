@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -31,7 +32,7 @@ func (k *rackKey) value() []byte { return []byte("value of " + k.name) }
 
 // request returns a get, put or delete of the key.
 func (k *rackKey) request(op core.Op) *core.Request {
-	q := &core.Request{Op: op, Key: core.NewKey(k.name)}
+	q := &core.Request{Op: op, Key: kvstore.NewKey(k.name)}
 	if k.guarded {
 		q.Op, q.Guarded = core.OpGuardedWrite, &core.Guarded{Database: 1, Write: core.GuardedWrite{If: core.Always}}
 	} else if k.strict || op == core.OpGet {
@@ -63,7 +64,7 @@ func (r *rack) keysOfAllPartitions(prefix string) (keys []rackKey) {
 	var covered [rackPartitions]bool
 	for i := 0; slices.Contains(covered[:], false); i++ {
 		name := fmt.Sprintf("%s-%d", prefix, i)
-		if p := r.w.partitionOf(core.NewKey(name).Position()); !covered[p] {
+		if p := r.w.partitionOf(kvstore.NewKey(name).Position()); !covered[p] {
 			covered[p] = true
 			keys = append(keys, rackKey{name: name}, rackKey{name: name, guarded: true})
 		}
@@ -116,9 +117,9 @@ func (k *rackKey) recordsAt(p *process) (record, hint []byte) {
 		}
 		return nil
 	}
-	key := core.NewKey(k.name)
+	key := kvstore.NewKey(k.name)
 	if k.guarded {
-		return get(core.NewGuardedKey(1, key).Data()), nil
+		return get(kvstore.NewGuardedKey(1, key).Data()), nil
 	}
 	return get(key.Data()), get(key.Hint())
 }

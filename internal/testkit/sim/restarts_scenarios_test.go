@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -174,7 +175,7 @@ func unverifiedOwners(*testing.T) string {
 		return "the new disk does not serve, or uses a peer"
 	}
 	for _, op := range []core.Op{core.OpGet, core.OpPut} {
-		q := &core.Request{Op: op, Key: core.NewKey("new key")}
+		q := &core.Request{Op: op, Key: kvstore.NewKey("new key")}
 		reply := r.send(p, q)
 		if r.await(reply); isReduced(&reply.Result) {
 			return "the new disk answers a " + op.String() + " by itself, although other owners are running"

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -47,20 +48,20 @@ func (p *Plan) WithRows() *Plan {
 	return p
 }
 
-func (p *Plan) collection(i int) core.Collection {
-	return core.NewCollection(p.Partitions, keyName(p.Seed, maxKeys+i))
+func (p *Plan) collection(i int) kvstore.Collection {
+	return kvstore.NewCollection(p.Partitions, keyName(p.Seed, maxKeys+i))
 }
 
 // rowsOf returns the keys in a range, in the order of their sort keys.
-func (w *workload) rowsOf(rows core.RowRange) []*keyHistory {
+func (w *workload) rowsOf(rows kvstore.RowRange) []*keyHistory {
 	keys := slices.DeleteFunc(slices.Clone(w.history.keys), func(k *keyHistory) bool { return !rows.Has(k.row) })
 	slices.SortFunc(keys, func(a, b *keyHistory) int { return bytes.Compare(a.key, b.key) })
 	return keys
 }
 
 // drawRows draws a range with some keys.
-func (w *workload) drawRows(c *client) (core.RowRange, []*keyHistory) {
-	rows := core.RowRange{Collection: w.plan.collection(c.ranges.IntN(2)), Reverse: c.ranges.IntN(2) == 0}
+func (w *workload) drawRows(c *client) (kvstore.RowRange, []*keyHistory) {
+	rows := kvstore.RowRange{Collection: w.plan.collection(c.ranges.IntN(2)), Reverse: c.ranges.IntN(2) == 0}
 	keys := w.rowsOf(rows)
 	first := c.ranges.IntN(len(keys))
 	end := min(len(keys), first+1+c.ranges.IntN(rangeKeys))
@@ -80,7 +81,7 @@ func (w *workload) startRange(c *client) {
 		return
 	}
 	rows, keys := w.drawRows(c)
-	list := &core.ListOptions{Rows: &rows, Data: true, Limit: core.Limit{Keys: pick(c.ranges, 0, 0, 1, 2, 3)}}
+	list := &core.ListOptions{Rows: &rows, Data: true, Limit: kvstore.Limit{Keys: pick(c.ranges, 0, 0, 1, 2, 3)}}
 	all := w.readRows(c, keys, &core.Request{Op: core.OpRange, List: list})
 	if c.ranges.Float64() < rangeDeleteShare {
 		for _, a := range all {
@@ -125,11 +126,11 @@ func (w *workload) readRows(c *client, keys []*keyHistory, r *core.Request) []*a
 }
 
 // pageOf returns the page of a range, or nil. The list of a strict watch must have the same rows as a range.
-func (w *workload) pageOf(reply *core.Reply) (*core.RowRange, *core.Page) {
+func (w *workload) pageOf(reply *core.Reply) (*kvstore.RowRange, *core.Page) {
 	if reply.Request.Op == core.OpRange {
 		return reply.Request.List.Rows, reply.Result.Page
 	}
-	rows, e := &core.RowRange{Collection: reply.Request.Watch.Collection}, reply.Result.Events
+	rows, e := &kvstore.RowRange{Collection: reply.Request.Watch.Collection}, reply.Result.Events
 	if e == nil {
 		return rows, nil
 	}
@@ -159,7 +160,7 @@ func (w *workload) answerRange(p *process, all []*attempt, reply *core.Reply) {
 }
 
 // answerRows answers the attempts of some keys with the result of a range.
-func (w *workload) answerRows(p *process, all []*attempt, rows *core.RowRange, result *core.Result) {
+func (w *workload) answerRows(p *process, all []*attempt, rows *kvstore.RowRange, result *core.Result) {
 	for _, a := range all {
 		k, r, page := a.operation.key, *result, result.Page
 		if r.Page = nil; page != nil {
@@ -171,7 +172,7 @@ func (w *workload) answerRows(p *process, all []*attempt, rows *core.RowRange, r
 }
 
 // takeRow turns the result of a range into that of a get of one row.
-func (w *workload) takeRow(p *process, k *keyHistory, rows *core.RowRange, page *core.Page, r *core.Result) {
+func (w *workload) takeRow(p *process, k *keyHistory, rows *kvstore.RowRange, page *core.Page, r *core.Result) {
 	if !page.Done && new(rows.Behind(page.Through.SortKey())).Has(k.row) { // another page would have it
 		r.Code = contract.CodeTimeout
 		return

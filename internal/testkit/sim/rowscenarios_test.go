@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
@@ -70,7 +71,7 @@ type rowStage struct {
 func newRowStage(t *testing.T, nodes int) *rowStage {
 	t.Helper()
 	plan := manualPlan(1, nodes).WithRows()
-	return &rowStage{fillStage: newFillStage(t, plan), watch: core.Watch{Collection: core.NewCollection(plan.Partitions, "k")}, value: "x", quorum: core.QuorumSloppy}
+	return &rowStage{fillStage: newFillStage(t, plan), watch: core.Watch{Collection: kvstore.NewCollection(plan.Partitions, "k")}, value: "x", quorum: core.QuorumSloppy}
 }
 
 // write puts or deletes a row through a node that does not reach some others. It needs all other owners.
@@ -109,8 +110,8 @@ func (s *rowStage) ask(node int, r *core.Request) core.Result {
 func (s *rowStage) read(node int, want string) string {
 	s.t.Helper()
 	var got []string
-	for rows := (core.RowRange{Collection: s.watch.Collection}); ; {
-		page := s.ask(node, &core.Request{Op: core.OpRange, List: &core.ListOptions{Rows: new(rows), Data: true, Limit: core.Limit{Keys: 2}}}).Page
+	for rows := (kvstore.RowRange{Collection: s.watch.Collection}); ; {
+		page := s.ask(node, &core.Request{Op: core.OpRange, List: &core.ListOptions{Rows: new(rows), Data: true, Limit: kvstore.Limit{Keys: 2}}}).Page
 		for _, it := range page.Items {
 			if len(it.Set.Live()) > 0 {
 				got = append(got, string(it.Key.SortKey()))
@@ -177,12 +178,12 @@ func (s *rowStage) follow(node int, want string, idle bool) {
 }
 
 // loseIndex lets A discard the records of one kind in its index.
-func (s *rowStage) loseIndex(kind core.RowIndexKind) {
+func (s *rowStage) loseIndex(kind kvstore.RowIndexKind) {
 	a, p := s.w.nodes[s.a], s.Layout().At(s.watch.Collection.Position())
 	s.cutPower(a)
 	a.disk.Recover()
 	s.w.loadDisk(a)
-	s.w.faults.discard(a, core.Lost{{From: core.RowIndexKey(p, kind), To: core.RowIndexKey(p, kind+1)}}, unreadable)
+	s.w.faults.discard(a, kvstore.Lost{{From: kvstore.RowIndexKey(p, kind), To: kvstore.RowIndexKey(p, kind+1)}}, unreadable)
 	s.w.start(a)
 	s.run(time.Minute)
 }
@@ -224,7 +225,7 @@ func rangeLostPage(t *testing.T) string {
 	t.Helper()
 	s := newRowStage(t, 3)
 	s.write(s.a, core.OpPut, "1")
-	s.loseIndex(core.RowPage)
+	s.loseIndex(kvstore.RowPage)
 	return s.read(s.a, "1")
 }
 
@@ -234,7 +235,7 @@ func watchLostEntry(t *testing.T) string {
 	s := newRowStage(t, 3)
 	s.follow(s.a, "", false)
 	s.write(s.a, core.OpPut, "1")
-	s.loseIndex(core.RowArrival)
+	s.loseIndex(kvstore.RowArrival)
 	return s.catchUp(s.a, "1")
 }
 

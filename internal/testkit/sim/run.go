@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -66,7 +67,7 @@ func newWorld(plan *Plan, trace io.Writer) *world {
 		facts: newFacts(plan, trace), queue: eventQueue{seed: plan.Seed}, net: newNetwork(plan),
 		rng: core.Stream(plan.Seed, "sim/world"), clients: newClients(plan),
 	}
-	w.faults = &injector{world: w, faultStarted: make([]bool, len(plan.Faults)), diskCopies: map[int]*diskCopy{}, damagedRanges: map[int]core.Lost{}}
+	w.faults = &injector{world: w, faultStarted: make([]bool, len(plan.Faults)), diskCopies: map[int]*diskCopy{}, damagedRanges: map[int]kvstore.Lost{}}
 	w.crew = &crew{world: w}
 	w.load = &workload{world: w, clientRng: core.Stream(plan.Seed, "sim/replies")}
 	w.movingNode = w.rng.IntN(2*plan.Nodes) + 1 // often an index that no node has, and never the first node

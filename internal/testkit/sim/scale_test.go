@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -68,10 +69,10 @@ func (d swarmDisk) Get(key []byte) ([]byte, error) {
 	if v, ok := d[string(key)]; ok {
 		return v, nil
 	}
-	return nil, core.ErrNotFound
+	return nil, kvstore.ErrNotFound
 }
 
-func (swarmDisk) Scan(_, _ []byte, _ core.Limit, _ func(_, _ []byte) bool) ([]byte, error) {
+func (swarmDisk) Scan(_, _ []byte, _ kvstore.Limit, _ func(_, _ []byte) bool) ([]byte, error) {
 	return nil, nil
 }
 

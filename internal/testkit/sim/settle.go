@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // checkOrdinaryKeys runs the checks of a cluster that has settled.
@@ -130,7 +131,7 @@ func (w *facts) whyUnsettled() string {
 func (w *facts) whyUnfinished() string {
 	for p := range w.members() {
 		for _, row := range w.dataRows(p) {
-			if l, key := p.view.Layouts.Live[0], core.ClientKey(row.key); !l.Owns(p.id, l.At(core.DataPosition(row.key))) {
+			if l, key := p.view.Layouts.Live[0], kvstore.ClientKey(row.key); !l.Owns(p.id, l.At(kvstore.DataPosition(row.key))) {
 				return fmt.Sprintf("%v still has %s, which it does not own", p.id, key)
 			}
 		}
@@ -148,7 +149,7 @@ func (w *facts) whyUnfinished() string {
 			if err != nil {
 				w.fail("store", "%v has an invalid hint record: %v", p.id, err)
 			}
-			return fmt.Sprintf("%v still has a hint or marker of %s for %+v", p.id, core.ClientKey(rows[0].key), owners)
+			return fmt.Sprintf("%v still has a hint or marker of %s for %+v", p.id, kvstore.ClientKey(rows[0].key), owners)
 		}
 		for _, peer := range p.view.Peers {
 			if q := w.nodes[peerIndex(peer.ID)]; peer.Addr != q.addr || peer.Start != q.start {

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // In other plans, a fault says that a disk is full. In these plans, disks fill by the bytes that they store, as the memory engine
@@ -16,7 +17,7 @@ import (
 
 const (
 	smallDiskBytes = 512 << 10
-	// engineNeed is core.SpaceReport.Need of the smallest engine with a disk.
+	// engineNeed is kvstore.SpaceReport.Need of the smallest engine with a disk.
 	engineNeed = 16 << 20
 
 	// As in the runtime, a node measures its disk after measureInterval, or after it has written 1/measureShare of the disk.
@@ -86,17 +87,17 @@ func (t table) describe() string {
 // usage returns the bytes that a table needs, and the headroom of its rows.
 func (t table) usage() (bytes, headroom int) {
 	for i := range t {
-		bytes += len(t[i].key) + len(t[i].value) + core.PairBytes
+		bytes += len(t[i].key) + len(t[i].value) + kvstore.PairBytes
 		headroom += t[i].headroom
 	}
 	return bytes, headroom
 }
 
 // noteSmallDiskWrites checks that a committed batch has fitted on its disk, and measures the disk when that is due.
-func (w *world) noteSmallDiskWrites(p *process, batch []core.Write) {
+func (w *world) noteSmallDiskWrites(p *process, batch []kvstore.Write) {
 	d := &p.smallDisk
 	for i := range batch {
-		d.written += len(batch[i].Key) + len(batch[i].Value) + core.PairBytes
+		d.written += len(batch[i].Key) + len(batch[i].Value) + kvstore.PairBytes
 	}
 	if d.measured+d.written > d.size() {
 		if bytes, _ := p.disk.data.usage(); bytes > d.size() {
@@ -128,7 +129,7 @@ func (w *world) measureSmallDisk(p *process) {
 	bytes, headroom := p.disk.data.usage()
 	p.smallDisk.measured, p.smallDisk.written = bytes, 0
 	size := p.smallDisk.size()
-	report := core.SpaceReport{Left: uint64(max(0, size-bytes-headroom)), Total: uint64(size), KeepsHeadroom: w.plan.SmallDisks.KeepsHeadroom}
+	report := kvstore.SpaceReport{Left: uint64(max(0, size-bytes-headroom)), Total: uint64(size), KeepsHeadroom: w.plan.SmallDisks.KeepsHeadroom}
 	if !report.KeepsHeadroom {
 		report.Need = engineNeed
 	}
@@ -154,7 +155,7 @@ func (w *world) enlargeStuckDisks() {
 // differingTombstoneBytes returns the size of the deleted ordinary keys of a node of which another node has other versions.
 func (w *world) differingTombstoneBytes(p *process) int {
 	var differing table
-	for _, own := range p.disk.data.between(core.AllData()) {
+	for _, own := range p.disk.data.between(kvstore.AllData()) {
 		set, err := replica.StoredSet(own.value)
 		if err != nil || len(set.Live()) > 0 {
 			continue

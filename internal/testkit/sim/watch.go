@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -59,7 +60,7 @@ func (w *workload) startWatchers() {
 		}
 		t.watch.OnlyCurrent = t.rng.IntN(3) == 0
 		t.unrecorded, t.ahead = make([]bool, len(t.has)), make([]bool, len(t.has))
-		t.keys = w.rowsOf(core.RowRange{Collection: t.watch.Collection}.WithPrefix(t.watch.Prefix))
+		t.keys = w.rowsOf(kvstore.RowRange{Collection: t.watch.Collection}.WithPrefix(t.watch.Prefix))
 		w.watchers = append(w.watchers, t)
 		t.after(w.plan.Warmup+time.Second, false)
 	}

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // action is an operation of a metamorphic run. It is data, so that a list of actions
@@ -23,8 +23,8 @@ type action interface {
 
 // actCommit commits a batch. If wait is true, it waits for the completion.
 type actCommit struct {
-	batch      []core.Write
-	durability core.Durability
+	batch      []kvstore.Write
+	durability kvstore.Durability
 	wait       bool
 }
 
@@ -39,7 +39,7 @@ func (a actCommit) do(r *metaRun) error {
 func (a actCommit) String() string {
 	var b strings.Builder
 	b.WriteString("commit")
-	if a.durability == core.Sync {
+	if a.durability == kvstore.Sync {
 		b.WriteString(" synced")
 	}
 	if a.wait {
@@ -64,7 +64,7 @@ func (a actGet) do(r *metaRun) error {
 	v, err := r.engine.Get([]byte(a.key))
 	want, ok := r.model[a.key]
 	switch {
-	case !ok && err != core.ErrNotFound: //nolint:errorlint // engines must not wrap it
+	case !ok && err != kvstore.ErrNotFound: //nolint:errorlint // engines must not wrap it
 		return fmt.Errorf("%s, %w; want ErrNotFound", quoteShort(string(v)), err)
 	case ok && err != nil:
 		return err
@@ -81,7 +81,7 @@ func (a actGet) String() string { return fmt.Sprintf("get %s", quoteShort(a.key)
 // changes.
 type actScan struct {
 	from, to []byte
-	limit    core.Limit
+	limit    kvstore.Limit
 	stop     int
 	within   []action
 }
@@ -115,7 +115,7 @@ func (a actScan) String() string {
 }
 
 // actPages scans all data in pages.
-type actPages struct{ limit core.Limit }
+type actPages struct{ limit kvstore.Limit }
 
 func (a actPages) do(r *metaRun) error {
 	found, err := readPages(r.engine, a.limit, len(r.model))
@@ -135,8 +135,8 @@ type actRace struct{ batches []actCommit }
 
 func (a actRace) do(r *metaRun) error {
 	first := r.current.batches() + 1
-	r.commit([]core.Write{set(raceKey, "0")}, core.NoSync)
-	batches := make([][]core.Write, len(a.batches))
+	r.commit([]kvstore.Write{set(raceKey, "0")}, kvstore.NoSync)
+	batches := make([][]kvstore.Write, len(a.batches))
 	for i, b := range a.batches {
 		batches[i] = append(slices.Clone(b.batch), set(raceKey, fmt.Sprint(i+1)))
 		r.model = r.model.apply(batches[i])
@@ -312,7 +312,7 @@ func (d *actionDrawer) bound() []byte {
 	return []byte(d.key())
 }
 
-func (d *actionDrawer) limit() core.Limit {
+func (d *actionDrawer) limit() kvstore.Limit {
 	l := everything()
 	if d.IntN(2) == 0 {
 		l.Keys = d.IntN(30)
@@ -332,7 +332,7 @@ func (d *actionDrawer) scan() actScan {
 }
 
 func (d *actionDrawer) commit() actCommit {
-	a := actCommit{durability: core.Durability(d.IntN(2)), wait: d.IntN(3) == 0}
+	a := actCommit{durability: kvstore.Durability(d.IntN(2)), wait: d.IntN(3) == 0}
 	n := d.IntN(6)
 	if d.IntN(30) == 0 {
 		n = 60
@@ -341,7 +341,7 @@ func (d *actionDrawer) commit() actCommit {
 		if key := d.key(); d.IntN(3) == 0 {
 			a.batch = append(a.batch, remove(key))
 		} else {
-			a.batch = append(a.batch, core.Write{Key: []byte(key), Value: d.value()})
+			a.batch = append(a.batch, kvstore.Write{Key: []byte(key), Value: d.value()})
 		}
 	}
 	return a

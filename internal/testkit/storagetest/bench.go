@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -22,10 +22,10 @@ const (
 func Bench(b *testing.B, open Open) {
 	for _, writers := range []int{1, 16, 64} {
 		b.Run(fmt.Sprintf("PutSync/writers=%d", writers), func(b *testing.B) {
-			benchPut(b, open(b), core.Sync, writers)
+			benchPut(b, open(b), kvstore.Sync, writers)
 		})
 	}
-	b.Run("PutNoSync/writers=1", func(b *testing.B) { benchPut(b, open(b), core.NoSync, 1) })
+	b.Run("PutNoSync/writers=1", func(b *testing.B) { benchPut(b, open(b), kvstore.NoSync, 1) })
 	b.Run("Get", func(b *testing.B) { benchGet(b, open(b)) })
 	b.Run("Scan", func(b *testing.B) { benchScan(b, open(b)) })
 }
@@ -34,7 +34,7 @@ func benchKey(n uint64) []byte {
 	return binary.BigEndian.AppendUint64(make([]byte, 0, 8), n*0x9e3779b97f4a7c15) // spread over the key space
 }
 
-func benchPut(b *testing.B, e storage.Engine, d core.Durability, writers int) {
+func benchPut(b *testing.B, e storage.Engine, d kvstore.Durability, writers int) {
 	value := make([]byte, benchValueBytes)
 	before := e.Stats()
 	var next atomic.Uint64
@@ -46,7 +46,7 @@ func benchPut(b *testing.B, e storage.Engine, d core.Durability, writers int) {
 			done := make(chan error, 1)
 			complete := func(err error) { done <- err }
 			for n := next.Add(1); n <= uint64(b.N); n = next.Add(1) {
-				e.Commit([]core.Write{{Key: benchKey(n), Value: value}}, d, complete)
+				e.Commit([]kvstore.Write{{Key: benchKey(n), Value: value}}, d, complete)
 				if err := <-done; err != nil {
 					b.Error(err)
 					return
@@ -68,9 +68,9 @@ func benchFill(b *testing.B, e storage.Engine) {
 	b.Helper()
 	const chunk = 1000
 	for first := 0; first < benchKeys; first += chunk {
-		batch := make([]core.Write, 0, chunk)
+		batch := make([]kvstore.Write, 0, chunk)
 		for n := range uint64(chunk) {
-			batch = append(batch, core.Write{Key: benchKey(uint64(first) + n), Value: make([]byte, benchValueBytes)})
+			batch = append(batch, kvstore.Write{Key: benchKey(uint64(first) + n), Value: make([]byte, benchValueBytes)})
 		}
 		put(b, e, batch...)
 	}
@@ -95,7 +95,7 @@ func benchGet(b *testing.B, e storage.Engine) {
 // benchScan scans chunks of the size that background work uses.
 func benchScan(b *testing.B, e storage.Engine) {
 	benchFill(b, e)
-	chunk := core.Limit{Keys: 256, Bytes: 64 << 10}
+	chunk := kvstore.Limit{Keys: 256, Bytes: 64 << 10}
 	shown := 0
 	var from []byte
 	for b.Loop() {

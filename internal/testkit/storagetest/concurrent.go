@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -22,11 +22,11 @@ func testCompletionOrder(t *testing.T, e storage.Engine) {
 		wg.Go(func() {
 			done := make(chan int, commits)
 			for i := range commits {
-				d := core.Sync
+				d := kvstore.Sync
 				if (i+caller)%3 == 0 {
-					d = core.NoSync
+					d = kvstore.NoSync
 				}
-				batch := []core.Write{set(fmt.Sprintf("%d/%d", caller, i), "v")}
+				batch := []kvstore.Write{set(fmt.Sprintf("%d/%d", caller, i), "v")}
 				if i%17 == 0 {
 					batch = nil
 				}
@@ -51,9 +51,9 @@ func testCompletionOnce(t *testing.T, e storage.Engine) {
 	const mixed, commits = 100, 600 // the first ones have all durabilities, and some are empty
 	var times [commits]atomic.Int64
 	for i := range commits {
-		batch, d := []core.Write{set(fmt.Sprint(i), "v")}, core.Sync
+		batch, d := []kvstore.Write{set(fmt.Sprint(i), "v")}, kvstore.Sync
 		if i < mixed {
-			batch, d = batch[:i%3%2], core.Durability(i%2)
+			batch, d = batch[:i%3%2], kvstore.Durability(i%2)
 		}
 		e.Commit(batch, d, func(err error) {
 			times[i].Add(1)
@@ -67,7 +67,7 @@ func testCompletionOnce(t *testing.T, e storage.Engine) {
 		}
 	}
 	closed := 0
-	e.Commit([]core.Write{set("late", "v")}, core.Sync, func(error) { closed++ })
+	e.Commit([]kvstore.Write{set("late", "v")}, kvstore.Sync, func(error) { closed++ })
 	if closed != 1 {
 		t.Errorf("a commit to a closed engine was completed %d times", closed)
 	}
@@ -76,7 +76,7 @@ func testCompletionOnce(t *testing.T, e storage.Engine) {
 func testEmptyBatch(t *testing.T, e storage.Engine) {
 	put(t, e, set("a", "1"))
 	put(t, e)
-	check(t, "commit", storage.Commit(e, core.NoSync))
+	check(t, "commit", storage.Commit(e, kvstore.NoSync))
 	checkAll(t, e, []pair{{"a", "1"}})
 }
 
@@ -91,7 +91,7 @@ func testConcurrent(t *testing.T, e storage.Engine) {
 		writing.Go(func() {
 			for i := range commits {
 				own, value := fmt.Sprintf("own/%d", c), fmt.Sprint(i)
-				if err := storage.Commit(e, core.Durability(i%2), set(own, value), set("shared", own)); err != nil {
+				if err := storage.Commit(e, kvstore.Durability(i%2), set(own, value), set("shared", own)); err != nil {
 					t.Errorf("commit: %v", err)
 					return
 				}
@@ -122,8 +122,8 @@ func testConcurrent(t *testing.T, e storage.Engine) {
 func testAtomic(t *testing.T, e storage.Engine) {
 	const keys = 20
 	commits := long.Or(200, 40)
-	write := func(value string) []core.Write {
-		batch := make([]core.Write, 0, keys)
+	write := func(value string) []kvstore.Write {
+		batch := make([]kvstore.Write, 0, keys)
 		for k := range keys {
 			batch = append(batch, set(fmt.Sprintf("%02d", k), value))
 		}
@@ -140,7 +140,7 @@ func testAtomic(t *testing.T, e storage.Engine) {
 		})
 	}
 	for i := range commits {
-		check(t, "commit", storage.Commit(e, core.NoSync, write(fmt.Sprint(i))...))
+		check(t, "commit", storage.Commit(e, kvstore.NoSync, write(fmt.Sprint(i))...))
 	}
 	finished.Store(true)
 	wg.Wait()
@@ -171,7 +171,7 @@ func testClose(t *testing.T, e storage.Engine) {
 		return true
 	})
 	isClosed(t, "Scan", err)
-	for _, d := range []core.Durability{core.Sync, core.NoSync} {
+	for _, d := range []kvstore.Durability{kvstore.Sync, kvstore.NoSync} {
 		isClosed(t, "Commit", storage.Commit(e, d, set("b", "2")))
 		isClosed(t, "Commit of nothing", storage.Commit(e, d))
 	}
@@ -217,12 +217,12 @@ func testCloseRaces(t *testing.T, e storage.Engine) {
 	for u := range cap(started) {
 		users.Go(func() {
 			for i := 0; ; i++ {
-				err := storage.Commit(e, core.Durability(i%2), set(fmt.Sprintf("%d/%d", u, i), "v"))
+				err := storage.Commit(e, kvstore.Durability(i%2), set(fmt.Sprintf("%d/%d", u, i), "v"))
 				if err == nil {
 					_, err = e.Get([]byte("0/0"))
 				}
 				if err == nil {
-					_, err = e.Scan(nil, nil, core.Limit{Keys: 10, Bytes: 1000}, func(_, _ []byte) bool { return true })
+					_, err = e.Scan(nil, nil, kvstore.Limit{Keys: 10, Bytes: 1000}, func(_, _ []byte) bool { return true })
 				}
 				if i == 0 {
 					started <- struct{}{}
@@ -230,7 +230,7 @@ func testCloseRaces(t *testing.T, e storage.Engine) {
 				if errors.Is(err, storage.ErrClosed) {
 					return
 				}
-				if err != nil && !errors.Is(err, core.ErrNotFound) {
+				if err != nil && !errors.Is(err, kvstore.ErrNotFound) {
 					t.Errorf("call during Close: %v", err)
 				}
 			}

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -57,10 +57,10 @@ func NewHistory() *History { return &History{states: []model{{}}} }
 
 // Commit commits a random batch with values of up to size bytes. It sends the result to
 // done, if done is not nil.
-func (h *History) Commit(e storage.Engine, rng *rand.Rand, d core.Durability, size int, done chan<- error) {
+func (h *History) Commit(e storage.Engine, rng *rand.Rand, d kvstore.Durability, size int, done chan<- error) {
 	n, batch := h.next(rng, size)
 	e.Commit(batch, d, func(err error) {
-		if err == nil && d == core.Sync {
+		if err == nil && d == kvstore.Sync {
 			h.noteSynced(n)
 		}
 		if done != nil {
@@ -69,7 +69,7 @@ func (h *History) Commit(e storage.Engine, rng *rand.Rand, d core.Durability, si
 	})
 }
 
-func (h *History) next(rng *rand.Rand, size int) (n int, batch []core.Write) {
+func (h *History) next(rng *rand.Rand, size int) (n int, batch []kvstore.Write) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	n = len(h.states)
@@ -173,9 +173,9 @@ func writeSome(t testing.TB, e storage.Engine, h *History, rng *rand.Rand) {
 	t.Helper()
 	syncing := rng.IntN(100) // percentage of synced batches
 	for range 5 + rng.IntN(40) {
-		d := core.NoSync
+		d := kvstore.NoSync
 		if rng.IntN(100) < syncing {
-			d = core.Sync
+			d = kvstore.Sync
 		}
 		size := 100
 		if rng.IntN(4) == 0 {
@@ -196,12 +196,12 @@ func testBarrier(t *testing.T, newDisk func(t testing.TB) CrashDisk) {
 		disk, h := newDisk(t), NewHistory()
 		e := disk.Open(t)
 		for range 10 {
-			h.Commit(e, rng, core.NoSync, 2000, nil)
+			h.Commit(e, rng, kvstore.NoSync, 2000, nil)
 		}
 		put(t, e)
 		least := h.Committed()
 		for range 10 {
-			h.Commit(e, rng, core.NoSync, 2000, nil)
+			h.Commit(e, rng, kvstore.NoSync, 2000, nil)
 		}
 		disk.Crash(t, seed)
 		e, _ = openAfterCrash(t, disk, h, least)
@@ -217,11 +217,11 @@ func testSyncAmongOthers(t *testing.T, newDisk func(t testing.TB) CrashDisk) {
 		disk, h := newDisk(t), NewHistory()
 		e := disk.Open(t)
 		for range seed {
-			h.Commit(e, rng, core.NoSync, 2000, nil)
+			h.Commit(e, rng, kvstore.NoSync, 2000, nil)
 		}
-		h.Commit(e, rng, core.Sync, 2000, nil)
+		h.Commit(e, rng, kvstore.Sync, 2000, nil)
 		least, done := h.Committed(), make(chan error, 1)
-		h.Commit(e, rng, core.NoSync, 2000, done)
+		h.Commit(e, rng, kvstore.NoSync, 2000, done)
 		must(t, "completion", <-done)
 		disk.Crash(t, seed)
 		e, _ = openAfterCrash(t, disk, h, least)
@@ -273,8 +273,8 @@ func commitCounter(t *testing.T, e storage.Engine, caller int, sent, acked *atom
 		slots <- struct{}{}
 		sent.Store(i)
 		value := fmt.Sprint(i)
-		batch := []core.Write{set(fmt.Sprintf("%d/first", caller), value), set(fmt.Sprintf("%d/second", caller), value)}
-		e.Commit(batch, core.Sync, func(err error) {
+		batch := []kvstore.Write{set(fmt.Sprintf("%d/first", caller), value), set(fmt.Sprintf("%d/second", caller), value)}
+		e.Commit(batch, kvstore.Sync, func(err error) {
 			if err == nil {
 				acked.Store(i)
 			} else {
@@ -348,7 +348,7 @@ func testCleanClose(t *testing.T, newDisk func(t testing.TB) CrashDisk) {
 			_, err := h.Check(e, h.Committed(), h.Committed())
 			must(t, "after a clean close", err)
 			for range 20 {
-				h.Commit(e, rng, core.NoSync, 2000, nil)
+				h.Commit(e, rng, kvstore.NoSync, 2000, nil)
 			}
 			mustClose(t, e)
 			if round > 0 {

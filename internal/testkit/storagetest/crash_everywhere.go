@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
@@ -154,9 +154,9 @@ func CrashEverywhere(t *testing.T, open OpenOn, fileKind func(op faultfs.Op) str
 func commitInGroups(e storage.Engine, h *History, rng *rand.Rand, groups, perGroup, size int) (outcomes []error) {
 	done := make(chan error, groups*perGroup)
 	for i := range cap(done) {
-		d := core.Sync
+		d := kvstore.Sync
 		if i%5 == 1 {
-			d = core.NoSync
+			d = kvstore.NoSync
 		}
 		h.Commit(e, rng, d, size, done)
 		for (i+1)%perGroup == 0 && len(outcomes) <= i {

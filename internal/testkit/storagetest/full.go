@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -30,7 +30,7 @@ func fillUp(t *testing.T, limit int64, e storage.Engine) (taken int) {
 	t.Helper()
 	value := strings.Repeat("v", int(limit/50))
 	for ; taken <= 50; taken++ {
-		err := storage.Commit(e, core.Sync, set(fmt.Sprintf("key %02d", taken), value))
+		err := storage.Commit(e, kvstore.Sync, set(fmt.Sprintf("key %02d", taken), value))
 		if errors.Is(err, storage.ErrFull) {
 			return taken
 		}
@@ -42,7 +42,7 @@ func fillUp(t *testing.T, limit int64, e storage.Engine) (taken int) {
 
 func testRefusesWholeBatch(t *testing.T, limit int64, e storage.Engine) {
 	large := strings.Repeat("v", int(limit))
-	err := storage.Commit(e, core.Sync, set("small", "1"), core.Write{Key: []byte("absent"), Delete: true}, set("large", large), set("small", "2"))
+	err := storage.Commit(e, kvstore.Sync, set("small", "1"), kvstore.Write{Key: []byte("absent"), Delete: true}, set("large", large), set("small", "2"))
 	if !errors.Is(err, storage.ErrFull) || errors.Is(err, storage.ErrFailed) || !strings.Contains(err.Error(), fmt.Sprint(limit)) {
 		t.Errorf("a batch above the limit of %d bytes completed with %v", limit, err)
 	}
@@ -70,16 +70,16 @@ func testStaysBelowLimit(t *testing.T, limit int64, e storage.Engine) {
 func testContinuesWhenFull(t *testing.T, limit int64, e storage.Engine) {
 	n := fillUp(t, limit, e)
 	value, _ := get(t, e, "key 00")
-	for name, w := range map[string]core.Write{
+	for name, w := range map[string]kvstore.Write{
 		"a value of the same size": set("key 00", strings.Repeat("w", len(value))),
 		"a smaller value":          set("key 01", "less"),
 		"a removal":                {Key: []byte("key 02"), Delete: true},
 		"a removal of nothing":     {Key: []byte("absent"), Delete: true},
 	} {
-		check(t, name+" is refused", storage.Commit(e, core.Sync, w))
+		check(t, name+" is refused", storage.Commit(e, kvstore.Sync, w))
 	}
-	check(t, "an empty batch is refused", storage.Commit(e, core.Sync))
-	check(t, "a value that replaces a removed one is refused", storage.Commit(e, core.Sync, set("another", value)))
+	check(t, "an empty batch is refused", storage.Commit(e, kvstore.Sync))
+	check(t, "a value that replaces a removed one is refused", storage.Commit(e, kvstore.Sync, set("another", value)))
 	if found := all(t, e); len(found) != n {
 		t.Errorf("%d keys exist, want %d", len(found), n)
 	}

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
@@ -24,10 +24,10 @@ func CommitDoesNotWait(t *testing.T, open OpenOn) {
 	put(t, e, set("a", "0"))
 	gate.Lock()
 	done := make(chan error, 3)
-	for i, batch := range [][]core.Write{{set("a", "1")}, {set("b", "2")}, {set("a", "3"), remove("b")}} {
-		d := core.Sync
+	for i, batch := range [][]kvstore.Write{{set("a", "1")}, {set("b", "2")}, {set("a", "3"), remove("b")}} {
+		d := kvstore.Sync
 		if i == 1 {
-			d = core.NoSync
+			d = kvstore.NoSync
 		}
 		e.Commit(batch, d, func(err error) { done <- err })
 	}

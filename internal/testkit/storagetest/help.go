@@ -6,21 +6,21 @@ import (
 	"math"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
 // everything returns the limit of a scan that returns all data.
-func everything() core.Limit { return core.Limit{Keys: math.MaxInt, Bytes: math.MaxInt} }
+func everything() kvstore.Limit { return kvstore.Limit{Keys: math.MaxInt, Bytes: math.MaxInt} }
 
 // pair is a key and its value.
 type pair struct{ key, value string }
 
-func set(key, value string) core.Write {
-	return core.Write{Key: []byte(key), Value: []byte(value)}
+func set(key, value string) kvstore.Write {
+	return kvstore.Write{Key: []byte(key), Value: []byte(value)}
 }
 
-func remove(key string) core.Write { return core.Write{Key: []byte(key), Delete: true} }
+func remove(key string) kvstore.Write { return kvstore.Write{Key: []byte(key), Delete: true} }
 
 // check reports an error to the test, which continues.
 func check(t testing.TB, what string, err error) {
@@ -50,7 +50,7 @@ func numbered(n int, keyFormat, valueFormat string) []pair {
 // putPairs commits the pairs in one batch, and returns them.
 func putPairs(t testing.TB, e storage.Engine, pairs []pair) []pair {
 	t.Helper()
-	batch := make([]core.Write, len(pairs))
+	batch := make([]kvstore.Write, len(pairs))
 	for i, p := range pairs {
 		batch[i] = set(p.key, p.value)
 	}
@@ -59,9 +59,9 @@ func putPairs(t testing.TB, e storage.Engine, pairs []pair) []pair {
 }
 
 // put commits a batch without error.
-func put(t testing.TB, e storage.Engine, batch ...core.Write) {
+func put(t testing.TB, e storage.Engine, batch ...kvstore.Write) {
 	t.Helper()
-	must(t, "commit", storage.Commit(e, core.Sync, batch...))
+	must(t, "commit", storage.Commit(e, kvstore.Sync, batch...))
 }
 
 // get returns the value of a key, and whether it exists. Like the other helpers that
@@ -69,7 +69,7 @@ func put(t testing.TB, e storage.Engine, batch ...core.Write) {
 func get(t testing.TB, e storage.Engine, key string) (string, bool) {
 	t.Helper()
 	v, err := e.Get([]byte(key))
-	if err == core.ErrNotFound { //nolint:errorlint // engines must not wrap it
+	if err == kvstore.ErrNotFound { //nolint:errorlint // engines must not wrap it
 		return "", false
 	}
 	if err != nil {
@@ -80,7 +80,7 @@ func get(t testing.TB, e storage.Engine, key string) (string, bool) {
 }
 
 // read returns the pairs of one scan, and its next key.
-func read(e storage.Engine, from, to []byte, limit core.Limit) (found []pair, next []byte, err error) {
+func read(e storage.Engine, from, to []byte, limit kvstore.Limit) (found []pair, next []byte, err error) {
 	next, err = e.Scan(from, to, limit, func(k, v []byte) bool {
 		found = append(found, pair{string(k), string(v)})
 		return true
@@ -98,7 +98,7 @@ func readAll(e storage.Engine) ([]pair, error) {
 }
 
 // readPages is like readAll, but scans in pages. It gives up after more than most pairs.
-func readPages(e storage.Engine, limit core.Limit, most int) (found []pair, err error) {
+func readPages(e storage.Engine, limit kvstore.Limit, most int) (found []pair, err error) {
 	for from, more := []byte(nil), true; more; {
 		page, next, err := read(e, from, nil, limit)
 		if err != nil {
@@ -141,7 +141,7 @@ func equalNext(got, want []byte) error {
 }
 
 // scan is like read, but reports an error to the test.
-func scan(t testing.TB, e storage.Engine, from, to []byte, limit core.Limit) ([]pair, []byte) {
+func scan(t testing.TB, e storage.Engine, from, to []byte, limit kvstore.Limit) ([]pair, []byte) {
 	t.Helper()
 	found, next, err := read(e, from, to, limit)
 	check(t, "scan", err)

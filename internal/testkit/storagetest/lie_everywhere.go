@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
@@ -90,7 +90,7 @@ func (h *History) checkGiven(e storage.Engine) (n int, err error) {
 		switch {
 		case errors.Is(err, storage.ErrFailed):
 			return 0, nil
-		case errors.Is(err, core.ErrDamaged) && !shown, errors.Is(err, core.ErrNotFound) && !shown:
+		case errors.Is(err, kvstore.ErrDamaged) && !shown, errors.Is(err, kvstore.ErrNotFound) && !shown:
 		case err != nil || !shown || string(v) != want:
 			return 0, fmt.Errorf("%q reads %s, %w, but a scan returns %s, %v", p.key, quoteShort(string(v)), err, quoteShort(want), shown)
 		}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
@@ -134,7 +134,7 @@ func newStartState(m model) *startState {
 }
 
 // complete is called when batch n has completed.
-func (l *startState) complete(n int, d core.Durability, err error) {
+func (l *startState) complete(n int, d kvstore.Durability, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -145,7 +145,7 @@ func (l *startState) complete(n int, d core.Durability, err error) {
 		l.failure = fmt.Errorf("batch %d completed before batch %d", n, l.done+1)
 	}
 	l.done++
-	if d == core.Sync && err == nil {
+	if d == kvstore.Sync && err == nil {
 		l.synced = n
 	}
 	l.completed.Broadcast()
@@ -190,13 +190,13 @@ func (r *metaRun) open(options uint64) error {
 }
 
 // commit commits a batch to the engine and the model.
-func (r *metaRun) commit(batch []core.Write, d core.Durability) {
+func (r *metaRun) commit(batch []kvstore.Write, d kvstore.Durability) {
 	r.model = r.model.apply(batch)
 	r.current.models = append(r.current.models, r.model)
 	r.commitOnly(batch, d, r.current.batches())
 }
 
-func (r *metaRun) commitOnly(batch []core.Write, d core.Durability, n int) {
+func (r *metaRun) commitOnly(batch []kvstore.Write, d kvstore.Durability, n int) {
 	l := r.current
 	r.engine.Commit(batch, d, func(err error) { l.complete(n, d, err) })
 }
@@ -246,10 +246,10 @@ const restoreBytes = 64 << 10
 func (r *metaRun) restore() error {
 	want, has := r.model, r.current.models[0]
 	r.model = has
-	var batch []core.Write
+	var batch []kvstore.Write
 	size := 0
 	flush := func() {
-		r.commit(batch, core.Sync)
+		r.commit(batch, kvstore.Sync)
 		batch, size = nil, 0
 	}
 	for _, p := range has.pairs(nil, nil) {

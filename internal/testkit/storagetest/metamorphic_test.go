@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -13,8 +13,8 @@ import (
 // lostDeletes is an engine that ignores deletes of one key.
 type lostDeletes struct{ storage.Engine }
 
-func (f lostDeletes) Commit(batch []core.Write, d core.Durability, done func(error)) {
-	var kept []core.Write
+func (f lostDeletes) Commit(batch []kvstore.Write, d kvstore.Durability, done func(error)) {
+	var kept []kvstore.Write
 	for _, w := range batch {
 		if !w.Delete || string(w.Key) != "a" {
 			kept = append(kept, w)

@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded" // engines are tested with the same operations in each run
 )
 
@@ -25,7 +25,7 @@ func modelOf(pairs []pair) model {
 }
 
 // apply returns a copy of the model to which the batch is applied.
-func (m model) apply(batch []core.Write) model {
+func (m model) apply(batch []kvstore.Write) model {
 	m = maps.Clone(m)
 	for _, w := range batch {
 		if w.Delete {
@@ -49,7 +49,7 @@ func (m model) pairs(from, to []byte) []pair {
 }
 
 // scan returns the expected result of a scan.
-func (m model) scan(from, to []byte, limit core.Limit) (shown []pair, next []byte) {
+func (m model) scan(from, to []byte, limit kvstore.Limit) (shown []pair, next []byte) {
 	bytes := 0
 	for _, p := range m.pairs(from, to) {
 		if len(shown) > 0 && (len(shown) >= limit.Keys || bytes >= limit.Bytes) {
@@ -74,11 +74,11 @@ func Model(t *testing.T, open Open) {
 		}
 		rt.Repeat(map[string]func(*rapid.T){
 			"commit": func(rt *rapid.T) {
-				do(rt, actCommit{drawBatch(rt), rapid.SampledFrom([]core.Durability{core.Sync, core.NoSync}).Draw(rt, "durability"), true})
+				do(rt, actCommit{drawBatch(rt), rapid.SampledFrom([]kvstore.Durability{kvstore.Sync, kvstore.NoSync}).Draw(rt, "durability"), true})
 			},
 			"get": func(rt *rapid.T) { do(rt, actGet{drawKey(rt, "key")}) },
 			"scan": func(rt *rapid.T) {
-				limit := core.Limit{Keys: rapid.IntRange(0, 30).Draw(rt, "keys"), Bytes: rapid.IntRange(0, 300).Draw(rt, "bytes")}
+				limit := kvstore.Limit{Keys: rapid.IntRange(0, 30).Draw(rt, "keys"), Bytes: rapid.IntRange(0, 300).Draw(rt, "bytes")}
 				do(rt, actScan{from: drawBound(rt, "from"), to: drawBound(rt, "to"), limit: limit})
 			},
 		})
@@ -102,9 +102,9 @@ func drawBound(rt *rapid.T, label string) []byte {
 	return []byte(drawKey(rt, label))
 }
 
-func drawBatch(rt *rapid.T) []core.Write {
+func drawBatch(rt *rapid.T) []kvstore.Write {
 	n := rapid.IntRange(0, 5).Draw(rt, "writes")
-	batch := make([]core.Write, 0, n)
+	batch := make([]kvstore.Write, 0, n)
 	for i := range n {
 		key := drawKey(rt, fmt.Sprintf("key %d", i))
 		if rapid.IntRange(0, 3).Draw(rt, "delete") == 0 {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -129,8 +129,8 @@ const stepKeys = 40
 
 // step returns batch n of a process. It writes n, so that the number of surviving
 // batches can be read.
-func step(n int) []core.Write {
-	return []core.Write{
+func step(n int) []kvstore.Write {
+	return []kvstore.Write{
 		set("last", fmt.Sprint(n)),
 		set(fmt.Sprintf("key %02d", n%stepKeys), stepValue(n)),
 		set("last again", fmt.Sprint(n)),
@@ -153,16 +153,16 @@ func commitForever(e storage.Engine, last int) {
 	slots := make(chan struct{}, ahead)
 	for n := last + 1; ; n++ {
 		slots <- struct{}{}
-		d := core.Sync
+		d := kvstore.Sync
 		if n%3 == 0 {
-			d = core.NoSync
+			d = kvstore.NoSync
 		}
 		e.Commit(step(n), d, func(err error) {
 			if err != nil {
 				fmt.Fprintln(os.Stderr, err)
 				os.Exit(3)
 			}
-			if d == core.Sync {
+			if d == kvstore.Sync {
 				fmt.Printf("synced %d\n", n)
 			}
 			<-slots

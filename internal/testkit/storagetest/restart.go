@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -38,9 +38,9 @@ func testCloseMakesDurable(t *testing.T, open func() storage.Engine, durable boo
 		e := open()
 		must(t, fmt.Sprintf("start %d", start), equal(all(t, e), want.pairs(nil, nil)))
 		for i := range 50 {
-			batch := []core.Write{set(fmt.Sprintf("key %02d", (start*7+i*3)%60), fmt.Sprintf("%d/%d", start, i)), remove(fmt.Sprintf("key %02d", i))}
+			batch := []kvstore.Write{set(fmt.Sprintf("key %02d", (start*7+i*3)%60), fmt.Sprintf("%d/%d", start, i)), remove(fmt.Sprintf("key %02d", i))}
 			want = want.apply(batch)
-			e.Commit(batch, core.NoSync, func(err error) { check(t, "completion", err) })
+			e.Commit(batch, kvstore.NoSync, func(err error) { check(t, "completion", err) })
 		}
 		mustClose(t, e)
 		if !durable {
@@ -63,7 +63,7 @@ func testClosedIsNotApplied(t *testing.T, open func() storage.Engine, durable bo
 			running.Go(func() {
 				for i, done := 0, false; !done; i++ {
 					key := fmt.Sprintf("%d/%d", c, i)
-					err := storage.Commit(e, core.Durability(i%2), set(key, "v"))
+					err := storage.Commit(e, kvstore.Durability(i%2), set(key, "v"))
 					if i == 0 {
 						begun <- struct{}{}
 					}
@@ -103,8 +103,8 @@ func testClosedIsNotApplied(t *testing.T, open func() storage.Engine, durable bo
 	}
 }
 
-func removals(keys []string) []core.Write {
-	var batch []core.Write
+func removals(keys []string) []kvstore.Write {
+	var batch []kvstore.Write
 	for _, key := range keys {
 		batch = append(batch, remove(key))
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -69,15 +69,15 @@ func testEmpty(t *testing.T, e storage.Engine) {
 }
 
 func testVisibleAtReturn(t *testing.T, e storage.Engine) {
-	for _, d := range []core.Durability{core.Sync, core.NoSync} {
+	for _, d := range []kvstore.Durability{kvstore.Sync, kvstore.NoSync} {
 		for i := range 50 {
 			key, value := fmt.Sprintf("key %d/%d", d, i), fmt.Sprint(i)
 			done := make(chan error, 1)
-			e.Commit([]core.Write{set(key, value)}, d, func(err error) { done <- err })
+			e.Commit([]kvstore.Write{set(key, value)}, d, func(err error) { done <- err })
 			if got, ok := get(t, e, key); !ok || got != value {
 				t.Fatalf("directly after its commit, %q reads %q, %v", key, got, ok)
 			}
-			if got, _ := scan(t, e, []byte(key), nil, core.Limit{}); equal(got, []pair{{key, value}}) != nil {
+			if got, _ := scan(t, e, []byte(key), nil, kvstore.Limit{}); equal(got, []pair{{key, value}}) != nil {
 				t.Fatalf("directly after its commit, a scan from %q returns %v", key, got)
 			}
 			must(t, "completion", <-done)
@@ -104,8 +104,8 @@ func testGetEach(t *testing.T, e storage.Engine) {
 	put(t, e, remove("b"))
 	keys := bytes.Split([]byte("c,,a,aa,b,c,d"), []byte(","))
 	var found []pair
-	core.GetEach(e, keys, func(i int, value []byte, err error) bool {
-		if !errors.Is(err, core.ErrNotFound) {
+	kvstore.GetEach(e, keys, func(i int, value []byte, err error) bool {
+		if !errors.Is(err, kvstore.ErrNotFound) {
 			check(t, "GetEach", err)
 			found = append(found, pair{string(keys[i]), string(value)})
 		}
@@ -114,7 +114,7 @@ func testGetEach(t *testing.T, e storage.Engine) {
 	check(t, "all keys but the last", equal(found, []pair{{"c", long}, {"", "0"}, {"a", ""}, {"c", long}}))
 	mustClose(t, e)
 	var closed error
-	core.GetEach(e, keys, func(_ int, _ []byte, err error) bool {
+	kvstore.GetEach(e, keys, func(_ int, _ []byte, err error) bool {
 		closed = err
 		return true
 	})
@@ -131,9 +131,9 @@ func testOrderWithinBatch(t *testing.T, e storage.Engine) {
 
 func testEmptyKeysAndValues(t *testing.T, e storage.Engine) {
 	put(t, e,
-		core.Write{Key: []byte("empty"), Value: []byte{}},
-		core.Write{Key: []byte("nil")},
-		core.Write{Key: nil, Value: []byte("of the empty key")})
+		kvstore.Write{Key: []byte("empty"), Value: []byte{}},
+		kvstore.Write{Key: []byte("nil")},
+		kvstore.Write{Key: nil, Value: []byte("of the empty key")})
 	for _, key := range []string{"empty", "nil"} {
 		v, err := e.Get([]byte(key))
 		if err != nil || v == nil || len(v) != 0 {
@@ -145,7 +145,7 @@ func testEmptyKeysAndValues(t *testing.T, e storage.Engine) {
 	}
 	want := []pair{{"", "of the empty key"}, {"empty", ""}, {"nil", ""}}
 	checkAll(t, e, want)
-	put(t, e, core.Write{Key: []byte{}, Delete: true})
+	put(t, e, kvstore.Write{Key: []byte{}, Delete: true})
 	checkAll(t, e, want[1:])
 }
 
@@ -159,12 +159,12 @@ func testEmptyKeyAlone(t *testing.T, e storage.Engine) {
 	checkAll(t, e, []pair{{"", value}})
 	put(t, e, set("\x00\x00", "2"), set("\x00", "1"), set("\x00\x01", "3"))
 	checkAll(t, e, []pair{{"", value}, {"\x00", "1"}, {"\x00\x00", "2"}, {"\x00\x01", "3"}})
-	got, next := scan(t, e, []byte{0}, []byte{0, 0}, core.Limit{})
+	got, next := scan(t, e, []byte{0}, []byte{0, 0}, kvstore.Limit{})
 	if err := equal(got, []pair{{"\x00", "1"}}); err != nil || next != nil {
 		t.Errorf("scan from one zero byte to two: %v, next is %q", err, next)
 	}
 	put(t, e, remove(""))
-	if _, next := scan(t, e, nil, nil, core.Limit{}); string(next) != "\x00\x00" {
+	if _, next := scan(t, e, nil, nil, kvstore.Limit{}); string(next) != "\x00\x00" {
 		t.Errorf("after the first pair next is %q", next)
 	}
 }
@@ -186,7 +186,7 @@ func testLargeValues(t *testing.T, e storage.Engine) {
 	for i, size := range []int{id.MaxValueBytes, 2 * id.MaxSetBytes} {
 		key, small := fmt.Sprintf("large %d", i), fmt.Sprintf("small %d", i)
 		large := bytes.Repeat([]byte("large"), size/5+1)
-		put(t, e, core.Write{Key: []byte(key), Value: large}, set(small, "s"))
+		put(t, e, kvstore.Write{Key: []byte(key), Value: large}, set(small, "s"))
 		if v, err := e.Get([]byte(key)); err != nil || !bytes.Equal(v, large) {
 			t.Errorf("the large value has %d bytes, %v; want %d", len(v), err, len(large))
 		}

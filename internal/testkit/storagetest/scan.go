@@ -7,7 +7,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -60,20 +60,20 @@ func testScanRanges(t *testing.T, e storage.Engine) {
 func testScanLimits(t *testing.T, e storage.Engine) {
 	pairs := fill(t, e, 10)
 	for _, test := range []struct {
-		limit core.Limit
+		limit kvstore.Limit
 		want  int // pairs from the first on
 	}{
-		{core.Limit{Keys: 3, Bytes: math.MaxInt}, 3},
-		{core.Limit{Keys: 9, Bytes: math.MaxInt}, 9},
-		{core.Limit{Keys: 10, Bytes: math.MaxInt}, 10},
-		{core.Limit{Keys: 11, Bytes: math.MaxInt}, 10},
-		{core.Limit{Keys: math.MaxInt, Bytes: 1}, 1},
-		{core.Limit{Keys: math.MaxInt, Bytes: pairBytes}, 1},
-		{core.Limit{Keys: math.MaxInt, Bytes: pairBytes + 1}, 2},
-		{core.Limit{Keys: math.MaxInt, Bytes: 4 * pairBytes}, 4},
-		{core.Limit{Keys: 3, Bytes: 2 * pairBytes}, 2},
-		{core.Limit{Keys: 2, Bytes: 3 * pairBytes}, 2},
-		{core.Limit{}, 1},
+		{kvstore.Limit{Keys: 3, Bytes: math.MaxInt}, 3},
+		{kvstore.Limit{Keys: 9, Bytes: math.MaxInt}, 9},
+		{kvstore.Limit{Keys: 10, Bytes: math.MaxInt}, 10},
+		{kvstore.Limit{Keys: 11, Bytes: math.MaxInt}, 10},
+		{kvstore.Limit{Keys: math.MaxInt, Bytes: 1}, 1},
+		{kvstore.Limit{Keys: math.MaxInt, Bytes: pairBytes}, 1},
+		{kvstore.Limit{Keys: math.MaxInt, Bytes: pairBytes + 1}, 2},
+		{kvstore.Limit{Keys: math.MaxInt, Bytes: 4 * pairBytes}, 4},
+		{kvstore.Limit{Keys: 3, Bytes: 2 * pairBytes}, 2},
+		{kvstore.Limit{Keys: 2, Bytes: 3 * pairBytes}, 2},
+		{kvstore.Limit{}, 1},
 	} {
 		t.Run(fmt.Sprintf("%+v", test.limit), func(t *testing.T) {
 			got, next := scan(t, e, nil, nil, test.limit)
@@ -81,7 +81,7 @@ func testScanLimits(t *testing.T, e storage.Engine) {
 		})
 	}
 	t.Run("at the end of the range", func(t *testing.T) {
-		if _, next := scan(t, e, nil, []byte("003"), core.Limit{Keys: 3, Bytes: math.MaxInt}); next != nil {
+		if _, next := scan(t, e, nil, []byte("003"), kvstore.Limit{Keys: 3, Bytes: math.MaxInt}); next != nil {
 			t.Errorf("next is %q, want nil", next)
 		}
 	})
@@ -89,7 +89,7 @@ func testScanLimits(t *testing.T, e storage.Engine) {
 
 func testScanResumes(t *testing.T, e storage.Engine) {
 	pairs := fill(t, e, 100)
-	for _, limit := range []core.Limit{
+	for _, limit := range []kvstore.Limit{
 		{Keys: 1, Bytes: math.MaxInt},
 		{Keys: 7, Bytes: math.MaxInt},
 		{Keys: 100, Bytes: 5 * pairBytes},
@@ -123,7 +123,7 @@ func testScanCallsBack(t *testing.T, e storage.Engine) {
 			t.Errorf("during a scan, %q reads %q, %v", k, got, ok)
 		}
 		put(t, e, set("copy of "+string(k), string(v)))
-		part, _ := scan(t, e, k, nil, core.Limit{})
+		part, _ := scan(t, e, k, nil, kvstore.Limit{})
 		return len(part) == 1 && part[0].key == string(k)
 	})
 	must(t, "scan", err)
@@ -172,12 +172,12 @@ func testSlicesStayUnchanged(t *testing.T, e storage.Engine) {
 
 // testBatchIsNotKept reuses one slice of writes, as shards do.
 func testBatchIsNotKept(t *testing.T, e storage.Engine) {
-	batch := make([]core.Write, 1)
+	batch := make([]kvstore.Write, 1)
 	done := make(chan error, 100)
 	want := numbered(cap(done), "%03d", "%d")
 	for _, p := range want {
 		batch[0] = set(p.key, p.value)
-		e.Commit(batch, core.Sync, func(err error) { done <- err })
+		e.Commit(batch, kvstore.Sync, func(err error) { done <- err })
 		clear(batch)
 	}
 	for range cap(done) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 )
@@ -68,7 +69,7 @@ func roundTrips(b *testing.B, p Protocol, size, callers int) {
 	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{
 		ID: version.WriteID{1}, Timestamp: 1 << 60, Data: make([]byte, size),
 	})
-	apply := &core.Apply{Key: core.NewKey("a key of usual length"), Set: set}
+	apply := &core.Apply{Key: kvstore.NewKey("a key of usual length"), Set: set}
 
 	call := func(caller int) {
 		e := core.Envelope{

@@ -10,6 +10,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
@@ -29,7 +30,7 @@ func siblings(values ...[]byte) version.Siblings {
 // A request and its reply arrive unchanged.
 func testRequestAndReply(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
-	sent := a.request(7, &core.Apply{Key: core.NewKey("key"), Set: siblings(make([]byte, 100), bytes.Repeat([]byte{1}, 100))})
+	sent := a.request(7, &core.Apply{Key: kvstore.NewKey("key"), Set: siblings(make([]byte, 100), bytes.Repeat([]byte{1}, 100))})
 	sent.Partition = 3
 	sent.Stamp = core.Stamp{Layout: ring.Name{Number: 4, Digest: 5}, Phase: core.PhaseCopy}
 	a.send(t, b.Addr, sent)
@@ -66,7 +67,7 @@ func testOrderIsKept(t *testing.T, network *loopback) {
 	for s := range uint64(senders) {
 		wg.Go(func() {
 			for n := range uint64(each) {
-				if !a.Send(b.Addr, a.request(s<<32|n, &core.Read{Key: core.NewKey("k")})) {
+				if !a.Send(b.Addr, a.request(s<<32|n, &core.Read{Key: kvstore.NewKey("k")})) {
 					t.Errorf("envelope %d of sender %d is not accepted", n, s)
 				}
 			}
@@ -101,7 +102,7 @@ func testEveryoneToEveryone(t *testing.T, network *loopback) {
 				for n := range each {
 					for j, to := range all {
 						req := uint64(((i*nodes+j)*goroutines+g)*each + n)
-						if i != j && !from.Send(to.Addr, from.request(req, &core.Apply{Key: core.NewKey("k"), Set: siblings(make([]byte, 100))})) {
+						if i != j && !from.Send(to.Addr, from.request(req, &core.Apply{Key: kvstore.NewKey("k"), Set: siblings(make([]byte, 100))})) {
 							t.Errorf("envelope %d is not accepted", req)
 						}
 					}
@@ -132,7 +133,7 @@ func testDeadlinesAreCarried(t *testing.T, network *loopback) {
 		{time.Hour, id.MaxMessageAge},
 		{core.Never - time.Hour, id.MaxMessageAge},
 	} {
-		e := a.request(1, &core.Read{Key: core.NewKey("k")})
+		e := a.request(1, &core.Read{Key: kvstore.NewKey("k")})
 		before := a.mono()
 		e.Deadline = before + c.given
 		if c.given > time.Hour {
@@ -152,7 +153,7 @@ func testLargeEnvelopes(t *testing.T, network *loopback) {
 	long.Only(t)
 	a, b, c := start(t, network, "", 0), start(t, network, "", 0), start(t, network, "", 0)
 	large := siblings(make([]byte, largeValue), bytes.Repeat([]byte{1}, largeValue))
-	sent := a.request(1, &core.Apply{Key: core.NewKey("k"), Set: large})
+	sent := a.request(1, &core.Apply{Key: kvstore.NewKey("k"), Set: large})
 	sent.Deadline = core.Never
 	a.send(t, b.Addr, sent)
 	a.ask(t, c.Addr, 2)
@@ -173,7 +174,7 @@ func testSetsOfThreeSides(t *testing.T, network *loopback) {
 	long.Only(t)
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
 	set := siblings(slices.Repeat([][]byte{make([]byte, largeValue)}, 3*id.MaxSetBytes/id.MaxValueBytes)...)
-	a.send(t, b.Addr, a.request(1, &core.Apply{Key: core.NewKey("k"), Set: set}))
+	a.send(t, b.Addr, a.request(1, &core.Apply{Key: kvstore.NewKey("k"), Set: set}))
 	a.send(t, b.Addr, a.reply(2, &core.ReadReply{Set: set}))
 	for range 2 {
 		var got version.Siblings
@@ -197,7 +198,7 @@ func testSmallPassesLarge(t *testing.T, network *loopback) {
 	const large, small = 1, 2
 	set := siblings(make([]byte, largeValue))
 	for began := time.Now(); ; {
-		a.send(t, b.Addr, a.request(large, &core.Apply{Key: core.NewKey("k"), Set: set}))
+		a.send(t, b.Addr, a.request(large, &core.Apply{Key: kvstore.NewKey("k"), Set: set}))
 		a.ask(t, b.Addr, small)
 		first := b.awaitDelivered(t)
 		b.awaitDelivered(t)
@@ -214,7 +215,7 @@ func testSmallPassesLarge(t *testing.T, network *loopback) {
 func testTooLargeIsRefused(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
 	set := siblings(slices.Repeat([][]byte{make([]byte, id.MaxValueBytes)}, wire.MaxEnvelopeBytes/id.MaxValueBytes+1)...)
-	e := a.request(1, &core.Apply{Key: core.NewKey("k"), Set: set})
+	e := a.request(1, &core.Apply{Key: kvstore.NewKey("k"), Set: set})
 	if wire.Size(e) <= wire.MaxEnvelopeBytes {
 		t.Fatal("the envelope is not too large")
 	}
@@ -231,7 +232,7 @@ func testTooLargeIsRefused(t *testing.T, network *loopback) {
 // A malformed message causes an error for its sender, and does not affect the node.
 func testHostileMessages(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
-	valid := encode(a.request(1, &core.Apply{Key: core.NewKey("k"), Set: siblings(make([]byte, 10))}))
+	valid := encode(a.request(1, &core.Apply{Key: kvstore.NewKey("k"), Set: siblings(make([]byte, 10))}))
 	for name, m := range map[string][]byte{
 		"text":      []byte("GET / HTTP/1.1\r\n\r\n"),
 		"zeros":     make([]byte, 1000),

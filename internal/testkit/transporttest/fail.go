@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // An envelope that expires in the outbox is not sent. A request comes back, and a reply
 // does not.
 func testExpiredIsNotSent(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", time.Hour), start(t, network, "", 0)
-	late := a.request(1, &core.Read{Key: core.NewKey("k")})
+	late := a.request(1, &core.Read{Key: kvstore.NewKey("k")})
 	late.Deadline = a.mono()
 	lateReply := a.reply(2, &core.Applied{})
 	lateReply.Deadline = a.mono()
@@ -37,7 +38,7 @@ func testRefusedComesBack(t *testing.T, network *loopback) {
 	addr := network.Unused(t)
 	for req := range uint64(3) {
 		a.send(t, addr, a.reply(100, &core.Applied{}))
-		sent := a.request(req, &core.Read{Key: core.NewKey("k")})
+		sent := a.request(req, &core.Read{Key: kvstore.NewKey("k")})
 		a.send(t, addr, sent)
 		if e := a.awaitFailed(t); *e != *sent {
 			t.Errorf("got back %+v, want %+v", e, sent)
@@ -110,7 +111,7 @@ func fill(t *testing.T, a, b *node) uint64 {
 	for req := range uint64(atMost) {
 		data := make([]byte, size)
 		_, _ = noise.Read(data)
-		if !a.Send(b.Addr, a.request(req, &core.Apply{Key: core.NewKey("k"), Set: siblings(data)})) {
+		if !a.Send(b.Addr, a.request(req, &core.Apply{Key: kvstore.NewKey("k"), Set: siblings(data)})) {
 			return req
 		}
 	}
@@ -183,7 +184,7 @@ func testCloseIsFinal(t *testing.T, network *loopback) {
 	b.awaitDelivered(t)
 	a.Close()
 	a.Close()
-	if a.Send(b.Addr, a.request(2, &core.Read{Key: core.NewKey("k")})) {
+	if a.Send(b.Addr, a.request(2, &core.Read{Key: kvstore.NewKey("k")})) {
 		t.Error("a closed transport accepts an envelope")
 	}
 	b.Close()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 )
 
@@ -81,7 +82,7 @@ func (n *node) send(t *testing.T, addr string, e *core.Envelope) {
 // ask sends a small request.
 func (n *node) ask(t *testing.T, addr string, req uint64) {
 	t.Helper()
-	n.send(t, addr, n.request(req, &core.Read{Key: core.NewKey("k")}))
+	n.send(t, addr, n.request(req, &core.Read{Key: kvstore.NewKey("k")}))
 }
 
 // askUntil repeats a request until c has an envelope, and returns that.

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/test/internal/released"
@@ -143,8 +143,8 @@ func (guardedRecords) Note(_, _ string)    {}
 func (guardedRecords) Progress(_, _ int64) {}
 
 func (r guardedRecords) Pair(key, value []byte) {
-	if core.IsGuardedKey(key) {
-		r[string(core.GuardedKeyAt(key).Bytes())] = bytes.Clone(value)
+	if kvstore.IsGuardedKey(key) {
+		r[string(kvstore.GuardedKeyAt(key).Bytes())] = bytes.Clone(value)
 	}
 }
 

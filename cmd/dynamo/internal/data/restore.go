@@ -9,7 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
@@ -57,8 +57,8 @@ If the command is interrupted, run it again to continue.`,
 		switch {
 		case slices.Contains(args, ""):
 			return cli.Usagef(cmd, "a file name is empty")
-		case r.database < 0 || r.database > core.MaxDatabase:
-			return cli.Usagef(cmd, "db is %d; it must be between 0 and %d", r.database, core.MaxDatabase)
+		case r.database < 0 || r.database > kvstore.MaxDatabase:
+			return cli.Usagef(cmd, "db is %d; it must be between 0 and %d", r.database, kvstore.MaxDatabase)
 		case r.database != 0 && r.skipGuarded:
 			return cli.Usagef(cmd, "database %d has only guarded keys; omit --skip-guarded", r.database)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 )
@@ -20,7 +20,7 @@ import (
 // registerGuarded adds the flags for guarded keys.
 func (q *request) registerGuarded(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&q.guarded, "guarded", false, "use guarded keys, which are linearizable and support compare-and-set; they are separate from ordinary keys")
-	cmd.Flags().IntVar(&q.database, "db", core.DefaultDatabase, fmt.Sprintf("with --guarded: the database, 1 to %d", core.MaxDatabase))
+	cmd.Flags().IntVar(&q.database, "db", kvstore.DefaultDatabase, fmt.Sprintf("with --guarded: the database, 1 to %d", kvstore.MaxDatabase))
 }
 
 // registerConditions adds the flags for the condition of a write.

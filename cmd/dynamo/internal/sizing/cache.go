@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -34,5 +35,5 @@ func (l load) storedByCache(keys, records float64) (entries, data float64) {
 // memoryForCache returns the memory with which the memory engine is not low on space. Otherwise the node would lower the limit.
 func (l load) memoryForCache(keys, entries, data float64) float64 {
 	headroom := cacheOvershoot * keys * float64(l.KeyBytes+cacheHeadroom)
-	return (entries*core.PairBytes + data + headroom) / usableShare / dataShare
+	return (entries*kvstore.PairBytes + data + headroom) / usableShare / dataShare
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -289,7 +290,7 @@ func (d *Disk) WriteStamp(now core.Now, out *core.Out) bool {
 	case d.heardPending && !d.heardStored:
 		stored.Write(out, stored.HeardRecord, stored.EncodeHeard(d.heard))
 	case !d.heardPending && d.heardStored:
-		out.Writes = append(out.Writes, core.Write{Key: core.ControlKey(stored.HeardRecord), Delete: true})
+		out.Writes = append(out.Writes, kvstore.Write{Key: kvstore.ControlKey(stored.HeardRecord), Delete: true})
 	}
 	return true
 }

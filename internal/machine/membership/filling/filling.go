@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -40,7 +41,7 @@ type Filling struct {
 }
 
 // New returns a Filling with what a store has, and the ranges whose discarded records it keeps. compares says that anti-entropy is on.
-func New(s stored.Fill, kept core.Lost, compares bool, t *topology.Topology, r *roster.Roster) *Filling {
+func New(s stored.Fill, kept kvstore.Lost, compares bool, t *topology.Topology, r *roster.Roster) *Filling {
 	f := &Filling{Disk: s, Kept: core.Kept{Lost: kept}, compares: compares, topology: t, roster: r}
 	f.presume()
 	return f

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -37,7 +38,7 @@ type Joiner struct {
 	NotJoined string // see core.ClusterStatus.NotJoined
 
 	cfg      Config
-	store    core.Store
+	store    kvstore.Store
 	topology *topology.Topology
 	health   *health.Monitor
 	roster   *roster.Roster
@@ -58,7 +59,7 @@ type Joiner struct {
 }
 
 // New returns a Joiner that asks its seeds as soon as this node may send.
-func New(cfg Config, store core.Store, t *topology.Topology, h *health.Monitor, r *roster.Roster, g *gossip.Gossip, rng *rand.Rand, counters *core.GossipCounters) *Joiner {
+func New(cfg Config, store kvstore.Store, t *topology.Topology, h *health.Monitor, r *roster.Roster, g *gossip.Gossip, rng *rand.Rand, counters *core.GossipCounters) *Joiner {
 	jn := &Joiner{cfg: cfg, store: store, topology: t, health: h, roster: r, gossip: g, rng: rng, counters: counters}
 	jn.founding.turnSince = core.Never
 	for _, addr := range cfg.Seeds {

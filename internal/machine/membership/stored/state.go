@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -101,7 +102,7 @@ func (s *State) Take(name string, value []byte) (err error) {
 
 // Load reads the state of earlier starts. It returns an error if a record is damaged, or if this
 // program is too old for the cluster. The records of a cluster that the node has left are ignored.
-func Load(store core.Store) (*State, error) {
+func Load(store kvstore.Store) (*State, error) {
 	s := new(State)
 	if err := s.read(store, IdentityRecord, IndexedRecord); err != nil {
 		return nil, err
@@ -132,14 +133,14 @@ func Load(store core.Store) (*State, error) {
 }
 
 // read takes some records from the store. Only the members and the layouts must be there.
-func (s *State) read(store core.Store, names ...string) error {
+func (s *State) read(store kvstore.Store, names ...string) error {
 	for _, name := range names {
-		switch value, err := store.Get(core.ControlKey(name)); {
+		switch value, err := store.Get(kvstore.ControlKey(name)); {
 		case err == nil:
 			if err := s.Take(name, value); err != nil {
 				return err
 			}
-		case !errors.Is(err, core.ErrNotFound):
+		case !errors.Is(err, kvstore.ErrNotFound):
 			return fmt.Errorf("read membership record %q: %w", name, err)
 		case name == MembersRecord || name == LayoutsRecord:
 			return fmt.Errorf("%w: the store has the record %q but not %q", ErrDamaged, IdentityRecord, name)
@@ -149,10 +150,10 @@ func (s *State) read(store core.Store, names ...string) error {
 }
 
 // HasData reports whether the store has keys of clients.
-func HasData(store core.Store) (found bool, err error) {
-	for _, keys := range []func(first, last ring.Position) (from, to []byte){core.DataRange, core.GuardedRange} {
+func HasData(store kvstore.Store) (found bool, err error) {
+	for _, keys := range []func(first, last ring.Position) (from, to []byte){kvstore.DataRange, kvstore.GuardedRange} {
 		from, to := keys(0, ^ring.Position(0))
-		_, err = store.Scan(from, to, core.Limit{Keys: 1, Bytes: 1}, func(_, _ []byte) bool {
+		_, err = store.Scan(from, to, kvstore.Limit{Keys: 1, Bytes: 1}, func(_, _ []byte) bool {
 			found = true
 			return false
 		})
@@ -165,7 +166,7 @@ func HasData(store core.Store) (found bool, err error) {
 
 // WriteGuard writes GuardRecord, or removes it if there is no guard.
 func WriteGuard(out *core.Out, g Guard) {
-	w := core.Write{Key: core.ControlKey(GuardRecord), Delete: g.Guard == nil}
+	w := kvstore.Write{Key: kvstore.ControlKey(GuardRecord), Delete: g.Guard == nil}
 	if !w.Delete {
 		w.Value = append(encodeNumbers(g.Renewed), g.Guard.Encoded()...)
 	}
@@ -174,7 +175,7 @@ func WriteGuard(out *core.Out, g Guard) {
 
 // WriteSources writes SourcesRecord, or removes it if there are no sources.
 func WriteSources(out *core.Out, sources []uint64) {
-	w := core.Write{Key: core.ControlKey(SourcesRecord), Delete: len(sources) == 0}
+	w := kvstore.Write{Key: kvstore.ControlKey(SourcesRecord), Delete: len(sources) == 0}
 	if !w.Delete {
 		w.Value = encodeNumbers(append([]uint64{uint64(len(sources))}, sources...)...)
 	}
@@ -183,10 +184,10 @@ func WriteSources(out *core.Out, sources []uint64) {
 
 // Write adds a record to the current batch.
 func Write(out *core.Out, name string, value []byte) {
-	out.Writes = append(out.Writes, core.Write{Key: core.ControlKey(name), Value: value})
+	out.Writes = append(out.Writes, kvstore.Write{Key: kvstore.ControlKey(name), Value: value})
 }
 
 // WriteLeft writes or removes LeftRecord.
 func WriteLeft(out *core.Out, left bool) {
-	out.Writes = append(out.Writes, core.Write{Key: core.ControlKey(LeftRecord), Value: []byte{formatVersion}, Delete: !left})
+	out.Writes = append(out.Writes, kvstore.Write{Key: kvstore.ControlKey(LeftRecord), Value: []byte{formatVersion}, Delete: !left})
 }

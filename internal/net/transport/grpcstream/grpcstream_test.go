@@ -19,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/mux"
@@ -61,7 +62,7 @@ func startWith(t *testing.T, p transporttest.Protocol, ln net.Listener, dial fun
 func (n *testNode) request(req uint64) *core.Envelope {
 	return &core.Envelope{
 		From: "n1", To: "n2", Req: core.ReqID(req), Deadline: id.MaxMessageAge,
-		Msg: &core.Read{Key: core.NewKey("k")},
+		Msg: &core.Read{Key: kvstore.NewKey("k")},
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -56,7 +57,7 @@ func start(t *testing.T) *testNode {
 func (n *testNode) request(req uint64) *core.Envelope {
 	return &core.Envelope{
 		From: "n1", To: "n2", Req: core.ReqID(req), Deadline: id.MaxMessageAge,
-		Msg: &core.Read{Key: core.NewKey("k")},
+		Msg: &core.Read{Key: kvstore.NewKey("k")},
 	}
 }
 
@@ -254,7 +255,7 @@ func TestBatchTimeout(t *testing.T) {
 			}
 			// The first may leave before the second is there, so the first has the latest deadline.
 			for i, left := range []time.Duration{deadline, time.Second} {
-				a.Send("n2:1", &core.Envelope{From: "n1", To: "n2", Req: core.ReqID(i), Deadline: left, Msg: &core.Read{Key: core.NewKey("k")}})
+				a.Send("n2:1", &core.Envelope{From: "n1", To: "n2", Req: core.ReqID(i), Deadline: left, Msg: &core.Read{Key: kvstore.NewKey("k")}})
 			}
 			from := bufio.NewReader(theirs)
 			for range 2 { // a hello and a batch

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/grpcstream"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -351,7 +352,7 @@ func TestOneAddressServesBoth(t *testing.T) {
 	go func() { served <- streams.Serve(m.HTTP2()) }()
 	go func() { served <- server.Serve(m.HTTP1()) }()
 
-	e := &core.Envelope{From: "n1", To: "n1", Req: 3, Deadline: time.Minute, Msg: &core.Read{Key: core.NewKey("k")}}
+	e := &core.Envelope{From: "n1", To: "n1", Req: 3, Deadline: time.Minute, Msg: &core.Read{Key: kvstore.NewKey("k")}}
 	if !node.Send(ln.Addr().String(), e) {
 		t.Fatal("the envelope is not accepted")
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
@@ -30,7 +31,7 @@ func apply(req, size int) *core.Envelope {
 	actor := version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}}
 	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{ID: version.WriteID{1}, Timestamp: 1, Data: data})
 	return &core.Envelope{
-		From: "n1", To: "n2", Req: core.ReqID(req), Deadline: id.MaxMessageAge, Msg: &core.Apply{Key: core.NewKey("k"), Set: set},
+		From: "n1", To: "n2", Req: core.ReqID(req), Deadline: id.MaxMessageAge, Msg: &core.Apply{Key: kvstore.NewKey("k"), Set: set},
 	}
 }
 

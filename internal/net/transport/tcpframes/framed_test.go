@@ -14,6 +14,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -70,7 +71,7 @@ func (a *testNode) mono() time.Duration { return time.Since(a.began) }
 func (a *testNode) ask(t *testing.T, req uint64) {
 	t.Helper()
 	if !a.Send("b:1", &core.Envelope{
-		From: a.Self(), To: "other", Req: core.ReqID(req), Deadline: a.mono() + id.MaxMessageAge, Msg: &core.Read{Key: core.NewKey("k")},
+		From: a.Self(), To: "other", Req: core.ReqID(req), Deadline: a.mono() + id.MaxMessageAge, Msg: &core.Read{Key: kvstore.NewKey("k")},
 	}) {
 		t.Fatalf("request %d is refused", req)
 	}

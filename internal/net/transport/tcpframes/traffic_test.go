@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -41,7 +42,7 @@ func (r *relays) next(now time.Duration) (*core.Envelope, int) {
 		Req: core.NewReqID(r.IntN(2), core.MachineCoordinator, r.Uint32N(4), r.count), Partition: ring.Partition(r.IntN(256)),
 		Stamp:    core.Stamp{Layout: ring.Name{Number: 3, Digest: r.start + 3}, Phase: core.PhaseDone},
 		Deadline: now + 6*time.Second - time.Duration(r.IntN(1e6)),
-		Msg:      &core.Relay{Key: core.NewKey(fmt.Sprintf("document:%08d", r.IntN(1e8))), Set: set},
+		Msg:      &core.Relay{Key: kvstore.NewKey(fmt.Sprintf("document:%08d", r.IntN(1e8))), Set: set},
 	}, len(w.Data)
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -17,7 +18,7 @@ func benchBatch(b *testing.B) []core.Envelope {
 	})
 	batch := make([]core.Envelope, 64)
 	for i := range batch {
-		batch[i] = sampleEnvelope(b, &core.Apply{Key: core.NewKey("a key of usual length"), Set: set})
+		batch[i] = sampleEnvelope(b, &core.Apply{Key: kvstore.NewKey("a key of usual length"), Set: set})
 	}
 	return batch
 }

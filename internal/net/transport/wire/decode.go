@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -154,11 +155,11 @@ func stamp(number, digest uint64, p dynamov1.Phase) (core.Stamp, error) {
 }
 
 // after returns the key after which a scan continues, or none if it is at the start.
-func after(b []byte) (core.Key, error) {
+func after(b []byte) (kvstore.Key, error) {
 	if len(b) == 0 {
-		return core.Key{}, nil
+		return kvstore.Key{}, nil
 	}
-	key, err := core.ParseKey(b)
+	key, err := kvstore.ParseKey(b)
 	if err != nil {
 		return key, fmt.Errorf("the key of a scan: %w", err)
 	}
@@ -166,7 +167,7 @@ func after(b []byte) (core.Key, error) {
 }
 
 func read(in *dynamov1.Read) (core.Message, error) {
-	key, err := core.ParseKey(in.Key)
+	key, err := kvstore.ParseKey(in.Key)
 	out := &core.Read{Key: key, Hints: in.Hints, Known: in.Known}
 	if n := len(in.WriteId); n != 0 && n != len(out.Write) {
 		return nil, fmt.Errorf("the write ID of a read has %d bytes; it must have %d or none", n, len(out.Write))
@@ -227,7 +228,7 @@ func clock(b []byte) (version.Clock, error) {
 }
 
 func apply(in *dynamov1.Apply) (core.Message, error) {
-	key, err := core.ParseKey(in.Key)
+	key, err := kvstore.ParseKey(in.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -236,7 +237,7 @@ func apply(in *dynamov1.Apply) (core.Message, error) {
 }
 
 func relay(in *dynamov1.Relay) (core.Message, error) {
-	key, err := core.ParseKey(in.Key)
+	key, err := kvstore.ParseKey(in.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -245,7 +246,7 @@ func relay(in *dynamov1.Relay) (core.Message, error) {
 }
 
 func hint(in *dynamov1.Hint) (core.Message, error) {
-	key, err := core.ParseKey(in.Key)
+	key, err := kvstore.ParseKey(in.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -288,7 +289,7 @@ func forward(in *dynamov1.Forward) (core.Message, error) {
 	case op == core.OpDelete && len(in.Value) > 0:
 		return nil, fmt.Errorf("a delete has a value of %d bytes; it must have none", len(in.Value))
 	}
-	key, err := core.ParseKey(in.Key)
+	key, err := kvstore.ParseKey(in.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -429,7 +430,7 @@ func each[I, O any](in []I, convert func(n int, element I) (O, error)) (out []O,
 
 func items(in []*dynamov1.Item) ([]core.Item, error) {
 	return each(in, func(n int, item *dynamov1.Item) (core.Item, error) {
-		key, keyErr := core.ParseKey(item.Key)
+		key, keyErr := kvstore.ParseKey(item.Key)
 		s, setErr := set(item.Set)
 		if err := cmp.Or(keyErr, setErr); err != nil {
 			return core.Item{}, fmt.Errorf("item %d of %d: %w", n, len(in), err)
@@ -556,7 +557,7 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		Stamp:       adopted,
 		Synced:      ring.Name{Number: in.SyncedNumber, Digest: in.SyncedDigest},
 
-		RedisDatabase0: uint8(min(in.RedisDatabase0, core.MaxDatabase)),
+		RedisDatabase0: uint8(min(in.RedisDatabase0, kvstore.MaxDatabase)),
 	}, cmp.Or(stateErr, stampErr, fillErr)
 }
 

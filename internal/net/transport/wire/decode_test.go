@@ -18,6 +18,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -472,7 +473,7 @@ func TestDecoderIsReused(t *testing.T) {
 		batches = append(batches, encode(0, sampleEnvelope(t, m)))
 		empty := reflect.New(reflect.TypeOf(m).Elem()).Interface().(core.Message)
 		if r, ok := empty.(*core.Read); ok {
-			r.Key = core.NewKey("k")
+			r.Key = kvstore.NewKey("k")
 		}
 		e := sampleEnvelope(t, empty)
 		e.Trace = nil

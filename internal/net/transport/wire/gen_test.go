@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -40,10 +41,10 @@ func decodeAll(now time.Duration, b []byte) ([]core.Envelope, Result, error) {
 // diff compares messages by their meaning.
 func diff(want, got any) string {
 	return cmp.Diff(want, got,
-		cmp.Comparer(func(a, b core.Collection) bool { return a == b }),
+		cmp.Comparer(func(a, b kvstore.Collection) bool { return a == b }),
 		cmp.Comparer(version.Siblings.Equal),
 		cmp.Comparer(version.Clock.Equal),
-		cmp.Comparer(func(a, b core.GuardedKey) bool { return a.Compare(b) == 0 }),
+		cmp.Comparer(func(a, b kvstore.GuardedKey) bool { return a.Compare(b) == 0 }),
 		cmp.Comparer(func(a, b *decision.Guard) bool { return a.NameOrZero() == b.NameOrZero() }),
 		cmp.Comparer(func(a, b *ring.Layout) bool {
 			return slices.Equal(a.AppendBinary(nil), b.AppendBinary(nil))
@@ -65,14 +66,14 @@ func genStamp(t *rapid.T) core.Stamp {
 	}
 }
 
-func genKey(t *rapid.T) core.Key {
-	return core.NewKey(rapid.SliceOfN(rapid.Byte(), 1, id.MaxKeyBytes).Draw(t, "key"))
+func genKey(t *rapid.T) kvstore.Key {
+	return kvstore.NewKey(rapid.SliceOfN(rapid.Byte(), 1, id.MaxKeyBytes).Draw(t, "key"))
 }
 
 // genAfter draws a key, or none.
-func genAfter(t *rapid.T) core.Key {
+func genAfter(t *rapid.T) kvstore.Key {
 	if rapid.Bool().Draw(t, "from the start") {
-		return core.Key{}
+		return kvstore.Key{}
 	}
 	return genKey(t)
 }
@@ -438,7 +439,7 @@ func genMessage(t *rapid.T) core.Message {
 func genList(t *rapid.T) *core.List {
 	return &core.List{After: genAfter(t), Hints: rapid.Bool().Draw(t, "hints"), Root: core.TreeHash{rapid.Uint64().Draw(t, "root")}, ListOptions: core.ListOptions{
 		Prefix: genBytes(t, "prefix"), Data: rapid.Bool().Draw(t, "data"),
-		Limit: core.Limit{Keys: rapid.IntRange(1, core.MaxListKeys).Draw(t, "keys"), Bytes: rapid.IntRange(1, core.MaxListBytes).Draw(t, "bytes")},
+		Limit: kvstore.Limit{Keys: rapid.IntRange(1, core.MaxListKeys).Draw(t, "keys"), Bytes: rapid.IntRange(1, core.MaxListBytes).Draw(t, "bytes")},
 	}}
 }
 
@@ -548,12 +549,12 @@ func samples(tb testing.TB) []core.Message {
 		Decided: 5, Line: decided.Line, Decisions: decided, Expect: 3, Refusal: "node n1 was removed", Wall: 13,
 	}
 	return append([]core.Message{
-		&core.Apply{Key: core.NewKey("key"), Set: set, Compare: true, Whole: 7},
+		&core.Apply{Key: kvstore.NewKey("key"), Set: set, Compare: true, Whole: 7},
 		&core.Applied{Unfilled: true, Rate: 8},
-		&core.Read{Key: core.NewKey("key"), Hints: true, Write: w.ID, Known: 7},
+		&core.Read{Key: kvstore.NewKey("key"), Hints: true, Write: w.ID, Known: 7},
 		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true, Comparing: true, Kept: true, Same: 7, Rate: 8},
 		&core.Forward{
-			Start: 1, BeginBy: time.Minute, Timeout: time.Second, Attempt: 2, Fallback: true, Op: core.OpPut, Key: core.NewKey("key"),
+			Start: 1, BeginBy: time.Minute, Timeout: time.Second, Attempt: 2, Fallback: true, Op: core.OpPut, Key: kvstore.NewKey("key"),
 			Value: []byte("value"), Context: version.DotClock(dot),
 			Options: core.Options{R: 2, W: 3, Quorum: core.QuorumStrict, Overwrite: true, WriteID: w.ID, Expires: 12, Previous: true, IfExists: true, Repeat: core.RepeatNamed},
 		},
@@ -561,15 +562,15 @@ func samples(tb testing.TB) []core.Message {
 			Code: contract.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Fallbacks: 1, Required: 2, Set: set, Context: set.Clock, Number: -1,
 			Found: &types.Snapshot{Type: types.Map, Fields: []types.Field{{Name: []byte("a"), Value: []byte("1")}}, Expires: 5, At: 6},
 		}, Clock: time.Minute},
-		&core.Pull{Layout: name, After: core.NewKey("key"), Known: []uint64{1, 1 << 63}, Until: core.NewKey("kez"), Hints: true, Root: core.TreeHash{1, 2}},
-		&core.PullReply{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Done: true, Through: core.NewKey("kez"), Unfilled: true, Kept: true, Pause: time.Second},
-		&core.List{After: core.NewKey("key"), Hints: true, Root: core.TreeHash{1, 2}, ListOptions: core.ListOptions{Prefix: []byte("k"), Limit: core.Limit{Keys: 5, Bytes: 6}, Data: true}},
-		&core.Listed{Same: true, Unfilled: true, Pause: 7, Page: core.Page{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Through: core.NewKey("kez"), Done: true}},
+		&core.Pull{Layout: name, After: kvstore.NewKey("key"), Known: []uint64{1, 1 << 63}, Until: kvstore.NewKey("kez"), Hints: true, Root: core.TreeHash{1, 2}},
+		&core.PullReply{Items: []core.Item{{Key: kvstore.NewKey("key"), Set: set}}, Done: true, Through: kvstore.NewKey("kez"), Unfilled: true, Kept: true, Pause: time.Second},
+		&core.List{After: kvstore.NewKey("key"), Hints: true, Root: core.TreeHash{1, 2}, ListOptions: core.ListOptions{Prefix: []byte("k"), Limit: kvstore.Limit{Keys: 5, Bytes: 6}, Data: true}},
+		&core.Listed{Same: true, Unfilled: true, Pause: 7, Page: core.Page{Items: []core.Item{{Key: kvstore.NewKey("key"), Set: set}}, Through: kvstore.NewKey("kez"), Done: true}},
 		&core.Refused{Why: core.RefusedBehind, Attempt: 2, Clock: time.Minute, Searching: true},
-		&core.Hint{Key: core.NewKey("key"), Set: set, Owner: "n3"},
+		&core.Hint{Key: kvstore.NewKey("key"), Set: set, Owner: "n3"},
 		&core.Hinted{},
-		&core.Slice{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}},
-		&core.Relay{Key: core.NewKey("key"), Set: set, Whole: 7},
+		&core.Slice{Items: []core.Item{{Key: kvstore.NewKey("key"), Set: set}}},
+		&core.Relay{Key: kvstore.NewKey("key"), Set: set, Whole: 7},
 		&core.Relayed{},
 		&core.Gossip{State: state},
 		&core.GossipReply{State: state},
@@ -581,24 +582,24 @@ func samples(tb testing.TB) []core.Message {
 		&core.TreeDiffer{Differ: []uint32{1, 2}, Unknown: []uint32{3}, Elsewhere: []uint32{4, 5}},
 		&core.CellsAsk{Leaves: []uint32{1, 1023}, Depth: 9},
 		&core.CellsReply{Depth: 1, Cells: []core.TreeCell{{Sum: 1, Weighted: 2}, {Sum: 3, Weighted: 4}}},
-		&core.BucketAsk{Leaves: []uint32{1, 1023}, Spans: []core.TreeSpan{{First: 1, Last: 1}, {First: 4, Last: 7}}, After: core.NewKey("key")},
-		&core.BucketReply{Keys: []core.KeyHash{{Key: core.NewKey("key"), Hash: core.TreeHash{5, 6}}}, More: true, Pause: time.Second},
+		&core.BucketAsk{Leaves: []uint32{1, 1023}, Spans: []core.TreeSpan{{First: 1, Last: 1}, {First: 4, Last: 7}}, After: kvstore.NewKey("key")},
+		&core.BucketReply{Keys: []core.KeyHash{{Key: kvstore.NewKey("key"), Hash: core.TreeHash{5, 6}}}, More: true, Pause: time.Second},
 		&core.Barrier{Target: "us", Serial: 1, Members: 2, Skipped: []id.Node{"n3"}, Progress: core.BarrierProgress{Step: core.StepCross, Left: 4, WaitsFor: "n5"}},
 		&core.Published{Before: 7, Quiet: time.Second, Messages: []core.Publication{{Channel: []byte("news"), Data: []byte("a")}}, Offset: 5, More: true},
 		&core.BarrierReply{Shards: 1, Left: 2, WaitsFor: "n3", Cancelled: true},
 		&core.Track{Round: 1, Members: 2, Kind: core.RoundIdleClocks, FilterBytes: 3, Collect: true, Cutoff: 4},
 		&core.Tracked{Serial: 1, Empty: true, Changed: []byte{1, 2, 3}},
-		&core.Confirm{Round: 1, Members: 2, Keys: []core.KeyDigest{{Key: core.NewKey("key"), Digest: 3}}},
+		&core.Confirm{Round: 1, Members: 2, Keys: []core.KeyDigest{{Key: kvstore.NewKey("key"), Digest: 3}}},
 		&core.Confirmed{Except: []uint32{4, 1023}},
-		&core.Forget{Round: 1, Members: 2, Keys: []core.KeyDigest{{Key: core.NewKey("key"), Digest: 3}}},
+		&core.Forget{Round: 1, Members: 2, Keys: []core.KeyDigest{{Key: kvstore.NewKey("key"), Digest: 3}}},
 		&core.Forgotten{Except: []uint32{0, 4}},
 		&core.Follow{
-			Collection: core.NewCollection(16, "inbox"), Prefix: []byte("p"), Continues: true, After: core.Arrival{Run: 1, Number: 2},
+			Collection: kvstore.NewCollection(16, "inbox"), Prefix: []byte("p"), Continues: true, After: core.Arrival{Run: 1, Number: 2},
 			Listed: []byte("p1"), Root: core.TreeHash{3, 4}, NextExpiry: 5,
-			Reached: 6, Keys: []string{"p2"}, Survey: core.SurveyList, ByPrefix: true, Repairs: []core.Item{{Key: core.NewKey("p3"), Set: set}},
+			Reached: 6, Keys: []string{"p2"}, Survey: core.SurveyList, ByPrefix: true, Repairs: []core.Item{{Key: kvstore.NewKey("p3"), Set: set}},
 		},
 		&core.Followed{
-			Reset: true, Listing: true, Items: []core.Item{{Key: core.NewCollection(16, "inbox").Row([]byte("p1")), Set: set}},
+			Reset: true, Listing: true, Items: []core.Item{{Key: kvstore.NewCollection(16, "inbox").Row([]byte("p1")), Set: set}},
 			Through: core.Arrival{Run: 1, Number: 2}, Listed: []byte("p1"), Current: true, Root: core.TreeHash{3, 4}, NextExpiry: 5, Owners: 3, Full: true,
 			Marks: []core.Mark{{SortKey: "p2", Digest: 7, Number: 8}}, Latest: 9,
 		},

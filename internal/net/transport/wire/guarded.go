@@ -10,6 +10,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -197,7 +198,7 @@ func guardedMessage(in *dynamov1.Envelope) (m core.Message, reply bool, err erro
 }
 
 func propose(in *dynamov1.Propose) (core.Message, error) {
-	key, keyErr := core.ParseGuardedKey(uint64(in.Database), in.Key)
+	key, keyErr := kvstore.ParseGuardedKey(uint64(in.Database), in.Key)
 	write, writeErr := guardedWrite(in.Write)
 	step, stepErr := guardedStep(in.Step, in.Write != nil)
 	out := &core.Propose{
@@ -223,14 +224,14 @@ func guardedStep(in *dynamov1.ProposedStep, hasWrite bool) (*core.GuardedStep, e
 	}
 	out := &core.GuardedStep{Kind: kind, ID: in.Id, Losses: in.Losses, Stamp: in.Stamp, Writes: in.Writes, Large: in.Large, LastStamp: in.LastStamp}
 	for _, name := range in.Held {
-		key, err := core.ParseKey(name)
+		key, err := kvstore.ParseKey(name)
 		if err != nil {
 			return nil, err
 		}
 		out.Held = append(out.Held, key)
 	}
 	if len(in.Last) > 0 {
-		out.Last, err = core.ParseKey(in.Last)
+		out.Last, err = kvstore.ParseKey(in.Last)
 	}
 	return out, cmp.Or(err, checkBallots(in.Stamp, in.LastStamp))
 }
@@ -282,7 +283,7 @@ func prepare(in *dynamov1.Prepare) (core.Message, error) {
 		return nil, fmt.Errorf("the first ballot of a round is %d and the last one %d", in.First, in.Last)
 	}
 	name, guardErr := guard(in.Guard)
-	key, keyErr := core.ParseGuardedKey(uint64(in.Database), in.Key)
+	key, keyErr := kvstore.ParseGuardedKey(uint64(in.Database), in.Key)
 	out := &core.Prepare{
 		Guard: name, Key: key, First: core.Ballot(in.First), Last: core.Ballot(in.Last), Cleans: in.Cleans, Peeks: in.Peeks,
 		Known: core.Ballot(in.Known), OnlyUse: in.OnlyUse,
@@ -302,7 +303,7 @@ func accept(in *dynamov1.Accept) (core.Message, error) {
 		return nil, fmt.Errorf("the first ballot of a round is %d and the last one %d", in.First, in.Ballot)
 	}
 	name, guardErr := guard(in.Guard)
-	key, keyErr := core.ParseGuardedKey(uint64(in.Database), in.Key)
+	key, keyErr := kvstore.ParseGuardedKey(uint64(in.Database), in.Key)
 	out := &core.Accept{
 		Guard: name, Key: key, Ballot: core.Ballot(in.Ballot), State: bytesOrNil(in.State), Lived: nanoseconds(in.Lived),
 		UsesReserve: in.UsesReserve, First: core.Ballot(in.First), Base: core.Ballot(in.Base), Expired: in.Expired,
@@ -318,13 +319,13 @@ func accepted(in *dynamov1.Accepted) (core.Message, error) {
 
 func erase(in *dynamov1.Erase) (core.Message, error) {
 	name, guardErr := guard(in.Guard)
-	key, keyErr := core.ParseGuardedKey(uint64(in.Database), in.Key)
+	key, keyErr := kvstore.ParseGuardedKey(uint64(in.Database), in.Key)
 	return &core.Erase{Guard: name, Key: key, Ballot: core.Ballot(in.Ballot)}, cmp.Or(guardErr, keyErr, checkBallots(in.Ballot))
 }
 
 func guardedScan(in *dynamov1.Scan) (core.Message, error) {
-	if in.Database > core.MaxDatabase {
-		return nil, fmt.Errorf("the database of a scan is %d; the limit is %d", in.Database, core.MaxDatabase)
+	if in.Database > kvstore.MaxDatabase {
+		return nil, fmt.Errorf("the database of a scan is %d; the limit is %d", in.Database, kvstore.MaxDatabase)
 	}
 	if in.Parts > core.MaxSpanParts {
 		return nil, fmt.Errorf("a scan asks for %d parts of each span; the limit is %d", in.Parts, core.MaxSpanParts)
@@ -343,7 +344,7 @@ func scanned(in *dynamov1.Scanned) (core.Message, error) {
 	}
 	through, throughErr := guardedAfter(in.ThroughDatabase, in.Through)
 	states, statesErr := each(in.States, func(n int, s *dynamov1.AcceptedState) (core.AcceptedState, error) {
-		key, keyErr := core.ParseGuardedKey(uint64(s.Database), s.Key)
+		key, keyErr := kvstore.ParseGuardedKey(uint64(s.Database), s.Key)
 		if err := cmp.Or(keyErr, checkBallots(s.Ballot), checkGuardedState(s.State)); err != nil {
 			return core.AcceptedState{}, fmt.Errorf("state %d of %d: %w", n, len(in.States), err)
 		}
@@ -370,11 +371,11 @@ func guard(in *dynamov1.GuardName) (ring.Name, error) {
 }
 
 // guardedAfter is after for a guarded key.
-func guardedAfter(database uint32, b []byte) (core.GuardedKey, error) {
+func guardedAfter(database uint32, b []byte) (kvstore.GuardedKey, error) {
 	if database == 0 && len(b) == 0 {
-		return core.GuardedKey{}, nil
+		return kvstore.GuardedKey{}, nil
 	}
-	key, err := core.ParseGuardedKey(uint64(database), b)
+	key, err := kvstore.ParseGuardedKey(uint64(database), b)
 	if err != nil {
 		return key, fmt.Errorf("the key of a scan: %w", err)
 	}

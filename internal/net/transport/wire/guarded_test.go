@@ -12,18 +12,19 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
-func genGuardedKey(t *rapid.T) core.GuardedKey {
-	return core.NewGuardedKey(rapid.Uint8Range(1, core.MaxDatabase).Draw(t, "database"), genKey(t))
+func genGuardedKey(t *rapid.T) kvstore.GuardedKey {
+	return kvstore.NewGuardedKey(rapid.Uint8Range(1, kvstore.MaxDatabase).Draw(t, "database"), genKey(t))
 }
 
 // genGuardedAfter draws a guarded key, or none.
-func genGuardedAfter(t *rapid.T) core.GuardedKey {
+func genGuardedAfter(t *rapid.T) kvstore.GuardedKey {
 	if rapid.Bool().Draw(t, "from the start") {
-		return core.GuardedKey{}
+		return kvstore.GuardedKey{}
 	}
 	return genGuardedKey(t)
 }
@@ -74,7 +75,7 @@ func genGuarded(t *rapid.T) core.Message {
 	case 7:
 		return &core.Postponed{Bytes: rapid.IntRange(0, core.MaxGuardedStateBytes).Draw(t, "bytes")}
 	case 8:
-		database := rapid.Uint8Max(core.MaxDatabase).Draw(t, "database")
+		database := rapid.Uint8Max(kvstore.MaxDatabase).Draw(t, "database")
 		m := &core.Scan{Guard: guard, After: genGuardedAfter(t), Database: database, ListOptions: genList(t).ListOptions}
 		if yes {
 			m.Spans, m.Parts = []core.TreeSpan{{First: uint32(a), Last: math.MaxUint32}}, core.MaxSpanParts
@@ -100,10 +101,10 @@ func sampleGuard(tb rapid.TB, disks []decision.Disk) *decision.Guard {
 
 // guardedSamples is samples for the messages about guarded keys.
 func guardedSamples() []core.Message {
-	guard, key, state := ring.Name{Number: 3, Digest: 4}, core.NewGuardedKey(2, core.NewKey("key")), []byte("state")
+	guard, key, state := ring.Name{Number: 3, Digest: 4}, kvstore.NewGuardedKey(2, kvstore.NewKey("key")), []byte("state")
 	value := core.GuardedValue{Type: types.Set, Data: []byte("value"), Expires: 5, Version: 6, TTL: 7, Left: 8, Stamp: 9, Time: 10}
 	step := &core.GuardedStep{
-		Kind: core.HoldStep, ID: 1, Losses: 2, Stamp: 3, Writes: true, Last: core.NewKey("last"), LastStamp: 4, Held: []core.Key{core.NewKey("held")},
+		Kind: core.HoldStep, ID: 1, Losses: 2, Stamp: 3, Writes: true, Last: kvstore.NewKey("last"), LastStamp: 4, Held: []kvstore.Key{kvstore.NewKey("held")},
 		Large: true,
 	}
 	return []core.Message{
@@ -119,7 +120,7 @@ func guardedSamples() []core.Message {
 		&core.Accepted{Disk: 1, Granted: true, Promised: 2, Lived: 3},
 		&core.Erase{Guard: guard, Key: key, Ballot: 1},
 		&core.Scan{
-			Guard: guard, After: key, Database: 3, ListOptions: core.ListOptions{Prefix: []byte("k"), Limit: core.Limit{Keys: 5, Bytes: 6}, Data: true},
+			Guard: guard, After: key, Database: 3, ListOptions: core.ListOptions{Prefix: []byte("k"), Limit: kvstore.Limit{Keys: 5, Bytes: 6}, Data: true},
 			Spans: []core.TreeSpan{{First: 1, Last: 2}}, Parts: 2,
 		},
 		&core.Scanned{

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 func encodeJSON(tb testing.TB, now time.Duration, batch ...core.Envelope) []byte {
@@ -170,7 +171,7 @@ func TestJSONLimitsHoldTheLargest(t *testing.T) {
 	}
 	batch := make([]core.Envelope, MaxBatchEnvelopes)
 	for i := range batch {
-		batch[i] = sampleEnvelope(t, &core.BucketAsk{Leaves: []uint32{1, 2, 3, 4}, After: core.NewKey("key")})
+		batch[i] = sampleEnvelope(t, &core.BucketAsk{Leaves: []uint32{1, 2, 3, 4}, After: kvstore.NewKey("key")})
 	}
 	for name, b := range map[string][]byte{
 		"gossip":    encodeJSON(t, 0, sampleEnvelope(t, &core.Gossip{State: state})),

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -41,7 +42,7 @@ func TestMessagesOfLargeKeys(t *testing.T) {
 
 // largeKeySamples returns the messages for large sets and maps.
 func largeKeySamples() []core.Message {
-	key, actor := core.NewKey("key"), version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}}
+	key, actor := kvstore.NewKey("key"), version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}}
 	before, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Data: []byte("old")})
 	after, _ := before.Put(before.Clock, actor, version.Write{Data: make([]byte, 1000)})
 	summary := version.NewMutable(after).Summary([]*version.Written{version.NewWritten(new(version.ChangeOf(before, after)))})

@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -35,10 +36,10 @@ func TestSizeCountsEveryField(t *testing.T) {
 
 // alternativeSamples returns messages with the fields that samples lacks, because they exclude other fields.
 func alternativeSamples() []core.Message {
-	rows := &core.RowRange{Collection: core.NewCollection(16, "inbox"), From: []byte("a"), To: []byte("b")}
+	rows := &kvstore.RowRange{Collection: kvstore.NewCollection(16, "inbox"), From: []byte("a"), To: []byte("b")}
 	return append(largeKeySamples(),
 		&core.List{ListOptions: core.ListOptions{Rows: rows}},
-		&core.Forward{Op: core.OpRestore, Key: core.NewKey("key"), Restore: &core.Restore{Encoded: []byte("set")}})
+		&core.Forward{Op: core.OpRestore, Key: kvstore.NewKey("key"), Restore: &core.Restore{Encoded: []byte("set")}})
 }
 
 // checkSize compares a message with its own bound, so that spare bytes in the bound of the envelope hide nothing.
@@ -99,8 +100,8 @@ func largeValues() []any {
 		actor := version.Actor{Node: id.Node(text[:id.MaxNodeBytes]), Epoch: version.Epoch{Start: i + 1, Seq: 1}}
 		set, _ = set.Put(version.Clock{}, actor, version.Write{Data: []byte("value")})
 	}
-	key := core.NewKey(text[:id.MaxKeyBytes])
-	return []any{text, key, core.NewGuardedKey(1, key), core.NewCollection(16, text[:500]), set, set.Clock, version.NewMutable(set).Summary(nil)}
+	key := kvstore.NewKey(text[:id.MaxKeyBytes])
+	return []any{text, key, kvstore.NewGuardedKey(1, key), kvstore.NewCollection(16, text[:500]), set, set.Clock, version.NewMutable(set).Summary(nil)}
 }
 
 // enlarge replaces v by the large value of its type, or repeats its first element. It returns false if v has a fixed size.

@@ -8,6 +8,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // list converts a message about a list of keys.
@@ -63,7 +64,7 @@ func listOptions(prefix []byte, data bool, keys, bytes uint32) (core.ListOptions
 		return core.ListOptions{}, fmt.Errorf("a list is limited to %d keys and %d bytes; the limits must be between 1 and %d keys and %d bytes",
 			keys, bytes, core.MaxListKeys, core.MaxListBytes)
 	}
-	return core.ListOptions{Prefix: bytesOrNil(prefix), Data: data, Limit: core.Limit{Keys: int(keys), Bytes: int(bytes)}}, nil
+	return core.ListOptions{Prefix: bytesOrNil(prefix), Data: data, Limit: kvstore.Limit{Keys: int(keys), Bytes: int(bytes)}}, nil
 }
 
 func listed(in *dynamov1.Listed) (core.Message, error) {

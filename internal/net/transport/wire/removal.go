@@ -5,6 +5,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // encodeRemoval encodes a message of a removal round.
@@ -69,7 +70,7 @@ func keyDigestsOf(in []*dynamov1.KeyDigest) ([]core.KeyDigest, error) {
 		return nil, fmt.Errorf("a round has %d keys; it must have 1 to %d", len(in), core.MaxRemovalKeys)
 	}
 	return each(in, func(n int, k *dynamov1.KeyDigest) (core.KeyDigest, error) {
-		key, err := core.ParseKey(k.Key)
+		key, err := kvstore.ParseKey(k.Key)
 		if err != nil {
 			err = fmt.Errorf("key %d of %d: %w", n, len(in), err)
 		}

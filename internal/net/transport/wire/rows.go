@@ -8,13 +8,14 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // rowBits returns the field rows of the envelope for a message. It is nil if no key is a row.
 func rowBits(m core.Message) (bits []byte) {
 	n := 0
-	core.EachKey(m, func(k *core.Key) {
+	core.EachKey(m, func(k *kvstore.Key) {
 		if k.IsRow() {
 			bits = append(bits, make([]byte, n/8+1-len(bits))...)
 			bits[n/8] |= 1 << (n % 8)
@@ -27,9 +28,9 @@ func rowBits(m core.Message) (bits []byte) {
 // markRows turns the keys of a decoded message into rows, as the bits say.
 func markRows(m core.Message, bits []byte) (err error) {
 	n := 0
-	core.EachKey(m, func(k *core.Key) {
+	core.EachKey(m, func(k *kvstore.Key) {
 		if n/8 < len(bits) && bits[n/8]>>(n%8)&1 != 0 && err == nil {
-			*k, err = core.ParseRow(k.Bytes())
+			*k, err = kvstore.ParseRow(k.Bytes())
 		}
 		n++
 	})
@@ -39,7 +40,7 @@ func markRows(m core.Message, bits []byte) (err error) {
 // rowBitsSize returns the bound for the field rows.
 func rowBitsSize(m core.Message) int {
 	n := 0
-	core.EachKey(m, func(*core.Key) { n++ })
+	core.EachKey(m, func(*kvstore.Key) { n++ })
 	return fieldBytes + n/8 + 1
 }
 
@@ -57,14 +58,14 @@ func watchSize(m core.Message) int {
 	return 0
 }
 
-func rowRangeSize(r *core.RowRange) int {
+func rowRangeSize(r *kvstore.RowRange) int {
 	if r == nil {
 		return 0
 	}
 	return 4*fieldBytes + flagBytes + len(r.Collection.Bytes()) + len(r.From) + len(r.To)
 }
 
-func encodeRowRange(r *core.RowRange) *dynamov1.RowRange {
+func encodeRowRange(r *kvstore.RowRange) *dynamov1.RowRange {
 	if r == nil {
 		return nil
 	}
@@ -103,16 +104,16 @@ func checkBounds(all ...[]byte) error {
 	return nil
 }
 
-func rowRange(in *dynamov1.RowRange, keys uint32) (*core.RowRange, error) {
-	c, err := core.ParseCollection(in.Collection)
+func rowRange(in *dynamov1.RowRange, keys uint32) (*kvstore.RowRange, error) {
+	c, err := kvstore.ParseCollection(in.Collection)
 	if keys > core.MaxRangeRows {
 		err = errors.New("a range asks for too many rows")
 	}
-	return &core.RowRange{Collection: c, From: bytesOrNil(in.From), To: bytesOrNil(in.To), Reverse: in.Reverse}, cmp.Or(err, checkBounds(in.From, in.To))
+	return &kvstore.RowRange{Collection: c, From: bytesOrNil(in.From), To: bytesOrNil(in.To), Reverse: in.Reverse}, cmp.Or(err, checkBounds(in.From, in.To))
 }
 
 func follow(in *dynamov1.Follow) (core.Message, error) {
-	c, err := core.ParseCollection(in.Collection)
+	c, err := kvstore.ParseCollection(in.Collection)
 	root, rootErr := rootOf(in.Root)
 	keys, keysErr := each(in.Keys, sortKeyOf)
 	repairs, repairsErr := items(in.Repairs)

@@ -10,6 +10,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 )
 
@@ -224,7 +225,7 @@ func bucketReply(in *dynamov1.BucketReply) (core.Message, error) {
 		return nil, fmt.Errorf("a list has %d keys; the limit is %d", len(in.Keys), core.MaxBucketKeys)
 	}
 	keys, err := each(in.Keys, func(n int, k *dynamov1.KeyHash) (core.KeyHash, error) {
-		key, err := core.ParseKey(k.Key)
+		key, err := kvstore.ParseKey(k.Key)
 		if err != nil {
 			return core.KeyHash{}, fmt.Errorf("key %d of %d: %w", n, len(in.Keys), err)
 		}

@@ -7,6 +7,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 type (
@@ -150,9 +151,9 @@ func TestTheLargestTreeMessagesPass(t *testing.T) {
 	}
 	reply := &core.BucketReply{More: true}
 	for range core.MaxBucketKeys {
-		reply.Keys = append(reply.Keys, core.KeyHash{Key: core.NewKey(longKey()[1:])})
+		reply.Keys = append(reply.Keys, core.KeyHash{Key: kvstore.NewKey(longKey()[1:])})
 	}
-	ask := &core.BucketAsk{After: core.NewKey(longKey()[1:])}
+	ask := &core.BucketAsk{After: kvstore.NewKey(longKey()[1:])}
 	for i := range uint32(core.MaxBucketLeaves) {
 		ask.Leaves = append(ask.Leaves, i)
 		ask.Spans = append(ask.Spans, core.TreeSpan{First: 1<<31 + i, Last: 1<<31 + i})

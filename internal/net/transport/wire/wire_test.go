@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -96,7 +97,7 @@ func requireNoZero(t *testing.T, v reflect.Value, path string, except ...string)
 		return
 	}
 	switch v.Interface().(type) {
-	case core.Key, core.Collection, core.GuardedKey, *decision.Guard, version.Siblings, version.Clock, *ring.Layout, *core.Applied, *core.Hinted, *core.Relayed:
+	case kvstore.Key, kvstore.Collection, kvstore.GuardedKey, *decision.Guard, version.Siblings, version.Clock, *ring.Layout, *core.Applied, *core.Hinted, *core.Relayed:
 		return
 	}
 	if v.IsZero() {
@@ -252,7 +253,7 @@ func TestForwardedArguments(t *testing.T) {
 	}
 	update := &types.Update{Type: types.Map, Changes: []types.Change{{Action: types.Put, Field: []byte("f"), Value: []byte("v")}}}
 	for _, m := range []*core.Forward{{Op: core.OpUpdate, Update: update}, {Op: core.OpRestore, Restore: restore}} {
-		m.Key, m.Options.WriteID = core.NewKey("k"), write.ID
+		m.Key, m.Options.WriteID = kvstore.NewKey("k"), write.ID
 		e, _, err := decodeAll(0, encode(0, sampleEnvelope(t, m)))
 		if err != nil {
 			t.Fatal(err)
@@ -265,18 +266,18 @@ func TestForwardedArguments(t *testing.T) {
 
 // TestRows replaces every second key of each sample by a row. No row may arrive as an ordinary key, or the reverse.
 func TestRows(t *testing.T) {
-	c := core.NewCollection(16, "inbox")
+	c := kvstore.NewCollection(16, "inbox")
 	for first := range 2 {
-		ranged := &core.List{ListOptions: core.ListOptions{Rows: &core.RowRange{Collection: c, From: []byte("a"), To: []byte("b"), Reverse: true}, Limit: core.Limit{Keys: 5, Bytes: 6}}}
-		collections := &core.List{After: core.NewKey("key"), ListOptions: core.ListOptions{Collections: true, Limit: ranged.Limit}}
+		ranged := &core.List{ListOptions: core.ListOptions{Rows: &kvstore.RowRange{Collection: c, From: []byte("a"), To: []byte("b"), Reverse: true}, Limit: kvstore.Limit{Keys: 5, Bytes: 6}}}
+		collections := &core.List{After: kvstore.NewKey("key"), ListOptions: core.ListOptions{Collections: true, Limit: ranged.Limit}}
 		for _, m := range append(samples(t), ranged, collections) {
 			n := first
 			var replace func(v reflect.Value)
 			replace = func(v reflect.Value) {
 				switch {
-				case v.Type() == reflect.TypeFor[core.Key]() && v.CanSet() && !v.IsZero():
+				case v.Type() == reflect.TypeFor[kvstore.Key]() && v.CanSet() && !v.IsZero():
 					if n++; n%2 == 0 {
-						v.Set(reflect.ValueOf(c.Row(v.Interface().(core.Key).Bytes())))
+						v.Set(reflect.ValueOf(c.Row(v.Interface().(kvstore.Key).Bytes())))
 					}
 				case v.Kind() == reflect.Struct:
 					for _, field := range v.Fields() {

@@ -341,4 +341,4 @@
   edits:
     - in: machine/handoff.largeQueue.add
       after: k.key =
-      code: k.key = core.NewKey(k.key.Bytes())
+      code: k.key = kvstore.NewKey(k.key.Bytes())

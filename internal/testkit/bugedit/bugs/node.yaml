@@ -112,7 +112,7 @@
   mistake: A node goes on with an index of rows of which it has discarded a part.
   edits:
     - in: machine/node.Discard.planPartition
-      skip: if data || d.Lost.Overlaps(core.RowIndexRange(p))
+      skip: if data || d.Lost.Overlaps(kvstore.RowIndexRange(p))
 
 - name: stop-at-once
   mistake: A node only announces its stop, and does not wait for the forwards of its peers.

@@ -291,7 +291,7 @@
   edits:
     - in: machine/replica.Replica.updateOrder
       before: p :=
-      code: if core.IsHintKey(storeKey) { return }
+      code: if kvstore.IsHintKey(storeKey) { return }
 
 - name: collections-without-tombstones
   mistake: An owner leaves a collection out of a list if its last row is deleted.
@@ -305,7 +305,7 @@
   mistake: The hints from a disk that was set aside are in no index of rows.
   edits:
     - in: machine/replica.appendCarriedHint
-      skip: if core.IsRowRecord
+      skip: if kvstore.IsRowRecord
 
 - name: watch-below-floor
   mistake: A watcher continues although it has missed a delete whose tombstone is removed.

@@ -1,4 +1,4 @@
-package core
+package kvstore
 
 import (
 	"bytes"
@@ -168,3 +168,11 @@ func IsControlKey(storeKey []byte) bool { return len(storeKey) > 0 && storeKey[0
 
 // ControlKey returns the store key of Control's record with this name.
 func ControlKey(name string) []byte { return append([]byte{prefixControl}, name...) }
+
+// DataPosition returns the ring position of a data key.
+func DataPosition(dataKey []byte) ring.Position {
+	return ring.Position(binary.BigEndian.Uint64(dataKey[1:]))
+}
+
+// AllControl returns the range [from, to) of all records of Control.
+func AllControl() (from, to []byte) { return []byte{prefixControl}, []byte{prefixControl + 1} }

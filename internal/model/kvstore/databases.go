@@ -1,9 +1,15 @@
-package core
+package kvstore
 
 import (
 	"iter"
 	"strconv"
 	"strings"
+)
+
+// Guarded keys are in the databases 1 to MaxDatabase. Database 0 has the ordinary keys.
+const (
+	DefaultDatabase = 1
+	MaxDatabase     = 15
 )
 
 // Databases is a set of databases. Database 0 stands for ordinary keys and rows.
@@ -71,12 +77,4 @@ func (d Databases) String() string {
 		parts = append(parts, part)
 	}
 	return strings.Join(parts, ",")
-}
-
-// Database returns the database of the request's key, which is 0 unless the key is guarded.
-func (q *Request) Database() uint8 {
-	if q.Guarded == nil {
-		return 0
-	}
-	return q.Guarded.Database
 }

@@ -1,4 +1,4 @@
-package core
+package kvstore
 
 import (
 	"bytes"
@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
-	"slices"
+	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -147,9 +147,6 @@ func (k Key) Describe() string {
 	return fmt.Sprintf("the key %q", k.Bytes())
 }
 
-// MaxRangeRows limits the rows that a node reads in one step. Each needs a read of the store.
-const MaxRangeRows = 128
-
 // RowRange has the rows of a collection whose sort keys are in [From, To). An empty bound is none.
 type RowRange struct {
 	Collection Collection
@@ -168,16 +165,6 @@ func (r RowRange) WithPrefix(prefix []byte) RowRange {
 	return r
 }
 
-// PrefixEnd returns the lowest bytes above all that have a prefix, or nil if there are none.
-func PrefixEnd(prefix []byte) []byte {
-	for i, b := range slices.Backward(prefix) {
-		if b != 0xff {
-			return append(bytes.Clone(prefix[:i]), b+1)
-		}
-	}
-	return nil
-}
-
 // Behind returns the part of r that is read after one of its sort keys.
 func (r RowRange) Behind(sortKey []byte) RowRange {
 	if r.Reverse {
@@ -193,10 +180,20 @@ func (r *RowRange) Has(k Key) bool {
 	return k.Collection() == r.Collection && bytes.Compare(r.From, k.SortKey()) <= 0 && (len(r.To) == 0 || bytes.Compare(k.SortKey(), r.To) < 0)
 }
 
-// compare orders two rows of r as they are read.
-func (r *RowRange) compare(a, b Key) int {
+// Compare orders two rows of r as they are read.
+func (r *RowRange) Compare(a, b Key) int {
 	if r.Reverse {
 		a, b = b, a
 	}
 	return bytes.Compare(a.Bytes(), b.Bytes())
+}
+
+// CompareCollections orders two rows by their collections, as the index does. The zero Key comes first.
+func CompareCollections(a, b Key) int {
+	return strings.Compare(a.Collection().prefix, b.Collection().prefix)
+}
+
+// PrefixTopic returns the topic of the notices for the rows with a prefix, which may be empty.
+func (c Collection) PrefixTopic(prefix []byte) ring.Position {
+	return ring.Hash(append(c.Bytes(), prefix...))
 }

@@ -1,10 +1,10 @@
-package core_test
+package kvstore_test
 
 import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // TestLostRanges compares Lost with a list of its keys.
@@ -13,7 +13,7 @@ func TestLostRanges(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 500 {
 		var (
-			lost core.Lost
+			lost kvstore.Lost
 			want [keys]bool
 		)
 		for range 5 {

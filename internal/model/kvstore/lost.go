@@ -1,4 +1,4 @@
-package core
+package kvstore
 
 import (
 	"bytes"
@@ -77,9 +77,3 @@ func (l Lost) Overlaps(from, to []byte) bool {
 
 // Has reports whether a key is lost.
 func (l Lost) Has(key []byte) bool { return l.Overlaps(key, append(slices.Clip(key), 0)) }
-
-// AllControl returns the range [from, to) of all records of Control.
-func AllControl() (from, to []byte) { return []byte{prefixControl}, []byte{prefixControl + 1} }
-
-// AllGuarded returns the range [from, to) of the records of guarded keys and of their partitions.
-func AllGuarded() (from, to []byte) { return []byte{prefixTenure}, []byte{prefixGuarded + 1} }

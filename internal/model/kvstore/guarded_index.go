@@ -1,43 +1,10 @@
-package core
+package kvstore
 
 import (
 	"encoding/binary"
 
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
-
-// TreeKind says which keys some hash trees cover. Each kind has its own saved trees and journals.
-type TreeKind uint8
-
-// The kinds of hash trees.
-const (
-	OrdinaryTrees TreeKind = iota
-	GuardedTrees
-)
-
-// Range returns the range [from, to) of the records from position first to last, both included.
-func (t TreeKind) Range(first, last ring.Position) (from, to []byte) {
-	if t == GuardedTrees {
-		return GuardedRange(first, last)
-	}
-	return DataRange(first, last)
-}
-
-// TreeKey returns the store key of the saved hash tree of a partition.
-func (t TreeKind) TreeKey(p ring.Partition) []byte {
-	key := TreeKey(p)
-	if t == GuardedTrees {
-		key[0] = prefixGuardedTree
-	}
-	return key
-}
-
-func (t TreeKind) journalPrefix() byte {
-	if t == GuardedTrees {
-		return prefixGuardedJournal
-	}
-	return prefixJournal
-}
 
 // AllGuardedIndexes returns the range [from, to) of the hash trees, journals and due index of guarded keys.
 func AllGuardedIndexes() (from, to []byte) {
@@ -59,9 +26,9 @@ type GuardedDueKind byte
 
 // The kinds. The zero value stands for a key that is never due.
 const (
-	GuardedDueTTL     GuardedDueKind = 1 + iota // its TTL runs out, by VoteClock.Run of the owner
+	GuardedDueTTL     GuardedDueKind = 1 + iota // its TTL runs out, by core.VoteClock.Run of the owner
 	GuardedDueExpiry                            // it expires by the wall clock
-	GuardedDueDeleted                           // it has no value, and its record can be erased, by VoteClock.Run
+	GuardedDueDeleted                           // it has no value, and its record can be erased, by core.VoteClock.Run
 )
 
 // GuardedDueKey returns the store key of an entry in the due index of guarded keys, which has the layout of a DueKey. With the zero key,
