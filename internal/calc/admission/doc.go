@@ -3,15 +3,14 @@
 //
 //	RequestLimiter  decides for each client request of a shard: run it, let it wait or refuse it
 //	Presence        says whether clients are present
-//	TimeBudget      keeps the background work of one worker within a share of the time
 //	SlotPool        gives a shard's background slots to its machines in turn
 //	SlotLimiter     takes slots away while requests are slow
 //
 // # The share of the time
 //
 // While a node works for clients, its own or those of peers, each worker rests after a step of background work, in proportion to
-// the time that the step took. Workers are the loops of the shards, and the engine's compactions, write-backs and merges. Without
-// clients nobody rests.
+// the time that the step took (package timeshare).
+// Workers are the loops of the shards, and the engine's compactions, write-backs and merges. Without clients nobody rests.
 //
 // What a shard does for the background work of peers counts too. Its answers to copies and lists say how long the peer must pause.
 // Those to repairs, delivered hints and moved keys name a rate instead. Other work that makes peers write gets no such answers,

@@ -37,6 +37,9 @@ const (
 	never = time.Duration(math.MaxInt64)
 )
 
+// DefaultTimeShare is the share of its time for which a worker may do background work beside clients.
+const DefaultTimeShare = 0.2
+
 // SlotLimits configures a SlotLimiter.
 type SlotLimits struct {
 	Target         time.Duration // for the p99 of client requests

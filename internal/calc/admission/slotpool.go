@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/timeshare"
 )
 
 // What background work costs in addition to its bytes. Without it, small keys would cost less
@@ -80,7 +82,7 @@ type SlotPool struct {
 	waits   uint64
 	charged int64 // bytes, since the start
 
-	budget TimeBudget
+	budget timeshare.Budget
 	share  float64 // of the shard's time; 0: no limit
 	weight Weight  // of the shard's present step; 0: it has done no background work
 

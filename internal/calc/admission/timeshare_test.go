@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/timeshare"
 )
 
 const (
@@ -55,7 +57,7 @@ func TestWorkDoesNotRestWithoutClients(t *testing.T) {
 func TestPeersDoNotStarveOwnWork(t *testing.T) {
 	got := workFor(10*time.Second, 0.2, 1, ms/2, ms, ms)
 	if slices.Min(got) < 20*ms || slices.Max(got) > 100*ms {
-		t.Errorf("the kinds of work get %v; want about one step of either in %v", got, maxRest)
+		t.Errorf("the kinds of work get %v; want about one step of either in %v", got, timeshare.MaxRest)
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/calc/timeshare"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -21,7 +21,7 @@ type EngineWork struct {
 	// Only the engine's goroutine uses these fields.
 	created   time.Time
 	stepBegan time.Time // zero while there is no work
-	budget    admission.TimeBudget
+	budget    timeshare.Budget
 
 	mu     sync.Mutex            // guards the fields below
 	shard  int                   // the shard number that Control uses for the engine

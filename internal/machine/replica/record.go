@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -41,21 +42,12 @@ func (r *record) hasUnusedEntries() bool {
 // fewVersions is the most versions of a record whose due times are not worth the memory to keep them.
 const fewVersions = 32
 
-// A stored record begins with its format, the encoding of the rest, and flags. This package
-// uses only EncodingRaw. A layer of the storage may compress the rest (package compressed).
-// The hash trees cover sets and not records. So they are equal on owners that use different
-// encodings.
+// A stored record begins with kvstore.RecordFormat, kvstore.EncodingRaw and these flags. The hash trees cover sets and not records.
+// So they are equal on owners whose storage uses different encodings.
 //
 // The fields that the flags name follow, and then the set. Since release 0.6, changes may follow the set. Each has a
 // new beginning of the record, up to the set, and a version.Change with the new clock.
 const (
-	RecordFormat = 1
-	EncodingRaw  = 0 // plain
-
-	// The encodings of compressed records.
-	EncodingS2      = 1 // an S2 block
-	EncodingHuffman = 2 // the size of an S2 block as a uvarint, and the block in a Huffman code
-
 	flagEpoch   = 1 << 0
 	flagOwners  = 1 << 1
 	flagArrival = 1 << 2
@@ -88,7 +80,7 @@ func (r record) appendHead(head []byte) []byte {
 	if r.arrival != 0 {
 		flags |= flagArrival
 	}
-	head = append(head, RecordFormat, EncodingRaw, flags)
+	head = append(head, kvstore.RecordFormat, kvstore.EncodingRaw, flags)
 	if flags&flagEpoch != 0 {
 		head = binary.BigEndian.AppendUint64(head, r.epoch.Start)
 		head = binary.AppendUvarint(head, r.epoch.Seq)
@@ -145,11 +137,11 @@ func decodeHead(b []byte) (record, []byte, error) {
 	if len(b) < 3 {
 		return record{}, nil, fmt.Errorf("stored record has %d bytes; at least 3 are needed", len(b))
 	}
-	if b[0] != RecordFormat {
-		return record{}, nil, fmt.Errorf("stored record has format %d; this program reads format %d; use the newer version that wrote it", b[0], RecordFormat)
+	if b[0] != kvstore.RecordFormat {
+		return record{}, nil, fmt.Errorf("stored record has format %d; this program reads format %d; use the newer version that wrote it", b[0], kvstore.RecordFormat)
 	}
-	if b[1] != EncodingRaw {
-		return record{}, nil, fmt.Errorf("stored record has encoding %d; this program reads encoding %d; use the newer version that wrote it", b[1], EncodingRaw)
+	if b[1] != kvstore.EncodingRaw {
+		return record{}, nil, fmt.Errorf("stored record has encoding %d; this program reads encoding %d; use the newer version that wrote it", b[1], kvstore.EncodingRaw)
 	}
 	var r record
 	var err error

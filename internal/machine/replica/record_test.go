@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -50,7 +51,7 @@ func TestRecordFormat(t *testing.T) {
 // TestLongestNameIsRefused checks that the highest length of a node's name is an error like other damage.
 func TestLongestNameIsRefused(t *testing.T) {
 	name := "\xff" + strings.Repeat("n", 255) + "\x01"
-	if _, err := decodeRecord(append([]byte{RecordFormat, EncodingRaw, flagOwners, 1}, name...)); err == nil {
+	if _, err := decodeRecord(append([]byte{kvstore.RecordFormat, kvstore.EncodingRaw, flagOwners, 1}, name...)); err == nil {
 		t.Error("the hint is accepted")
 	}
 	if _, err := decodeTally(append([]byte{tallyFormat, 1, 1, 1}, name...)); err == nil {

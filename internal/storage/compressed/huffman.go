@@ -9,7 +9,7 @@ import (
 
 	"github.com/klauspost/compress/huff0"
 
-	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // An S2 block of a short record has mostly text that occurs once. A Huffman code makes it a fifth
@@ -52,7 +52,7 @@ func huffmanEncode(block []byte) []byte {
 	if err != nil {
 		return nil // it is not compressible
 	}
-	b := append(make([]byte, 0, headBytes+binary.MaxVarintLen32+len(code)), replica.RecordFormat, replica.EncodingHuffman)
+	b := append(make([]byte, 0, headBytes+binary.MaxVarintLen32+len(code)), kvstore.RecordFormat, kvstore.EncodingHuffman)
 	return append(binary.AppendUvarint(b, uint64(len(block))), code...)
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
-	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
@@ -27,13 +26,13 @@ var buffers = sync.Pool{New: func() any { return new([]byte) }} //nolint:gocheck
 
 // isRecord reports whether a value is the record of a client's key.
 func isRecord(key, value []byte) bool {
-	return (kvstore.IsDataKey(key) || kvstore.IsHintKey(key) || kvstore.IsGuardedKey(key)) && len(value) >= headBytes && value[0] == replica.RecordFormat
+	return (kvstore.IsDataKey(key) || kvstore.IsHintKey(key) || kvstore.IsGuardedKey(key)) && len(value) >= headBytes && value[0] == kvstore.RecordFormat
 }
 
 // encode returns the compressed record if that is smaller by an eighth, and otherwise value.
 func encode(key, value []byte) []byte {
 	rest := len(value) - headBytes
-	if len(value) < leastBytes || !isRecord(key, value) || value[1] != replica.EncodingRaw || s2.MaxEncodedLen(rest) < 0 {
+	if len(value) < leastBytes || !isRecord(key, value) || value[1] != kvstore.EncodingRaw || s2.MaxEncodedLen(rest) < 0 {
 		return value
 	}
 	buffer := buffers.Get().(*[]byte)
@@ -52,7 +51,7 @@ func encode(key, value []byte) []byte {
 	}
 	compressed := huffmanEncode(block)
 	if compressed == nil {
-		compressed = append(append(make([]byte, 0, headBytes+len(block)), replica.RecordFormat, replica.EncodingS2), block...)
+		compressed = append(append(make([]byte, 0, headBytes+len(block)), kvstore.RecordFormat, kvstore.EncodingS2), block...)
 	}
 	if len(compressed) > len(value)-len(value)/8 {
 		return value
@@ -62,13 +61,13 @@ func encode(key, value []byte) []byte {
 
 // decode is the inverse of encode.
 func decode(key, value []byte) ([]byte, error) {
-	if !isRecord(key, value) || value[1] == replica.EncodingRaw {
+	if !isRecord(key, value) || value[1] == kvstore.EncodingRaw {
 		return value, nil
 	}
 	block := value[headBytes:]
 	switch value[1] {
-	case replica.EncodingS2:
-	case replica.EncodingHuffman:
+	case kvstore.EncodingS2:
+	case kvstore.EncodingHuffman:
 		buffer := buffers.Get().(*[]byte)
 		defer buffers.Put(buffer)
 		var err error
@@ -87,7 +86,7 @@ func decode(key, value []byte) ([]byte, error) {
 		return nil, damaged(err)
 	}
 	b := make([]byte, headBytes+size)
-	b[0], b[1] = replica.RecordFormat, replica.EncodingRaw
+	b[0], b[1] = kvstore.RecordFormat, kvstore.EncodingRaw
 	if _, err := s2.Decode(b[headBytes:], block); err != nil {
 		return nil, damaged(err)
 	}

@@ -12,7 +12,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -23,7 +22,7 @@ import (
 func stored(value []byte) []byte {
 	actor := version.Actor{Node: "n1", Epoch: version.Epoch{Start: 7, Seq: 1}}
 	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Timestamp: 1_700_000_000, Data: value})
-	return set.AppendBinary([]byte{replica.RecordFormat, replica.EncodingRaw, 0})
+	return set.AppendBinary([]byte{kvstore.RecordFormat, kvstore.EncodingRaw, 0})
 }
 
 // cart returns a shopping cart of about 1 KiB as JSON.
@@ -112,8 +111,8 @@ func TestRoundTrip(t *testing.T) {
 func FuzzDecode(f *testing.F) {
 	key := kvstore.NewKey("k").Data()
 	f.Add(encode(key, stored(cart(1))))
-	f.Add([]byte{replica.RecordFormat, replica.EncodingS2, 0xff, 0xff, 0xff, 0x1f})
-	f.Add([]byte{replica.RecordFormat, replica.EncodingHuffman, 0xff, 0x1f, 0xff, 0xff})
+	f.Add([]byte{kvstore.RecordFormat, kvstore.EncodingS2, 0xff, 0xff, 0xff, 0x1f})
+	f.Add([]byte{kvstore.RecordFormat, kvstore.EncodingHuffman, 0xff, 0x1f, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if got, err := decode(key, b); err == nil && len(got) > id.MaxSetBytes && len(b) < 100 {
 			t.Errorf("%d bytes are decoded as %d", len(b), len(got))

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/migrate"
@@ -21,7 +20,7 @@ import (
 func recordOf(value []byte) []byte {
 	actor := version.Actor{Node: "n1", Epoch: version.Epoch{Start: 7, Seq: 1}}
 	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Timestamp: 1_700_000_000, Data: value})
-	return set.AppendBinary([]byte{replica.RecordFormat, replica.EncodingRaw, 0})
+	return set.AppendBinary([]byte{kvstore.RecordFormat, kvstore.EncodingRaw, 0})
 }
 
 // TestOlderDirectory uses the directory of an older program, which has format 1. New records in it

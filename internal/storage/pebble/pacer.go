@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/calc/timeshare"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -66,7 +66,7 @@ type restingFile struct {
 	pacer    *pacer
 	isUrgent func() bool
 
-	budget    admission.TimeBudget
+	budget    timeshare.Budget
 	created   time.Time
 	stepBegan time.Duration // since created
 }
