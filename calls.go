@@ -5,7 +5,7 @@ import (
 	"iter"
 
 	"github.com/dynamo-kv/dynamo/internal/calls"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 // Put stores a value and returns a context that covers it and all that c covers. The value
@@ -104,18 +104,18 @@ func (n *Node) DeleteMany(ctx context.Context, items iter.Seq[Item], options ...
 //		fmt.Println(key)
 //	}
 func (n *Node) Keys(ctx context.Context, prefix string, options ...Option) iter.Seq2[string, error] {
-	return n.calls.Names(ctx, core.OpListKeys, prefix, options)
+	return n.calls.Names(ctx, clientop.OpListKeys, prefix, options)
 }
 
 // Entries is [Node.Keys] with the content of each key. It also takes [Latest].
 func (n *Node) Entries(ctx context.Context, prefix string, options ...Option) iter.Seq2[Entry, error] {
-	return n.calls.Entries(ctx, core.OpList, prefix, options)
+	return n.calls.Entries(ctx, clientop.OpList, prefix, options)
 }
 
 // Collections lists the names of the collections that begin with prefix and have at least one row, in no order. It takes the
 // same options as [Node.Keys], and pages in the same way. It usually reads one row of each collection.
 func (n *Node) Collections(ctx context.Context, prefix string, options ...Option) iter.Seq2[string, error] {
-	return n.calls.Names(ctx, core.OpListCollections, prefix, options)
+	return n.calls.Names(ctx, clientop.OpListCollections, prefix, options)
 }
 
 // Counter returns the counter with a key. It sends no request. The options apply to each request of the counter, so use
@@ -142,12 +142,12 @@ func (n *Node) Guarded(key string, options ...Option) *Guarded {
 // GuardedKeys lists the guarded keys that begin with prefix, like [Node.Keys]. They are those of database 1, unless
 // [WithDatabase] names another one.
 func (n *Node) GuardedKeys(ctx context.Context, prefix string, options ...Option) iter.Seq2[string, error] {
-	return n.calls.Names(ctx, core.OpGuardedListKeys, prefix, options)
+	return n.calls.Names(ctx, clientop.OpGuardedListKeys, prefix, options)
 }
 
 // GuardedEntries is [Node.GuardedKeys] with the value and the version of each key.
 func (n *Node) GuardedEntries(ctx context.Context, prefix string, options ...Option) iter.Seq2[Entry, error] {
-	return n.calls.Entries(ctx, core.OpGuardedList, prefix, options)
+	return n.calls.Entries(ctx, clientop.OpGuardedList, prefix, options)
 }
 
 // Collection returns the collection with a name. It sends no request. The options apply to each of its requests.

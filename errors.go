@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/store"
 )
@@ -61,8 +61,8 @@ var (
 )
 
 // refused returns the error of a request that was not executed.
-func refused(op core.Op, err error) *Error {
-	e := &Error{Op: op.String(), Kind: ErrInvalidRequest, Outcome: outcomeOf(op, core.NotWritten), Detail: err.Error()}
+func refused(op clientop.Op, err error) *Error {
+	e := &Error{Op: op.String(), Kind: ErrInvalidRequest, Outcome: outcomeOf(op, clientop.NotWritten), Detail: err.Error()}
 	if r, ok := errors.AsType[*rules.Refused](err); ok {
 		e.Kind = r.Code.Info().Err
 	}
@@ -70,18 +70,18 @@ func refused(op core.Op, err error) *Error {
 }
 
 // outcomeOf returns the outcome of a failed request. Only writes have one.
-func outcomeOf(op core.Op, o core.Outcome) Outcome {
+func outcomeOf(op clientop.Op, o clientop.Outcome) Outcome {
 	switch {
 	case !op.IsWrite():
 		return ""
-	case o == core.Unknown:
+	case o == clientop.Unknown:
 		return Unknown
 	}
 	return NotWritten
 }
 
 // failed returns the error of a result, or nil if it is a success. ctx is the caller's.
-func failed(ctx context.Context, op core.Op, r core.Result) *Error {
+func failed(ctx context.Context, op clientop.Op, r clientop.Result) *Error {
 	if r.Code == contract.CodeOK {
 		return nil
 	}

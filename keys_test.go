@@ -11,8 +11,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dynamo-kv/dynamo/internal/calls"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -58,28 +58,28 @@ func TestKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	var asked []rules.KeysQuery
-	list := func(ctx context.Context, b rules.Backend, q rules.KeysQuery) (rules.KeysPage, core.Result, error) {
+	list := func(ctx context.Context, b rules.Backend, q rules.KeysQuery) (rules.KeysPage, clientop.Result, error) {
 		asked = append(asked, q)
-		if r := b.Do(ctx, &core.Request{Op: core.OpGet, Key: kvstore.NewKey("a")}, q.Timeout); r.Code != contract.CodeOK {
+		if r := b.Do(ctx, &clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey("a")}, q.Timeout); r.Code != contract.CodeOK {
 			t.Errorf("a read of the list: %v", r.Code)
 		}
-		if st := b.Status(); st.Self != "n1" || b.Refuses(0, core.OpList, kvstore.Key{}, time.Second) != contract.CodeOK {
+		if st := b.Status(); st.Self != "n1" || b.Refuses(0, clientop.OpList, kvstore.Key{}, time.Second) != contract.CodeOK {
 			t.Errorf("the backend of the list is %s", st.Self)
 		}
 		switch q.Cursor {
 		case "":
-			return rules.KeysPage{Keys: [][]byte{[]byte("a"), []byte("b")}, Cursor: "2"}, core.Result{Code: contract.CodeOK}, nil
+			return rules.KeysPage{Keys: [][]byte{[]byte("a"), []byte("b")}, Cursor: "2"}, clientop.Result{Code: contract.CodeOK}, nil
 		case "2":
-			return rules.KeysPage{Keys: [][]byte{[]byte("c")}}, core.Result{Code: contract.CodeOK}, nil
+			return rules.KeysPage{Keys: [][]byte{[]byte("c")}}, clientop.Result{Code: contract.CodeOK}, nil
 		}
-		return rules.KeysPage{}, core.Result{}, &rules.Refused{Code: contract.CodeInvalidRequest, Message: "the cursor is malformed"}
+		return rules.KeysPage{}, clientop.Result{}, &rules.Refused{Code: contract.CodeInvalidRequest, Message: "the cursor is malformed"}
 	}
 	keys, err := keysOf(keysFrom(t, n, list, "prefix", []Option{WithR(1), Strict(), WithTimeout(time.Second)}))
 	if err != nil || !slices.Equal(keys, []string{"a", "b", "c"}) {
 		t.Errorf("the keys are %q, %v", keys, err)
 	}
 	for _, q := range asked {
-		if string(q.Prefix) != "prefix" || q.Options.R != 1 || q.Options.Quorum != core.QuorumStrict || q.Timeout != time.Second {
+		if string(q.Prefix) != "prefix" || q.Options.R != 1 || q.Options.Quorum != clientop.QuorumStrict || q.Timeout != time.Second {
 			t.Errorf("the list asks for %+v", q)
 		}
 	}
@@ -99,8 +99,8 @@ func TestKeys(t *testing.T) {
 
 func TestKeysFail(t *testing.T) {
 	n := startNode(t)
-	fails := func(context.Context, rules.Backend, rules.KeysQuery) (rules.KeysPage, core.Result, error) {
-		return rules.KeysPage{}, core.Result{Code: contract.CodeQuorum, Required: 2}, nil
+	fails := func(context.Context, rules.Backend, rules.KeysQuery) (rules.KeysPage, clientop.Result, error) {
+		return rules.KeysPage{}, clientop.Result{Code: contract.CodeQuorum, Required: 2}, nil
 	}
 	_, err := keysOf(keysFrom(t, n, fails, "", nil))
 	if e, ok := errors.AsType[*Error](err); !ok || !errors.Is(err, ErrQuorum) || e.Outcome != "" {
@@ -129,5 +129,5 @@ func TestKeysFail(t *testing.T) {
 // keysFrom is Node.Keys with pages from read.
 func keysFrom(t *testing.T, n *Node, read rules.Lister, prefix string, options []Option) iter.Seq2[string, error] {
 	t.Helper()
-	return calls.New(sender{n, read}, time.Minute, time.Minute).Names(t.Context(), core.OpListKeys, prefix, options)
+	return calls.New(sender{n, read}, time.Minute, time.Minute).Names(t.Context(), clientop.OpListKeys, prefix, options)
 }

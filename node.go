@@ -26,6 +26,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/tracing"
 	"github.com/dynamo-kv/dynamo/internal/host/wholenode"
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -300,7 +301,7 @@ func (c *Config) coordinatorConfig() coordinator.Config {
 	out := coordinator.Config{
 		R: c.R, W: c.W, MinR: c.MinR, MinW: c.MinW, Strict: c.Quorum == QuorumStrict, Each: c.Quorum == QuorumEach,
 		PeerTimeout: c.PeerTimeout, ReadAll: c.Read.Fanout == FanoutAll, ReadHedge: c.Read.Hedge,
-		Select: c.CoordinatorSelection.Enabled, ProbeShare: c.CoordinatorSelection.ProbeShare, RepairBytes: core.DefaultRepairBytes,
+		Select: c.CoordinatorSelection.Enabled, ProbeShare: c.CoordinatorSelection.ProbeShare, RepairBytes: clientop.DefaultRepairBytes,
 	}
 	if r := &c.Retry; r.Enabled {
 		out.Retry = backoff.Policy{Retries: r.MaxRetries, Base: r.InitialDelay, Factor: r.Multiplier, Max: r.MaxDelay, Jitter: r.Jitter}

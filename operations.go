@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -42,7 +43,7 @@ type ChangeOption func(*clusterChange)
 
 // clusterChange is a change of the cluster with its options.
 type clusterChange struct {
-	core.Change
+	clientop.Change
 	dryRun bool
 	err    error // the first error of an argument or option
 }
@@ -54,7 +55,7 @@ func DryRun() ChangeOption { return func(c *clusterChange) { c.dryRun = true } }
 // them, or although half of the nodes or more are lost and cannot agree.
 func Force() ChangeOption {
 	return func(c *clusterChange) {
-		if c.Kind != core.RemoveNodes && c.Kind != core.ReplaceNode {
+		if c.Kind != clientop.RemoveNodes && c.Kind != clientop.ReplaceNode {
 			c.setErr(errors.New("the Force option is only for Remove and Replace"))
 		}
 		c.Force = true
@@ -65,7 +66,7 @@ func Force() ChangeOption {
 // that must store a write, for requests that do not choose their own.
 func Quorums(r, w int) ChangeOption {
 	return func(c *clusterChange) {
-		if c.Kind != core.SetReplicas {
+		if c.Kind != clientop.SetReplicas {
 			c.setErr(errors.New("the Quorums option is only for SetReplicas"))
 		}
 		if r < 1 || w < 1 {
@@ -86,8 +87,8 @@ func (c *clusterChange) node(name string) id.Node {
 }
 
 // changeOf returns a change that is about these nodes.
-func changeOf(kind core.ChangeKind, nodes ...string) *clusterChange {
-	c := &clusterChange{Change: core.Change{Kind: kind}}
+func changeOf(kind clientop.ChangeKind, nodes ...string) *clusterChange {
+	c := &clusterChange{Change: clientop.Change{Kind: kind}}
 	for _, name := range nodes {
 		c.Nodes = append(c.Nodes, c.node(name))
 	}
@@ -102,7 +103,7 @@ func changeOf(kind core.ChangeKind, nodes ...string) *clusterChange {
 // them can be repeated. The error is ErrChangeRefused if the change is not possible, ErrQuorum if
 // too few nodes have agreed, ErrInvalidRequest, ErrNotReady or ErrStopped.
 func (n *Node) Leave(ctx context.Context, node string, options ...ChangeOption) (*ChangeResult, error) {
-	return n.change(ctx, changeOf(core.LeaveNode, node), options)
+	return n.change(ctx, changeOf(clientop.LeaveNode, node), options)
 }
 
 // Remove removes nodes that are lost for good. The others make new copies of their data. Their data
@@ -112,13 +113,13 @@ func (n *Node) Leave(ctx context.Context, node string, options ...ChangeOption) 
 // It is refused if acknowledged writes may be lost, unless [Force] is set. If half of the nodes or
 // more are lost, name all of them, with Force.
 func (n *Node) Remove(ctx context.Context, nodes []string, options ...ChangeOption) (*ChangeResult, error) {
-	return n.change(ctx, changeOf(core.RemoveNodes, nodes...), options)
+	return n.change(ctx, changeOf(clientop.RemoveNodes, nodes...), options)
 }
 
 // Replace gives all partitions of a node to another one, which must have none: start it with
 // Config.Spare. Nothing else moves. The old node leaves, or is removed if it is dead.
 func (n *Node) Replace(ctx context.Context, old, replacement string, options ...ChangeOption) (*ChangeResult, error) {
-	c := changeOf(core.ReplaceNode, old)
+	c := changeOf(clientop.ReplaceNode, old)
 	c.Replacement = c.node(replacement)
 	return n.change(ctx, c, options)
 }
@@ -126,18 +127,18 @@ func (n *Node) Replace(ctx context.Context, old, replacement string, options ...
 // SetReplicas changes the number of copies of each key, N. R and W become majorities, unless
 // [Quorums] sets them. From then on these numbers apply to all nodes, whatever their Config says.
 func (n *Node) SetReplicas(ctx context.Context, replicas int, options ...ChangeOption) (*ChangeResult, error) {
-	return n.change(ctx, &clusterChange{Change: core.Change{Kind: core.SetReplicas, Replicas: replicas}}, options)
+	return n.change(ctx, &clusterChange{Change: clientop.Change{Kind: clientop.SetReplicas, Replicas: replicas}}, options)
 }
 
 // SetDatacentreReplicas gives each datacentre its own copies of all keys, as many as replicas says for its name.
 // R and W are majorities of the copies in a datacentre.
 func (n *Node) SetDatacentreReplicas(ctx context.Context, replicas map[string]int, options ...ChangeOption) (*ChangeResult, error) {
-	c := changeOf(core.SetReplicas)
+	c := changeOf(clientop.SetReplicas)
 	if len(replicas) == 0 {
 		c.setErr(errors.New("no datacentre is specified"))
 	}
 	for _, name := range slices.Sorted(maps.Keys(replicas)) {
-		c.Copies = append(c.Copies, core.Copies{Datacentre: name, Replicas: replicas[name]})
+		c.Copies = append(c.Copies, clientop.Copies{Datacentre: name, Replicas: replicas[name]})
 	}
 	return n.change(ctx, c, options)
 }
@@ -152,14 +153,14 @@ const AllFallbacks = ring.AllFallbacks
 // If datacentres have their own copies, it applies to that of this node. The error is ErrUnsupported while a member
 // may run an older release.
 func (n *Node) SetFallbacks(ctx context.Context, limit int, options ...ChangeOption) (*ChangeResult, error) {
-	return n.change(ctx, &clusterChange{Change: core.Change{Kind: core.SetFallbacks, Fallbacks: limit}}, options)
+	return n.change(ctx, &clusterChange{Change: clientop.Change{Kind: clientop.SetFallbacks, Fallbacks: limit}}, options)
 }
 
 // CancelChange goes back to the owners from before the present change, and keeps nodes that are
 // leaving. What was removed stays removed. If all partitions are copied already, they move back as
 // in any other change. While this node's datacentre is leaving, it cancels only that.
 func (n *Node) CancelChange(ctx context.Context, options ...ChangeOption) (*ChangeResult, error) {
-	return n.change(ctx, changeOf(core.CancelChange), options)
+	return n.change(ctx, changeOf(clientop.CancelChange), options)
 }
 
 // MayStop asks whether a node can stop for a while, so that every key keeps its quorums, and no
@@ -168,7 +169,7 @@ func (n *Node) CancelChange(ctx context.Context, options ...ChangeOption) (*Chan
 //
 // To restart all nodes, one after the other, call MayStop before each of them until it succeeds.
 func (n *Node) MayStop(ctx context.Context, node string) (until time.Time, err error) {
-	c := changeOf(core.StopNode, node)
+	c := changeOf(clientop.StopNode, node)
 	if _, err := n.change(ctx, c, nil); err != nil {
 		return time.Time{}, err
 	}
@@ -214,7 +215,7 @@ func (n *Node) change(ctx context.Context, c *clusterChange, options []ChangeOpt
 }
 
 // notChanged returns the error of a change that was not made.
-func notChanged(ctx context.Context, op string, reply *core.Reply) *Error {
+func notChanged(ctx context.Context, op string, reply *clientop.Reply) *Error {
 	e := &Error{Op: op, Kind: reply.Result.Code.Info().Err, Detail: rules.ExplainChange(reply)}
 	switch {
 	case reply.Result.Code == contract.CodeRefused:
@@ -325,7 +326,7 @@ type Drain struct {
 // It is refused if guarded keys would be lost with the datacentre. The error is ErrUnsupported while a member may run an
 // older release.
 func (n *Node) LeaveDatacentre(ctx context.Context, datacentre string, options ...ChangeOption) (*ChangeResult, error) {
-	c := changeOf(core.DrainDatacentre)
+	c := changeOf(clientop.DrainDatacentre)
 	c.Datacentre = datacentre
 	if datacentre == "" {
 		c.setErr(errors.New("no datacentre is specified"))

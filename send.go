@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/host/wholenode"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -53,12 +54,12 @@ func (s sender) sendSingle(ctx context.Context, q *calls.Request) (calls.Result,
 	result, err := s.execute(ctx, r, q)
 	if err != nil {
 		e := s.unavailable(q.Op.String(), err)
-		e.Outcome = outcomeOf(q.Op, core.NotWritten)
+		e.Outcome = outcomeOf(q.Op, clientop.NotWritten)
 		return calls.Result{}, e
 	}
 	result = rules.AsValue(r, result)
 	quorum := calls.ReportQuorum(q, result.Acknowledged, result.Fallbacks, result.Required)
-	readsMissingKey := result.Code == contract.CodeNotFound && (q.Op == core.OpGet || q.Op == core.OpGuardedGet)
+	readsMissingKey := result.Code == contract.CodeNotFound && (q.Op == clientop.OpGet || q.Op == clientop.OpGuardedGet)
 	if result.Code != contract.CodeOK && !readsMissingKey {
 		return s.failure(ctx, q, r.Key, &result)
 	}
@@ -68,8 +69,8 @@ func (s sender) sendSingle(ctx context.Context, q *calls.Request) (calls.Result,
 }
 
 // translate returns the request that the machines get, or a *rules.Refused.
-func translate(q *calls.Request, limits rules.Limits) (r *core.Request, err error) {
-	r = &core.Request{Op: q.Op.Base(), Options: q.Options, BeginBy: core.Never} // if the node stands still, its caller does too
+func translate(q *calls.Request, limits rules.Limits) (r *clientop.Request, err error) {
+	r = &clientop.Request{Op: q.Op.Base(), Options: q.Options, BeginBy: core.Never} // if the node stands still, its caller does too
 	if q.Collection == nil {
 		r.Key, err = rules.KeyOf(q.Key)
 	} else {
@@ -83,32 +84,32 @@ func translate(q *calls.Request, limits rules.Limits) (r *core.Request, err erro
 }
 
 // setArguments gives r the arguments of the operation of q.
-func setArguments(r *core.Request, q *calls.Request) (err error) {
+func setArguments(r *clientop.Request, q *calls.Request) (err error) {
 	database := q.DatabaseOrNone()
-	write := core.GuardedWrite{If: q.If.Kind, Version: q.If.Version, Losses: q.Losses}
+	write := clientop.GuardedWrite{If: q.If.Kind, Version: q.If.Version, Losses: q.Losses}
 	switch q.Op {
-	case core.OpPut:
+	case clientop.OpPut:
 		r.Value = q.Value
 		r.Options.Expires, err = q.Lifetime.Expiry(time.Now())
-	case core.OpUpdate:
+	case clientop.OpUpdate:
 		r.Update = new(q.Update)
 		r.Update.Detach() // the request may outlive its call
 		r.Options.Expires, err = q.Lifetime.Expiry(time.Now())
-	case core.OpGetFields:
+	case clientop.OpGetFields:
 		r.Options.Typed, r.Names = true, types.NamesOf(q.Names...)
-	case core.OpGetExpiry, core.OpGuardedGetExpiry:
+	case clientop.OpGetExpiry, clientop.OpGuardedGetExpiry:
 		rules.ReadExpiry(r, database)
-	case core.OpSetExpiry, core.OpGuardedSetExpiry:
+	case clientop.OpSetExpiry, clientop.OpGuardedSetExpiry:
 		err = rules.SetExpiry(r, database, q.Lifetime, time.Now())
-	case core.OpGuardedGet, core.OpGuardedDelete:
-		r.Guarded = &core.Guarded{Database: database, Write: write}
-	case core.OpGuardedWrite:
+	case clientop.OpGuardedGet, clientop.OpGuardedDelete:
+		r.Guarded = &clientop.Guarded{Database: database, Write: write}
+	case clientop.OpGuardedWrite:
 		err = rules.SetGuardedValue(&write, q.Value, q.Lifetime, time.Now())
-		r.Guarded = &core.Guarded{Database: database, Write: write}
-	case core.OpHit:
+		r.Guarded = &clientop.Guarded{Database: database, Write: write}
+	case clientop.OpHit:
 		err = rules.SetHit(r, q.Amount, q.Window)
-	case core.OpGuardedAdd:
-		r.Guarded = &core.Guarded{Database: database, Write: write}
+	case clientop.OpGuardedAdd:
+		r.Guarded = &clientop.Guarded{Database: database, Write: write}
 		err = rules.SetGuardedAdd(r, q.Amount, q.Lifetime, time.Now())
 	default: // a get or delete has no arguments
 	}
@@ -116,25 +117,25 @@ func setArguments(r *core.Request, q *calls.Request) (err error) {
 }
 
 // execute gives the node r, which is the translation of q. A get that waits is repeated.
-func (s sender) execute(ctx context.Context, r *core.Request, q *calls.Request) (core.Result, error) {
+func (s sender) execute(ctx context.Context, r *clientop.Request, q *calls.Request) (clientop.Result, error) {
 	timeout := cmp.Or(q.Timeout, s.service.Limits().DefaultTimeout(r))
 	if q.Wait == nil {
 		return s.service.Do(ctx, r, within(ctx, timeout))
 	}
 	watches, err := s.service.Watches()
 	if err != nil {
-		return core.Result{}, err
+		return clientop.Result{}, err
 	}
 	waiter, err := watches.Admit(rules.WaitingClient{})
 	if err != nil {
-		return core.NotExecuted(contract.CodeOverloaded), nil
+		return clientop.NotExecuted(contract.CodeOverloaded), nil
 	}
 	defer waiter.Close()
-	result, err := waiter.Await(ctx, r, rules.WaitWhile(q.Wait.Tag, q.Wait.For), func(again *core.Request) core.Result {
+	result, err := waiter.Await(ctx, r, rules.WaitWhile(q.Wait.Tag, q.Wait.For), func(again *clientop.Request) clientop.Result {
 		return backend{s.service}.Do(ctx, again, within(ctx, timeout))
 	})
 	if ctx.Err() != nil {
-		result = core.NotExecuted(contract.CodeTimeout)
+		result = clientop.NotExecuted(contract.CodeTimeout)
 	}
 	return result, err
 }
@@ -155,7 +156,7 @@ func within(ctx context.Context, timeout time.Duration) time.Duration {
 }
 
 // failure returns the error of a request for a key, and what a guarded key has if the caller wants to know that.
-func (s sender) failure(ctx context.Context, q *calls.Request, key kvstore.Key, r *core.Result) (out calls.Result, e *Error) {
+func (s sender) failure(ctx context.Context, q *calls.Request, key kvstore.Key, r *clientop.Result) (out calls.Result, e *Error) {
 	e = failed(ctx, q.Op.Base(), *r)
 	if r.Code == contract.CodeStopped {
 		e.Cause = s.Err()
@@ -170,24 +171,24 @@ func (s sender) failure(ctx context.Context, q *calls.Request, key kvstore.Key, 
 }
 
 // resultOf converts the result of a request for a key that has succeeded.
-func resultOf(q *calls.Request, key kvstore.Key, r *core.Result) (out calls.Result, _ *Error) {
+func resultOf(q *calls.Request, key kvstore.Key, r *clientop.Result) (out calls.Result, _ *Error) {
 	wantsContext := q.Remember != nil
 	switch q.Op {
-	case core.OpGet:
+	case clientop.OpGet:
 		var few [2]rules.Shown // saves an allocation, because most keys have one value
 		out.Values, wantsContext = versionsOf(rules.Show(few[:0], r.Set)), true
-	case core.OpPut, core.OpDelete:
+	case clientop.OpPut, clientop.OpDelete:
 		wantsContext = true
-	case core.OpGetFields:
+	case clientop.OpGetFields:
 		out.Type, out.Fields = types.Read(r.Set, time.Now().UnixNano())
 		for i := range out.Fields {
 			out.Fields[i].Value = bytes.Clone(out.Fields[i].Value) // the caller may change it
 		}
-	case core.OpUpdate:
+	case clientop.OpUpdate:
 		out.Number = r.Number
-	case core.OpHit, core.OpGuardedAdd:
+	case clientop.OpHit, clientop.OpGuardedAdd:
 		out.State = &calls.State{Number: r.Number, Left: r.WindowLeft}
-	case core.OpGuardedGet, core.OpGuardedWrite, core.OpGuardedDelete:
+	case clientop.OpGuardedGet, clientop.OpGuardedWrite, clientop.OpGuardedDelete:
 		if r.Code == contract.CodeNotFound {
 			return calls.Result{State: new(calls.State)}, nil
 		}
@@ -205,7 +206,7 @@ func resultOf(q *calls.Request, key kvstore.Key, r *core.Result) (out calls.Resu
 	return out, nil
 }
 
-func stateOf(v *core.GuardedValue) *calls.State {
+func stateOf(v *clientop.GuardedValue) *calls.State {
 	return &calls.State{Version: v.Version, Data: bytes.Clone(v.Data), Expires: v.Expires}
 }
 
@@ -224,11 +225,11 @@ func (s sender) sendPage(ctx context.Context, q *calls.Request) (calls.Result, *
 		return calls.Result{}, s.unavailable(q.Op.String(), err)
 	}
 	var page calls.Result
-	var result core.Result
+	var result clientop.Result
 	switch {
 	case q.Op.IsList():
 		page, result, err = s.listPage(ctx, q)
-	case q.Op == core.OpWatch:
+	case q.Op == clientop.OpWatch:
 		page, result, err = s.watchPage(ctx, q, watches)
 	default:
 		page, result, err = s.rangePage(ctx, q)
@@ -239,12 +240,12 @@ func (s sender) sendPage(ctx context.Context, q *calls.Request) (calls.Result, *
 	return page, failed(ctx, q.Op.Base(), result)
 }
 
-func (s sender) listPage(ctx context.Context, q *calls.Request) (out calls.Result, result core.Result, err error) {
-	if err := s.service.Limits().Check(&core.Request{Op: q.Op.Base(), Options: q.Options}); err != nil {
+func (s sender) listPage(ctx context.Context, q *calls.Request) (out calls.Result, result clientop.Result, err error) {
+	if err := s.service.Limits().Check(&clientop.Request{Op: q.Op.Base(), Options: q.Options}); err != nil {
 		return out, result, err
 	}
 	page, result, err := s.list(ctx, backend{s.service}, rules.KeysQuery{
-		Database: q.DatabaseOrNone(), Collections: q.Op == core.OpListCollections, Prefix: []byte(q.Key), Cursor: q.At, Values: q.ListsValues(),
+		Database: q.DatabaseOrNone(), Collections: q.Op == clientop.OpListCollections, Prefix: []byte(q.Key), Cursor: q.At, Values: q.ListsValues(),
 		Options: q.Options, Timeout: within(ctx, cmp.Or(q.Timeout, rules.KeysTimeout)),
 	})
 	if !q.ListsValues() {
@@ -258,13 +259,13 @@ func (s sender) listPage(ctx context.Context, q *calls.Request) (out calls.Resul
 }
 
 // rangePage reads or counts the rows of a page.
-func (s sender) rangePage(ctx context.Context, q *calls.Request) (calls.Result, core.Result, error) {
+func (s sender) rangePage(ctx context.Context, q *calls.Request) (calls.Result, clientop.Result, error) {
 	limits := s.service.Limits()
 	query := rules.RangeQuery{
 		Collection: *q.Collection, From: []byte(q.From), To: []byte(q.To), Prefix: []byte(q.Key), Reverse: q.Reverse,
 		Limit: q.Limit, Cursor: q.At, Options: q.Options, Timeout: within(ctx, cmp.Or(q.Timeout, limits.Timeout)),
 	}
-	if q.Op == core.OpCount {
+	if q.Op == clientop.OpCount {
 		counted, result, err := rules.CountRows(ctx, backend{s.service}, limits, query)
 		return calls.Result{Rows: counted.Rows, Next: counted.Cursor}, result, err
 	}
@@ -272,7 +273,7 @@ func (s sender) rangePage(ctx context.Context, q *calls.Request) (calls.Result, 
 	return calls.Result{Entries: entriesOfRows(page.Rows), Next: page.Cursor}, result, err
 }
 
-func (s sender) watchPage(ctx context.Context, q *calls.Request, watches *rules.Watches) (out calls.Result, result core.Result, err error) {
+func (s sender) watchPage(ctx context.Context, q *calls.Request, watches *rules.Watches) (out calls.Result, result clientop.Result, err error) {
 	waiter, err := watches.Admit(rules.WaitingClient{Watches: true})
 	if err != nil {
 		return out, result, err
@@ -284,7 +285,7 @@ func (s sender) watchPage(ctx context.Context, q *calls.Request, watches *rules.
 	if b == nil {
 		return out, result, err
 	}
-	return calls.Result{Entries: entriesOfRows(b.Rows), Watch: b.WatchState, Next: b.Cursor}, core.Result{Code: contract.CodeOK}, nil
+	return calls.Result{Entries: entriesOfRows(b.Rows), Watch: b.WatchState, Next: b.Cursor}, clientop.Result{Code: contract.CodeOK}, nil
 }
 
 func entriesOfRows(rows []rules.Row) []Entry {
@@ -311,7 +312,7 @@ func entryOf(key []byte, at ring.Position, c *rules.Content) Entry {
 type backend struct{ *wholenode.Service }
 
 // Do implements rules.Backend.
-func (b backend) Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
+func (b backend) Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
 	r, err := b.Service.Do(ctx, q, timeout)
 	if err != nil {
 		r.Code = contract.CodeOf(err)
@@ -320,7 +321,7 @@ func (b backend) Do(ctx context.Context, q *core.Request, timeout time.Duration)
 }
 
 // Refuses implements rules.Backend. Do refuses requests.
-func (backend) Refuses(core.Connection, core.Op, kvstore.Key, time.Duration) contract.Code {
+func (backend) Refuses(clientop.Connection, clientop.Op, kvstore.Key, time.Duration) contract.Code {
 	return contract.CodeOK
 }
 

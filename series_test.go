@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
@@ -215,7 +215,7 @@ func (c *testCluster) awaitReplicas(key string) (names []string) {
 	holders := func() []string {
 		names = nil
 		for _, n := range c.nodes {
-			inspect := &core.Request{Op: core.OpInspect, Key: kvstore.NewKey(key)}
+			inspect := &clientop.Request{Op: clientop.OpInspect, Key: kvstore.NewKey(key)}
 			if testaccess.Service(n).Parts().Runtime.Do(c.t.Context(), inspect, time.Minute).Code == contract.CodeOK {
 				names = append(names, n.ID())
 			}

@@ -5,7 +5,7 @@ import (
 	"iter"
 
 	"github.com/dynamo-kv/dynamo/internal/calls"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 // Put stores value under key and returns a context that covers it. seen is the context of
@@ -104,18 +104,18 @@ func (c *Client) DeleteMany(ctx context.Context, items iter.Seq[Item], options .
 //		fmt.Println(key)
 //	}
 func (c *Client) Keys(ctx context.Context, prefix string, options ...Option) iter.Seq2[string, error] {
-	return c.calls.Names(ctx, core.OpListKeys, prefix, options)
+	return c.calls.Names(ctx, clientop.OpListKeys, prefix, options)
 }
 
 // Entries is [Client.Keys] with the content of each key. It also takes [Latest].
 func (c *Client) Entries(ctx context.Context, prefix string, options ...Option) iter.Seq2[Entry, error] {
-	return c.calls.Entries(ctx, core.OpList, prefix, options)
+	return c.calls.Entries(ctx, clientop.OpList, prefix, options)
 }
 
 // Collections lists the names of the collections that begin with prefix and have at least one row, in no order. It takes the
 // same options as [Client.Keys], and pages in the same way. It usually reads one row of each collection.
 func (c *Client) Collections(ctx context.Context, prefix string, options ...Option) iter.Seq2[string, error] {
-	return c.calls.Names(ctx, core.OpListCollections, prefix, options)
+	return c.calls.Names(ctx, clientop.OpListCollections, prefix, options)
 }
 
 // Counter returns the counter with a key. It sends no request. The options apply to each request
@@ -144,12 +144,12 @@ func (c *Client) Guarded(key string, options ...Option) *Guarded {
 // GuardedKeys lists the guarded keys that begin with prefix, like [Client.Keys]. They are those of database 1, unless
 // [WithDatabase] names another one.
 func (c *Client) GuardedKeys(ctx context.Context, prefix string, options ...Option) iter.Seq2[string, error] {
-	return c.calls.Names(ctx, core.OpGuardedListKeys, prefix, options)
+	return c.calls.Names(ctx, clientop.OpGuardedListKeys, prefix, options)
 }
 
 // GuardedEntries is [Client.GuardedKeys] with the value and the version of each key.
 func (c *Client) GuardedEntries(ctx context.Context, prefix string, options ...Option) iter.Seq2[Entry, error] {
-	return c.calls.Entries(ctx, core.OpGuardedList, prefix, options)
+	return c.calls.Entries(ctx, clientop.OpGuardedList, prefix, options)
 }
 
 // Collection returns the collection with a name. It sends no request. The options apply to each of its requests.

@@ -5,34 +5,34 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/calls"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // answers reports whether a reply has the type that an operation expects.
-func answers(reply *dynamov1.Reply, op core.Op) bool {
+func answers(reply *dynamov1.Reply, op clientop.Op) bool {
 	switch op {
-	case core.OpGet:
+	case clientop.OpGet:
 		return reply.GetGot() != nil
-	case core.OpPut, core.OpDelete:
+	case clientop.OpPut, clientop.OpDelete:
 		return reply.GetWritten() != nil
-	case core.OpGetFields:
+	case clientop.OpGetFields:
 		return reply.GetFields() != nil
-	case core.OpUpdate, core.OpHit, core.OpGuardedAdd:
+	case clientop.OpUpdate, clientop.OpHit, clientop.OpGuardedAdd:
 		return reply.GetUpdated() != nil
-	case core.OpGetExpiry, core.OpSetExpiry, core.OpGuardedGetExpiry, core.OpGuardedSetExpiry:
+	case clientop.OpGetExpiry, clientop.OpSetExpiry, clientop.OpGuardedGetExpiry, clientop.OpGuardedSetExpiry:
 		return reply.GetExpiry() != nil
-	case core.OpGuardedGet:
+	case clientop.OpGuardedGet:
 		return reply.GetGuardedGot() != nil
-	case core.OpGuardedWrite, core.OpGuardedDelete:
+	case clientop.OpGuardedWrite, clientop.OpGuardedDelete:
 		return reply.GetGuardedWritten() != nil
-	case core.OpRange:
+	case clientop.OpRange:
 		return reply.GetRange() != nil
-	case core.OpCount:
+	case clientop.OpCount:
 		return reply.GetCounted() != nil
-	case core.OpWatch:
+	case clientop.OpWatch:
 		return reply.GetWatch() != nil
 	default:
 		return reply.GetKeys() != nil
@@ -54,7 +54,7 @@ func (r *request) decode(reply *dynamov1.Reply) (out calls.Result, err error) {
 		m := result.Updated
 		calls.ReportQuorum(&r.Request, m.Replicas, m.Hinted, m.Required)
 		out.Number, out.Context = m.Number, r.sessionContext(m.Context)
-		if r.Op == core.OpHit || r.Op == core.OpGuardedAdd {
+		if r.Op == clientop.OpHit || r.Op == clientop.OpGuardedAdd {
 			out.State = &calls.State{Number: m.Number, Left: time.Duration(m.Ttl)}
 		}
 	case *dynamov1.Reply_Expiry:

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calls"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 // A node that is cut off from most owners of a collection still answers its watches. The client then looks for a better node
@@ -78,7 +78,7 @@ func (c *Client) seekDetour(r *request) {
 		c.mu.Unlock()
 	}
 	d.used = time.Now()
-	d.probe = &calls.Request{Op: core.OpWatch, Collection: &collection, Key: r.Key, Options: r.Options}
+	d.probe = &calls.Request{Op: clientop.OpWatch, Collection: &collection, Key: r.Key, Options: r.Options}
 	d.probe.At = r.At
 }
 

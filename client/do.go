@@ -11,7 +11,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
 	"github.com/dynamo-kv/dynamo/internal/calls"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
@@ -142,7 +142,7 @@ func (c *Client) attemptTimeout(r *request) time.Duration {
 	if r.Op.IsList() {
 		return max(c.cfg.AttemptTimeout, listAttempt)
 	}
-	if r.Op.Base() == core.OpRange { // a node may need half of the timeout for a page; asking a second one earlier doubles the work
+	if r.Op.Base() == clientop.OpRange { // a node may need half of the timeout for a page; asking a second one earlier doubles the work
 		return max(c.cfg.AttemptTimeout, c.timeout(r)/2)
 	}
 	if r.Hedged {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // encoder encodes messages of requests. It reuses its memory. The zero value is ready to
@@ -47,10 +47,10 @@ func (e *encoder) add(id uint64, a *attempt, beginBy time.Duration) {
 	s.request.BeginBy, s.request.Repeat = int64(beginBy), a.repeat
 	s.request.RequestId, s.request.Traceparent = r.RequestID, r.trace
 	switch r.Op { // the usual operations need no allocation
-	case core.OpGet:
+	case clientop.OpGet:
 		s.get.Key, s.get.R, s.get.Quorum, s.get.BlockingRepair, s.get.Seen = r.key, uint32(r.R), r.quorum(), r.blocks(), r.context
 		s.get.Latest, s.get.Wait, s.request.Op = r.Latest, r.waitMessage(), &s.getOf
-	case core.OpPut:
+	case clientop.OpPut:
 		s.put.Key, s.put.Value, s.put.Context, s.put.Overwrite = r.key, r.Value, r.context, r.Overwrite
 		s.put.W, s.put.Quorum, s.put.WriteId = uint32(r.W), r.quorum(), r.WriteID[:]
 		s.put.Ttl, s.put.Expires = uint64(r.Lifetime.TTL), expiresOf(r.Lifetime)
@@ -58,7 +58,7 @@ func (e *encoder) add(id uint64, a *attempt, beginBy time.Duration) {
 		if r.Lifetime != (contract.Lifetime{}) {
 			s.request.Op = &s.endingOf
 		}
-	case core.OpDelete:
+	case clientop.OpDelete:
 		s.delete.Key, s.delete.Context, s.delete.Overwrite = r.key, r.context, r.Overwrite
 		s.delete.W, s.delete.Quorum, s.delete.WriteId = uint32(r.W), r.quorum(), r.WriteID[:]
 		s.request.Op = &s.deleteOf
@@ -79,40 +79,40 @@ func (e *encoder) add(id uint64, a *attempt, beginBy time.Duration) {
 func (r *request) setSingle(m *dynamov1.Request) {
 	database, ttl, expires := uint32(r.Database), uint64(r.Lifetime.TTL), expiresOf(r.Lifetime)
 	switch r.Op {
-	case core.OpGetFields:
+	case clientop.OpGetFields:
 		m.Op = &dynamov1.Request_Fields{Fields: &dynamov1.FieldsRequest{
 			Key: r.key, R: uint32(r.R), Quorum: r.quorum(), Names: r.names, BlockingRepair: r.blocks(), Seen: r.context,
 		}}
-	case core.OpUpdate:
+	case clientop.OpUpdate:
 		m.Op = &dynamov1.Request_Update{Update: r.update}
 		if r.Lifetime != (contract.Lifetime{}) {
 			m.Op = &dynamov1.Request_EndingUpdate{EndingUpdate: r.update}
 		}
-	case core.OpHit:
+	case clientop.OpHit:
 		m.Op = &dynamov1.Request_Hit{Hit: &dynamov1.HitRequest{
 			Key: r.key, Number: r.Amount, Window: uint64(r.Window), W: uint32(r.W), Quorum: r.quorum(), WriteId: r.WriteID[:], Seen: r.context,
 		}}
-	case core.OpGetExpiry, core.OpGuardedGetExpiry:
+	case clientop.OpGetExpiry, clientop.OpGuardedGetExpiry:
 		m.Op = &dynamov1.Request_GetExpiry{GetExpiry: &dynamov1.GetExpiryRequest{
 			Key: r.key, Database: uint32(r.DatabaseOrNone()), R: uint32(r.R), Quorum: r.quorum(), BlockingRepair: r.blocks(), Seen: r.context,
 		}}
-	case core.OpSetExpiry, core.OpGuardedSetExpiry:
+	case clientop.OpSetExpiry, clientop.OpGuardedSetExpiry:
 		set := &dynamov1.SetExpiryRequest{Key: r.key, Database: uint32(r.DatabaseOrNone()), Ttl: ttl, Expires: expires, W: uint32(r.W), Quorum: r.quorum()}
 		if !r.WriteID.IsZero() {
 			set.WriteId = r.WriteID[:]
 		}
 		m.Op = &dynamov1.Request_SetExpiry{SetExpiry: set}
-	case core.OpGuardedGet:
+	case clientop.OpGuardedGet:
 		m.Op = &dynamov1.Request_GuardedGet{GuardedGet: &dynamov1.GuardedGetRequest{Key: r.key, Database: database, Wait: r.waitMessage()}}
-	case core.OpGuardedWrite:
+	case clientop.OpGuardedWrite:
 		m.Op = &dynamov1.Request_GuardedPut{GuardedPut: &dynamov1.GuardedPutRequest{
 			Key: r.key, Database: database, Condition: r.condition(), Value: r.Value, Ttl: ttl, Expires: expires,
 		}}
-	case core.OpGuardedAdd:
+	case clientop.OpGuardedAdd:
 		m.Op = &dynamov1.Request_GuardedAdd{GuardedAdd: &dynamov1.GuardedAddRequest{
 			Key: r.key, Database: database, Condition: r.condition(), Number: r.Amount, Ttl: ttl, Expires: expires,
 		}}
-	case core.OpGuardedDelete:
+	case clientop.OpGuardedDelete:
 		m.Op = &dynamov1.Request_GuardedDelete{GuardedDelete: &dynamov1.GuardedDeleteRequest{Key: r.key, Database: database, Condition: r.condition()}}
 	default:
 		panic("client: no message for the operation " + r.Op.String())
@@ -123,27 +123,27 @@ func (r *request) setSingle(m *dynamov1.Request) {
 func (r *request) setPage(m *dynamov1.Request) {
 	cursor, replicas, limit := []byte(r.At), uint32(r.R), uint32(min(r.Limit, 1<<30))
 	switch r.Op {
-	case core.OpList, core.OpListKeys:
+	case clientop.OpList, clientop.OpListKeys:
 		m.Op = &dynamov1.Request_Keys{Keys: &dynamov1.KeysRequest{
 			Prefix: r.key, Cursor: cursor, R: replicas, Quorum: r.quorum(), Values: r.ListsValues(), Latest: r.Latest,
 		}}
-	case core.OpListCollections:
+	case clientop.OpListCollections:
 		m.Op = &dynamov1.Request_Collections{Collections: &dynamov1.CollectionsRequest{Prefix: r.key, Cursor: cursor, R: replicas, Quorum: r.quorum()}}
-	case core.OpGuardedList, core.OpGuardedListKeys:
+	case clientop.OpGuardedList, clientop.OpGuardedListKeys:
 		m.Op = &dynamov1.Request_GuardedKeys{GuardedKeys: &dynamov1.GuardedKeysRequest{
 			Prefix: r.key, Cursor: cursor, Database: uint32(r.Database), Values: r.ListsValues(),
 		}}
-	case core.OpRange:
+	case clientop.OpRange:
 		m.Op = &dynamov1.Request_Range{Range: &dynamov1.RangeRequest{
 			Collection: []byte(*r.Collection), From: []byte(r.From), To: []byte(r.To), Prefix: r.key, Reverse: r.Reverse,
 			Limit: limit, Cursor: cursor, R: replicas, Quorum: r.quorum(), Latest: r.Latest, ConfirmDeletes: r.ForWrite, W: uint32(r.W),
 		}}
-	case core.OpCount:
+	case clientop.OpCount:
 		m.Op = &dynamov1.Request_Count{Count: &dynamov1.CollectionRequest{
 			Collection: []byte(*r.Collection), From: []byte(r.From), To: []byte(r.To), Prefix: r.key,
 			Limit: limit, Cursor: cursor, R: replicas, Quorum: r.quorum(),
 		}}
-	case core.OpWatch:
+	case clientop.OpWatch:
 		m.Op = &dynamov1.Request_Watch{Watch: &dynamov1.WatchRequest{
 			Collection: []byte(*r.Collection), Prefix: r.key, Cursor: cursor, Wait: r.Await, R: replicas, Quorum: r.quorum(),
 		}}
@@ -196,7 +196,7 @@ func (e *encoder) encode(alloc func(size int) []byte) {
 
 func (r *request) quorum() dynamov1.QuorumKind { return dynamov1.QuorumKind(r.Quorum) }
 
-func (r *request) blocks() bool { return r.Repair == core.RepairBlocking }
+func (r *request) blocks() bool { return r.Repair == clientop.RepairBlocking }
 
 func (r *request) condition() *dynamov1.Condition {
 	return &dynamov1.Condition{Kind: dynamov1.ConditionKind(r.If.Kind), Version: r.If.Version, Losses: r.Losses, ReturnPresent: r.Present}

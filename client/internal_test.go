@@ -16,7 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
 	"github.com/dynamo-kv/dynamo/internal/calc/latency"
 	"github.com/dynamo-kv/dynamo/internal/calls"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -31,14 +31,14 @@ func FuzzReplies(f *testing.F) {
 		c := &Client{}
 		c.topology.Store(&topology{width: 1, owners: []uint16{0}, nodes: make([]member, 1)}) // a node without an address
 		for _, reply := range m.Replies {
-			for o := range core.Op(core.OpsWithVariants) {
+			for o := range clientop.Op(clientop.OpsWithVariants) {
 				r := newRequest()
 				r.Op, r.unanswered = o, 1 // another attempt is open, so the client does not send a new one
 				ended, err := c.handleAnswer(r, &attempt{node: new(node), reply: reply})
 				if !ended || err != nil {
 					continue
 				}
-				if result, err := r.decode(reply); o == core.OpGet && (result.Context == nil) == (err == nil) {
+				if result, err := r.decode(reply); o == clientop.OpGet && (result.Context == nil) == (err == nil) {
 					t.Fatalf("%v, %v", result, err)
 				}
 			}
@@ -319,7 +319,7 @@ func TestNodesRecover(t *testing.T) {
 // newGet returns a request that can be encoded.
 func newGet() *request {
 	r := newRequest()
-	r.Op = core.OpGet
+	r.Op = clientop.OpGet
 	return r
 }
 
@@ -428,8 +428,8 @@ func TestAbandonedRequestsAreNotSent(t *testing.T) {
 func TestOverloadIsNoTimeout(t *testing.T) {
 	for left, ends := range map[time.Duration]bool{10 * time.Millisecond: true, time.Minute: false} {
 		c, r := &Client{}, newGet()
-		r.Op, r.deadline = core.OpPut, time.Now().Add(left)
-		ended, err := c.handleAnswer(r, &attempt{node: new(node), reply: throttledReply(core.OpPut)})
+		r.Op, r.deadline = clientop.OpPut, time.Now().Add(left)
+		ended, err := c.handleAnswer(r, &attempt{node: new(node), reply: throttledReply(clientop.OpPut)})
 		if e, ok := errors.AsType[*Error](err); ended != ends || ok != ends || ok && (!errors.Is(err, ErrOverloaded) || e.Outcome != NotWritten) {
 			t.Errorf("with %v left: ended %t, %v", left, ended, err)
 		}
@@ -514,7 +514,7 @@ func TestLargeWritesGetMoreTime(t *testing.T) {
 		{3 << 20, 0, 5 * time.Second, 3500 * time.Millisecond},
 		{3 << 20, time.Second, time.Second, 3500 * time.Millisecond},
 	} {
-		r := &request{Request: calls.Request{Op: core.OpPut, Value: make([]byte, test.size), Timeout: test.own}}
+		r := &request{Request: calls.Request{Op: clientop.OpPut, Value: make([]byte, test.size), Timeout: test.own}}
 		if whole, attempt := c.timeout(r), c.attemptTimeout(r); whole != test.whole || attempt != test.attempt {
 			t.Errorf("a write of %d bytes with the limit %v has %v, and %v for an attempt; want %v and %v",
 				test.size, test.own, whole, attempt, test.whole, test.attempt)
@@ -525,7 +525,7 @@ func TestLargeWritesGetMoreTime(t *testing.T) {
 // TestMargin checks how much earlier than a request the time of the node ends.
 func TestMargin(t *testing.T) {
 	const ms = time.Millisecond
-	get, put := calls.Request{Op: core.OpGet}, calls.Request{Op: core.OpPut}
+	get, put := calls.Request{Op: clientop.OpGet}, calls.Request{Op: clientop.OpPut}
 	read, covers, write := &request{Request: get}, &request{Request: get, context: []byte("c")}, &request{Request: put, context: []byte("c")}
 	for _, test := range []struct {
 		request    *request
@@ -547,7 +547,7 @@ func TestMargin(t *testing.T) {
 // The fallbacks of a failed read are reported as Fallbacks, and those of a write as Hinted.
 func TestQuorumOfFailures(t *testing.T) {
 	read, write := QuorumMet{Replicas: 1, Fallbacks: 1, Required: 2}, QuorumMet{Replicas: 1, Hinted: 1, Required: 2}
-	for o, want := range map[core.Op]QuorumMet{core.OpGet: read, core.OpGetFields: read, core.OpPut: write, core.OpDelete: write, core.OpUpdate: write} {
+	for o, want := range map[clientop.Op]QuorumMet{clientop.OpGet: read, clientop.OpGetFields: read, clientop.OpPut: write, clientop.OpDelete: write, clientop.OpUpdate: write} {
 		var got QuorumMet
 		_ = failed(&request{Request: calls.Request{Op: o, Report: &got}}, &dynamov1.Failure{Reason: dynamov1.Reason_REASON_QUORUM, Replicas: 1, Fallbacks: 1, Required: 2})
 		if got != want {

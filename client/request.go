@@ -8,8 +8,8 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/calls"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
@@ -70,7 +70,7 @@ func (r *request) attempt(n *node) *attempt {
 	}
 	a.request, a.node = r, n
 	switch {
-	case r.Repeat == core.RepeatNamed:
+	case r.Repeat == clientop.RepeatNamed:
 		a.repeat = dynamov1.RepeatKind_REPEAT_KIND_NAMED
 	case r.Op.IsWrite() && (r.possiblyExecuted || r.unanswered > 0):
 		a.repeat = dynamov1.RepeatKind_REPEAT_KIND_UNANSWERED
@@ -153,7 +153,7 @@ func invalid(format string, args ...any) *Error {
 // margin returns the time for the node's answer to arrive, if this much is left of the request's time.
 func (r *request) margin(left time.Duration) time.Duration {
 	most := maxMargin
-	if hasSeen := len(r.context) > 0 && (!r.Op.IsWrite() || r.Op.Base() == core.OpUpdate); hasSeen {
+	if hasSeen := len(r.context) > 0 && (!r.Op.IsWrite() || r.Op.Base() == clientop.OpUpdate); hasSeen {
 		most = maxSeenMargin
 	}
 	return min(most, left/10)

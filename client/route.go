@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -132,7 +132,7 @@ func (t *topology) pickGiven(r *request, here bool, most health) *node {
 // keepsCoordinator reports whether all such requests for a key should go to the same owner. Different owners would leave
 // siblings after overwrites, store one share of a counter each, or outbid each other for a guarded key.
 func (r *request) keepsCoordinator() bool {
-	return r.Overwrite || r.Op.Base() == core.OpUpdate || r.Op.IsGuarded()
+	return r.Overwrite || r.Op.Base() == clientop.OpUpdate || r.Op.IsGuarded()
 }
 
 // pickOwner returns the first of the healthiest owners that is not clearly slower than
@@ -213,7 +213,7 @@ func (c *Client) probe(n *node, r *request) {
 		return
 	}
 	p := &request{key: slices.Clone(r.routeKey()), deadline: r.deadline, attempts: attempts{answers: make(chan *attempt, 1)}}
-	p.Op = core.OpGet
+	p.Op = clientop.OpGet
 	_ = n.put(p.attempt(n)) // whether it is sent and answered does not matter
 }
 

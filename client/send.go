@@ -7,7 +7,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/calls"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 // sender sends the requests of a client's calls to the nodes. It implements calls.Sender.
@@ -18,12 +18,12 @@ func (s sender) Closed() <-chan struct{} { return s.ctx.Done() }
 func (s sender) Send(ctx context.Context, q *calls.Request) (calls.Result, error) {
 	r := s.prepare(q)
 	defer s.recycle(r)
-	if r.Op == core.OpWatch {
+	if r.Op == clientop.OpWatch {
 		r.via = s.detours.nodeFor(*r.Collection)
 	}
 	reply, err := s.do(ctx, r)
 	cutOff := reply.GetWatch().GetCutOff() || reply.GetFailure().GetReason() == dynamov1.Reason_REASON_QUORUM
-	if r.Op == core.OpWatch && cutOff {
+	if r.Op == clientop.OpWatch && cutOff {
 		s.seekDetour(r) //nolint:contextcheck // the search outlives this request
 	}
 	if err != nil {
@@ -52,16 +52,16 @@ func (c *Client) prepare(q *calls.Request) *request {
 	for _, name := range q.Names {
 		r.names = append(r.names, []byte(name))
 	}
-	if q.Op == core.OpUpdate {
+	if q.Op == clientop.OpUpdate {
 		r.update = r.updateMessage()
 		r.updateBytes = r.update.SizeVT() - len(r.context)
 	}
 	switch q.Op.Info().Retry {
-	case core.RetryNever:
+	case clientop.RetryNever:
 		r.once = !q.Hedged
-	case core.RetryUnlessIncrement:
-		r.once = q.Op == core.OpHit || q.Update.Counts()
-	case core.RetryAlways, core.RetryWithKey:
+	case clientop.RetryUnlessIncrement:
+		r.once = q.Op == clientop.OpHit || q.Update.Counts()
+	case clientop.RetryAlways, clientop.RetryWithKey:
 	}
 	return r
 }

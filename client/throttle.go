@@ -6,7 +6,7 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 const (
@@ -66,7 +66,7 @@ func (t *throttle) age(now time.Duration) {
 }
 
 // throttledReply returns the reply to a request that the throttle refused.
-func throttledReply(o core.Op) *dynamov1.Reply {
+func throttledReply(o clientop.Op) *dynamov1.Reply {
 	f := &dynamov1.Failure{
 		Reason: dynamov1.Reason_REASON_OVERLOADED,
 		Message: "the node has refused most recent requests, so the client sends it only about twice as many as it accepts; " +

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 // Watches and reads that wait have their own connection to each node, their own throttle and their own retry budget. So their
@@ -17,7 +17,7 @@ const watchWait = 8 * time.Second
 // waits returns for how long a node may delay the reply to a request on purpose.
 func (r *request) waits() time.Duration {
 	switch {
-	case r.Op == core.OpWatch:
+	case r.Op == clientop.OpWatch:
 		return watchWait
 	case r.Wait != nil:
 		return r.Wait.For

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/box"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // RowStore is a [Store] with collections. A *dynamo.Node and a *client.Client implement it.
@@ -56,17 +56,17 @@ func (c *Collection) values() rowValues { return box.Content(c.collectionBox).Va
 
 // Get reads a row, like [Store.Get].
 func (c *Collection) Get(ctx context.Context, row string, options ...Option) (*GetResult, error) {
-	return c.values().Get(ctx, row, c.withFor(core.OpGet, options)...)
+	return c.values().Get(ctx, row, c.withFor(clientop.OpGet, options)...)
 }
 
 // Put stores a value in a row, like [Store.Put].
 func (c *Collection) Put(ctx context.Context, row string, value []byte, seen *Context, options ...Option) (*Context, error) {
-	return c.values().Put(ctx, row, value, seen, c.withFor(core.OpPut, options)...)
+	return c.values().Put(ctx, row, value, seen, c.withFor(clientop.OpPut, options)...)
 }
 
 // Delete deletes values of a row, like [Store.Delete].
 func (c *Collection) Delete(ctx context.Context, row string, seen *Context, options ...Option) (*Context, error) {
-	return c.values().Delete(ctx, row, seen, c.withFor(core.OpDelete, options)...)
+	return c.values().Delete(ctx, row, seen, c.withFor(clientop.OpDelete, options)...)
 }
 
 // Update reads a row, calls change with all siblings, and writes the result in their place, like Update of a node or client.
@@ -77,12 +77,12 @@ func (c *Collection) Update(ctx context.Context, row string, change func(sibling
 // PutMany writes many rows, like PutMany of a node or client. The key of an item is its sort key. Each write succeeds or
 // fails by itself, and nothing is written unless you iterate over the results.
 func (c *Collection) PutMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote] {
-	return c.values().PutMany(ctx, items, c.withFor(core.OpPut, options)...)
+	return c.values().PutMany(ctx, items, c.withFor(clientop.OpPut, options)...)
 }
 
 // DeleteMany is [Collection.PutMany] for deletes.
 func (c *Collection) DeleteMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote] {
-	return c.values().DeleteMany(ctx, items, c.withFor(core.OpDelete, options)...)
+	return c.values().DeleteMany(ctx, items, c.withFor(clientop.OpDelete, options)...)
 }
 
 // Counter returns a row as a counter, like [Store.Counter].

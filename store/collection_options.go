@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/box"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 // with returns the options of a range or a watch.
-func (c *Collection) with(ofCall []Option) []Option { return c.withFor(core.OpRange, ofCall) }
+func (c *Collection) with(ofCall []Option) []Option { return c.withFor(clientop.OpRange, ofCall) }
 
 // withFor returns the options of one operation.
-func (c *Collection) withFor(op core.Op, ofCall []Option) []Option {
+func (c *Collection) withFor(op clientop.Op, ofCall []Option) []Option {
 	return c.withOnly(func(o *options) { o.KeepFor(op) }, ofCall)
 }
 
@@ -39,7 +39,7 @@ func (c *Collection) withOnly(filter Option, ofCall []Option) []Option {
 }
 
 // forTyped removes the options about siblings, which counters, sets, maps and expiries do not have.
-func forTyped(o *options) { o.KeepFor(core.OpGetFields) }
+func forTyped(o *options) { o.KeepFor(clientop.OpGetFields) }
 
 // forWrite is for a range whose rows are deleted. It also completes the deletes that have failed on their way to W nodes.
 func forWrite(o *options) { o.ForWrite = true }

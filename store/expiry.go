@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/box"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // Expiry reads and changes when a key of any type expires, and leaves its content as it is. Its calls fail with
@@ -59,7 +59,7 @@ func (g *Guarded) Expiry() *Expiry {
 type guardedExpiry struct{ key *Guarded }
 
 func (e guardedExpiry) Expiry(ctx context.Context) (at int64, left time.Duration, err error) {
-	r, err := e.key.do(ctx, e.key.request(core.OpGuardedGetExpiry, nil))
+	r, err := e.key.do(ctx, e.key.request(clientop.OpGuardedGetExpiry, nil))
 	if err != nil {
 		return 0, 0, err
 	}
@@ -67,7 +67,7 @@ func (e guardedExpiry) Expiry(ctx context.Context) (at int64, left time.Duration
 }
 
 func (e guardedExpiry) SetExpiry(ctx context.Context, l contract.Lifetime) error {
-	q := e.key.request(core.OpGuardedSetExpiry, nil)
+	q := e.key.request(clientop.OpGuardedSetExpiry, nil)
 	q.Lifetime = l
 	_, err := e.key.do(ctx, q)
 	return err

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/box"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/request"
 )
 
@@ -61,7 +61,7 @@ var errChange = errors.New("the change function failed")
 // Get reads the key. The error is [ErrKeyNotFound] if it does not exist, and [ErrWrongType] if a Redis client has made
 // it a set or a hash.
 func (g *Guarded) Get(ctx context.Context, options ...Option) (GuardedValue, error) {
-	q := g.request(core.OpGuardedGet, options)
+	q := g.request(clientop.OpGuardedGet, options)
 	r, err := g.do(ctx, q)
 	if err == nil && r.Version == 0 {
 		err = &Error{Op: q.Op.String(), Kind: ErrKeyNotFound, RequestID: q.RequestID}
@@ -75,7 +75,7 @@ func (g *Guarded) Get(ctx context.Context, options ...Option) (GuardedValue, err
 // Wait reads the key when it no longer has a version, or else after a time of at most a minute. The version 0 stands for a key
 // that does not exist, and so does the zero result.
 func (g *Guarded) Wait(ctx context.Context, version uint64, most time.Duration, options ...Option) (GuardedValue, error) {
-	q := g.request(core.OpGuardedGet, options)
+	q := g.request(clientop.OpGuardedGet, options)
 	q.Reject(contract.CheckWait(most))
 	q.Wait = &request.Wait{For: most, Tag: version}
 	r, err := g.do(ctx, q)
@@ -89,20 +89,20 @@ func (g *Guarded) Wait(ctx context.Context, version uint64, most time.Duration, 
 // [ErrConditionFailed] unless the condition holds; then [*ConditionError] has the present version. The value expires only
 // with [WithTTL] or [WithExpires].
 func (g *Guarded) Put(ctx context.Context, value []byte, options ...Option) (version uint64, err error) {
-	return g.write(ctx, core.OpGuardedWrite, value, options)
+	return g.write(ctx, clientop.OpGuardedWrite, value, options)
 }
 
 // Delete deletes the key and returns the version of the delete. It takes the same conditions as [Guarded.Put]. Without
 // one it is no error if the key does not exist.
 func (g *Guarded) Delete(ctx context.Context, options ...Option) (version uint64, err error) {
-	return g.write(ctx, core.OpGuardedDelete, nil, options)
+	return g.write(ctx, clientop.OpGuardedDelete, nil, options)
 }
 
 // Add adds n to the integer in the key in one step, and returns the sum. A missing key counts as 0, unless [IfExists] is given,
 // which is the only condition. Without [WithTTL] and [WithExpires] the key keeps its expiry. The error is [ErrNotNumber] if
 // the value or the sum is no integer of 64 bits.
 func (g *Guarded) Add(ctx context.Context, n int64, options ...Option) (int64, error) {
-	q := g.request(core.OpGuardedAdd, options)
+	q := g.request(clientop.OpGuardedAdd, options)
 	q.Amount = n
 	r, err := g.do(ctx, q)
 	if err != nil {
@@ -120,10 +120,10 @@ func (g *Guarded) Add(ctx context.Context, n int64, options ...Option) (int64, e
 //
 // The new value expires only with [WithTTL], [WithExpires] or [KeepExpiry]. [WithTimeout] applies to each request.
 func (g *Guarded) Change(ctx context.Context, change func(old GuardedValue) ([]byte, error), options ...Option) (version uint64, err error) {
-	o := g.request(core.OpGuardedWrite, options)
+	o := g.request(clientop.OpGuardedWrite, options)
 	keepExpiry := o.KeepExpiry
 	o.KeepExpiry = false // the requests do not take it
-	if o.If.Kind != core.Always {
+	if o.If.Kind != clientop.Always {
 		o.Reject(errors.New("conditions are not allowed for Change, which writes if the key has the version that it has read"))
 	}
 	if err := o.Check(); err != nil {
@@ -132,7 +132,7 @@ func (g *Guarded) Change(ctx context.Context, change func(old GuardedValue) ([]b
 	var present *request.State // nil: not known
 	for losses := uint32(0); ; losses++ {
 		if present == nil {
-			if present, err = g.do(ctx, requestOf(core.OpGuardedGet, o)); err != nil {
+			if present, err = g.do(ctx, requestOf(clientop.OpGuardedGet, o)); err != nil {
 				return 0, notWritten(err)
 			}
 		}
@@ -142,7 +142,7 @@ func (g *Guarded) Change(ctx context.Context, change func(old GuardedValue) ([]b
 			return old.Version, nil
 		}
 		if err != nil {
-			return 0, &Error{Op: core.OpGuardedWrite.String(), Kind: errChange, Outcome: NotWritten, Detail: err.Error(), Cause: err}
+			return 0, &Error{Op: clientop.OpGuardedWrite.String(), Kind: errChange, Outcome: NotWritten, Detail: err.Error(), Cause: err}
 		}
 		q.Losses = losses
 		if present, err = g.do(ctx, q); err == nil {
@@ -159,7 +159,7 @@ func (g *Guarded) Change(ctx context.Context, change func(old GuardedValue) ([]b
 
 // changeEnded returns the error of a change that has lost until its context has ended.
 func changeEnded(ctx context.Context) error {
-	e := &Error{Op: core.OpGuardedWrite.String(), Kind: ErrTimeout, Outcome: NotWritten, Detail: "other writes have won each time", Cause: ctx.Err()}
+	e := &Error{Op: clientop.OpGuardedWrite.String(), Kind: ErrTimeout, Outcome: NotWritten, Detail: "other writes have won each time", Cause: ctx.Err()}
 	if errors.Is(ctx.Err(), context.Canceled) {
 		e.Kind = context.Canceled
 	}
@@ -171,11 +171,11 @@ func changeOf(old GuardedValue, change func(GuardedValue) ([]byte, error), o *op
 	value, err := change(old)
 	switch {
 	case errors.Is(err, ErrDelete):
-		q = requestOf(core.OpGuardedDelete, o)
+		q = requestOf(clientop.OpGuardedDelete, o)
 	case err != nil:
 		return nil, err
 	default:
-		q = requestOf(core.OpGuardedWrite, o)
+		q = requestOf(clientop.OpGuardedWrite, o)
 		q.Value = value
 		if keepExpiry && old.Exists() {
 			q.Lifetime = contract.Lifetime{Expires: old.Expires}
@@ -193,7 +193,7 @@ func notWritten(err error) error {
 	return err
 }
 
-func (g *Guarded) write(ctx context.Context, op core.Op, value []byte, options []Option) (uint64, error) {
+func (g *Guarded) write(ctx context.Context, op clientop.Op, value []byte, options []Option) (uint64, error) {
 	q := g.request(op, options)
 	q.Value = value
 	r, err := g.do(ctx, q)
@@ -208,10 +208,10 @@ func (g *Guarded) do(ctx context.Context, q *options) (*request.State, error) {
 }
 
 // request applies the options of the key, and then those of a call. A lifetime of the call replaces that of the key.
-func (g *Guarded) request(op core.Op, ofCall []Option) *options {
+func (g *Guarded) request(op clientop.Op, ofCall []Option) *options {
 	o := applied(box.Content(g.guardedBox).Options)
 	o.Op = op
-	if o.If.Kind != core.Always {
+	if o.If.Kind != clientop.Always {
 		o.Reject(errors.New("a condition belongs to a single write; pass it to Put or Delete"))
 	}
 	ofKey := o.Lifetime
@@ -219,7 +219,7 @@ func (g *Guarded) request(op core.Op, ofCall []Option) *options {
 	for _, option := range ofCall {
 		option(o)
 	}
-	storesValue := op == core.OpGuardedWrite || op == core.OpGuardedAdd
+	storesValue := op == clientop.OpGuardedWrite || op == clientop.OpGuardedAdd
 	if storesValue && o.Lifetime == (contract.Lifetime{}) {
 		o.Lifetime = ofKey
 	}
@@ -230,7 +230,7 @@ func (g *Guarded) request(op core.Op, ofCall []Option) *options {
 }
 
 // requestOf returns one of the requests of a call that makes several, with the options of that call.
-func requestOf(op core.Op, ofCall *options) *options {
+func requestOf(op clientop.Op, ofCall *options) *options {
 	q := *ofCall
 	q.Op = op
 	q.KeepFor(op)

@@ -4,16 +4,16 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/request"
 )
 
 // IfMissing makes the write of a guarded key succeed only if the key does not exist.
-func IfMissing() Option { return withCondition(request.Condition{Kind: core.IfMissing}) }
+func IfMissing() Option { return withCondition(request.Condition{Kind: clientop.IfMissing}) }
 
 // IfExists makes the write of a guarded key succeed only if the key exists.
-func IfExists() Option { return withCondition(request.Condition{Kind: core.IfExists}) }
+func IfExists() Option { return withCondition(request.Condition{Kind: clientop.IfExists}) }
 
 // IfVersion makes the write of a guarded key succeed only if the key has this version. A key that does not exist has
 // the version 0.
@@ -21,14 +21,14 @@ func IfVersion(version uint64) Option { return withCondition(ifVersion(version))
 
 func ifVersion(version uint64) request.Condition {
 	if version == 0 {
-		return request.Condition{Kind: core.IfMissing}
+		return request.Condition{Kind: clientop.IfMissing}
 	}
-	return request.Condition{Kind: core.IfVersion, Version: version}
+	return request.Condition{Kind: clientop.IfVersion, Version: version}
 }
 
 func withCondition(c request.Condition) Option {
 	return func(o *options) {
-		if o.If.Kind != core.Always {
+		if o.If.Kind != clientop.Always {
 			o.Reject(errors.New("the write has two conditions; use one of IfMissing, IfExists and IfVersion"))
 		}
 		o.If = c

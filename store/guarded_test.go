@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calls"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/request"
 	"github.com/dynamo-kv/dynamo/store"
 )
@@ -60,11 +60,11 @@ func TestChangeUntilItWins(t *testing.T) {
 		cond   request.Condition
 		losses uint32
 	}{
-		1: {"x", request.Condition{Kind: core.IfMissing}, 0},
-		2: {"ax", request.Condition{Kind: core.IfVersion, Version: 5}, 1},
-		4: {"bx", request.Condition{Kind: core.IfVersion, Version: 7}, 2},
+		1: {"x", request.Condition{Kind: clientop.IfMissing}, 0},
+		2: {"ax", request.Condition{Kind: clientop.IfVersion, Version: 5}, 1},
+		4: {"bx", request.Condition{Kind: clientop.IfVersion, Version: 7}, 2},
 	} {
-		if q := key.asked[i]; q.Op != core.OpGuardedWrite || string(q.Value) != want.value || q.If != want.cond || q.Losses != want.losses || !q.Present {
+		if q := key.asked[i]; q.Op != clientop.OpGuardedWrite || string(q.Value) != want.value || q.If != want.cond || q.Losses != want.losses || !q.Present {
 			t.Errorf("request %d is %+v; want %+v", i, q, want)
 		}
 	}
@@ -94,7 +94,7 @@ func TestChangeEnds(t *testing.T) {
 		if version != c.version || !errors.Is(err, c.kind) || failed && e.Outcome != c.outcome || len(key.asked) != len(c.answers) {
 			t.Errorf("%s: version %d, %v after %d requests", name, version, err, len(key.asked))
 		}
-		if last := key.asked[len(key.asked)-1]; (last.Op == core.OpGuardedDelete) != (name == "deleted") {
+		if last := key.asked[len(key.asked)-1]; (last.Op == clientop.OpGuardedDelete) != (name == "deleted") {
 			t.Errorf("%s: the last request is %+v", name, last)
 		}
 	}

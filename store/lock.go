@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/box"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 // The TTL of a lock.
@@ -185,7 +185,7 @@ func (l *Lock) renew(ctx context.Context, sent instant) {
 
 // renewOnce sends one request of a renewal that has begun at sent, and reports whether the lock is renewed.
 func (l *Lock) renewOnce(ctx context.Context, sent instant) bool {
-	err := l.claim.write(ctx, core.OpGuardedWrite)
+	err := l.claim.write(ctx, clientop.OpGuardedWrite)
 	if errors.Is(err, ErrConditionFailed) {
 		if l.claim.version == 0 {
 			l.setGone()

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/request"
 )
 
@@ -33,10 +33,10 @@ type claim struct {
 }
 
 func newClaim(g *Guarded, options []Option) (*claim, error) {
-	o := g.request(core.OpGuardedWrite, options)
+	o := g.request(clientop.OpGuardedWrite, options)
 	o.Lifetime.TTL = cmp.Or(o.Lifetime.TTL, DefaultLockTTL)
 	switch {
-	case o.If.Kind != core.Always || o.KeepExpiry || !o.Lifetime.Expires.IsZero():
+	case o.If.Kind != clientop.Always || o.KeepExpiry || !o.Lifetime.Expires.IsZero():
 		o.Reject(errors.New("conditions, KeepExpiry and WithExpires are not allowed for a lock"))
 	case o.Lifetime.TTL < MinLockTTL:
 		o.Reject(fmt.Errorf("the ttl is %v; a lock's ttl must be at least %v", o.Lifetime.TTL, MinLockTTL))
@@ -77,7 +77,7 @@ func (c *claim) acquire(ctx context.Context, wait bool, now func() instant) (sen
 func (c *claim) await(ctx context.Context, locked bool, pause time.Duration) bool {
 	began := time.Now()
 	if locked {
-		q := requestOf(core.OpGuardedGet, c.options)
+		q := requestOf(clientop.OpGuardedGet, c.options)
 		q.Wait = &request.Wait{For: lockWait, Tag: c.held}
 		if r, err := c.key.do(ctx, q); err == nil && r.Version != c.held {
 			c.note(r)
@@ -96,7 +96,7 @@ func (c *claim) take(ctx context.Context, now func() instant) (sent instant, err
 	}
 	for c.holder == "" { // a value of an earlier write is written again, because its age is not known
 		sent = now()
-		if err = c.write(ctx, core.OpGuardedWrite); errors.Is(err, ErrConditionFailed) {
+		if err = c.write(ctx, clientop.OpGuardedWrite); errors.Is(err, ErrConditionFailed) {
 			continue
 		}
 		if took := now().since(sent); err == nil && took > c.options.Lifetime.TTL/2 {
@@ -111,7 +111,7 @@ func (c *claim) take(ctx context.Context, now func() instant) (sent instant, err
 func (c *claim) release(ctx context.Context) error {
 	c.possiblyWritten = false
 	for failures := 0; c.version != 0; {
-		switch err := c.write(ctx, core.OpGuardedDelete); {
+		switch err := c.write(ctx, clientop.OpGuardedDelete); {
 		case errors.Is(err, ErrConditionFailed):
 			if c.version == 0 && !c.possiblyWritten {
 				return c.lost(opUnlock)
@@ -127,17 +127,17 @@ func (c *claim) release(ctx context.Context) error {
 
 // write puts or deletes the claim's value if the key has c.version. After a success or ErrConditionFailed, the claim knows
 // what the key has.
-func (c *claim) write(ctx context.Context, op core.Op) error {
+func (c *claim) write(ctx context.Context, op clientop.Op) error {
 	q := requestOf(op, c.options)
 	// A write for a missing key is not hedged: a late copy could take the lock again after its release.
 	q.If, q.Present, q.Hedged = ifVersion(c.version), true, c.version != 0
-	if op == core.OpGuardedWrite {
+	if op == clientop.OpGuardedWrite {
 		q.Value = c.value
 	}
 	r, err := c.do(ctx, q)
 	c.possiblyWritten = c.possiblyWritten || isUnknown(err)
 	switch {
-	case err == nil && op == core.OpGuardedWrite:
+	case err == nil && op == clientop.OpGuardedWrite:
 		c.version = r.Version
 	case err == nil:
 		c.version = 0
@@ -151,7 +151,7 @@ func (c *claim) write(ctx context.Context, op core.Op) error {
 
 // read finds out what the key has.
 func (c *claim) read(ctx context.Context) error {
-	r, err := c.do(ctx, requestOf(core.OpGuardedGet, c.options))
+	r, err := c.do(ctx, requestOf(clientop.OpGuardedGet, c.options))
 	if err == nil {
 		c.note(r)
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calls"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/request"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/store"
@@ -67,9 +67,9 @@ func (r *register) execute(q *calls.Request) (f fault, _ request.State, _ error)
 		r.value = request.State{}
 	}
 	switch {
-	case f.dropped || q.Op == core.OpGuardedGet:
+	case f.dropped || q.Op == clientop.OpGuardedGet:
 		return f, r.value, nil
-	case q.If.Kind != core.Always && q.If.Version != r.value.Version:
+	case q.If.Kind != clientop.Always && q.If.Version != r.value.Version:
 		return f, r.value, &store.Error{Kind: store.ErrConditionFailed, Outcome: store.NotWritten}
 	}
 	r.latest++

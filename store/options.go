@@ -5,8 +5,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/request"
@@ -87,19 +87,19 @@ func WithTimeout(d time.Duration) Option {
 }
 
 // Strict lets only owners of the key vote in the quorum, whatever the nodes are configured for.
-func Strict() Option { return func(o *options) { o.Quorum = core.QuorumStrict } }
+func Strict() Option { return func(o *options) { o.Quorum = clientop.QuorumStrict } }
 
 // Sloppy lets fallbacks vote in place of owners that cannot be reached, whatever the nodes are configured for.
-func Sloppy() Option { return func(o *options) { o.Quorum = core.QuorumSloppy } }
+func Sloppy() Option { return func(o *options) { o.Quorum = clientop.QuorumSloppy } }
 
 // LocalQuorum makes the request need a quorum only in the datacentre of the node that gets it, even if the nodes are
 // configured for a quorum in each one. Then only owners vote; otherwise the configuration says whether fallbacks do.
-func LocalQuorum() Option { return func(o *options) { o.Quorum = core.QuorumLocal } }
+func LocalQuorum() Option { return func(o *options) { o.Quorum = clientop.QuorumLocal } }
 
 // EachQuorum makes the request need a strict quorum in each datacentre, so that a write survives the loss of one. The
 // request takes as long as the link between them, and fails while one is cut off. If datacentres do not have their own
 // copies, it is the same as [Strict].
-func EachQuorum() Option { return func(o *options) { o.Quorum = core.QuorumEach } }
+func EachQuorum() Option { return func(o *options) { o.Quorum = clientop.QuorumEach } }
 
 // WithRequestID names the request in its error, and for a client also in logs and traces of the nodes. The name has 1 to
 // 64 of the characters A-Z a-z 0-9 . _ -. Without this option a node chooses a name if the request of a client fails.
@@ -117,7 +117,7 @@ func WithRequestID(name string) Option {
 // another one has ended finds at least the same state, whichever node coordinates it, if their R add up to more than N
 // and the layout does not change. Only owners vote, as with [Strict]. Without this option, owners that are behind are
 // repaired after the read has returned.
-func BlockingRepair() Option { return func(o *options) { o.Repair = core.RepairBlocking } }
+func BlockingRepair() Option { return func(o *options) { o.Repair = clientop.RepairBlocking } }
 
 // WithSeen makes a read return at least what seen covers, whichever nodes answer. So the caller reads its own writes,
 // and never an older state than before. The read fails with [ErrStale] if the nodes that can be reached miss something
@@ -146,7 +146,7 @@ func WithIdempotencyKey(key string) Option {
 	return func(o *options) {
 		w, err := version.WriteIDFrom(key)
 		o.Reject(err)
-		o.WriteID, o.Repeat = w, core.RepeatNamed
+		o.WriteID, o.Repeat = w, clientop.RepeatNamed
 	}
 }
 

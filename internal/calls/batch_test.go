@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/store"
 )
@@ -264,7 +264,7 @@ func TestRepeatedWriteStaysUnknown(t *testing.T) {
 	if q, _ := errors.AsType[*store.QuorumError](err); e.Outcome != store.Unknown || q.Outcome != store.Unknown {
 		t.Errorf("the outcomes are %s and %s", e.Outcome, q.Outcome)
 	}
-	if tries[0].WriteID.IsZero() || tries[0].WriteID != tries[1].WriteID || tries[0].Repeat != core.NoRepeat || tries[1].Repeat != core.RepeatNamed {
+	if tries[0].WriteID.IsZero() || tries[0].WriteID != tries[1].WriteID || tries[0].Repeat != clientop.NoRepeat || tries[1].Repeat != clientop.RepeatNamed {
 		t.Errorf("the tries have the options %+v and %+v", tries[0], tries[1])
 	}
 }

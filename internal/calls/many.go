@@ -8,7 +8,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/store"
 )
@@ -45,7 +45,7 @@ func (s *Store) deleteMany(ctx context.Context, deleteKey deleteFunc, items iter
 type writeFunc func(ctx context.Context, key string, value []byte, seen *store.Context, options ...store.Option) (*store.Context, error)
 
 func (s *Store) writeMany(ctx context.Context, write writeFunc, items iter.Seq[store.Item], options []store.Option) iter.Seq[store.Wrote] {
-	p, each, named := s.paceOf(options), forEach(options), applied(options).Repeat == core.RepeatNamed
+	p, each, named := s.paceOf(options), forEach(options), applied(options).Repeat == clientop.RepeatNamed
 	return func(yield func(store.Wrote) bool) {
 		w := writes{write: write, options: each}
 		if named {
@@ -118,12 +118,12 @@ func (w writes) request(i store.Item) task[store.Wrote] {
 	possiblyStored := false
 	options := append(slices.Clip(w.options), func(o *Request) {
 		o.Reject(reused)
-		if o.Repeat == core.RepeatNamed {
+		if o.Repeat == clientop.RepeatNamed {
 			return
 		}
 		o.WriteID = id
 		if possiblyStored {
-			o.Repeat = core.RepeatNamed // the coordinator of a named write looks for an earlier try
+			o.Repeat = clientop.RepeatNamed // the coordinator of a named write looks for an earlier try
 		}
 	})
 	return func(ctx context.Context) store.Wrote {

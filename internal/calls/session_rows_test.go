@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/store"
 )
@@ -27,10 +27,10 @@ func (s *staleRanges) freeze() { s.listed = maps.Clone(s.latest) }
 
 func (s *staleRanges) Send(_ context.Context, q *Request) (Result, error) {
 	switch q.Op {
-	case core.OpGet:
+	case clientop.OpGet:
 		s.gets++
 		return Result{Values: s.latest[q.Key].Values, Context: s.latest[q.Key].Context}, nil
-	case core.OpRange:
+	case clientop.OpRange:
 		rows, next := s.page(store.Range{From: q.From, To: q.To, Prefix: q.Key, Reverse: q.Reverse, Limit: q.Limit}, q.At)
 		return Result{Entries: rows, Next: next}, nil
 	default:

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/box"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/store"
 )
@@ -38,7 +38,7 @@ func (s *session) covering(key string, options []store.Option) []store.Option {
 // getFields returns a row that is a set or a map. The error wraps ErrKeyNotFound if it is gone, and ErrWrongType if it has become
 // a value.
 func (s sessionRows) getFields(ctx context.Context, row string, options []store.Option) (store.Entry, error) {
-	options = s.covering(row, append(slices.Clip(options), func(o *Request) { o.KeepFor(core.OpGetFields) }))
+	options = s.covering(row, append(slices.Clip(options), func(o *Request) { o.KeepFor(clientop.OpGetFields) }))
 	rows := s.store.Collection(s.collection)
 	typ, fields, err := (*box.Open(rows.Map(row, options...))).Fields(ctx)
 	switch {

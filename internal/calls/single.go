@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/box"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/request"
 	"github.com/dynamo-kv/dynamo/store"
@@ -17,7 +17,7 @@ import (
 
 // Get reads a key.
 func (s *Store) Get(ctx context.Context, key string, options ...store.Option) (*store.GetResult, error) {
-	q := s.newRequest(core.OpGet, key, options)
+	q := s.newRequest(clientop.OpGet, key, options)
 	defer s.recycle(q)
 	r, err := s.send(ctx, q)
 	if err != nil {
@@ -31,15 +31,15 @@ func (s *Store) Get(ctx context.Context, key string, options ...store.Option) (*
 
 // Put stores a value in place of those that seen covers.
 func (s *Store) Put(ctx context.Context, key string, value []byte, seen *store.Context, options ...store.Option) (*store.Context, error) {
-	return s.write(ctx, core.OpPut, key, value, seen, options)
+	return s.write(ctx, clientop.OpPut, key, value, seen, options)
 }
 
 // Delete deletes the values that seen covers.
 func (s *Store) Delete(ctx context.Context, key string, seen *store.Context, options ...store.Option) (*store.Context, error) {
-	return s.write(ctx, core.OpDelete, key, nil, seen, options)
+	return s.write(ctx, clientop.OpDelete, key, nil, seen, options)
 }
 
-func (s *Store) write(ctx context.Context, op core.Op, key string, value []byte, seen *store.Context, options []store.Option) (*store.Context, error) {
+func (s *Store) write(ctx context.Context, op clientop.Op, key string, value []byte, seen *store.Context, options []store.Option) (*store.Context, error) {
 	q := s.newRequest(op, key, options)
 	defer s.recycle(q)
 	q.Value, q.Context = bytes.Clone(value), cmp.Or(seen, q.Seen) // the write may outlive this call
@@ -94,7 +94,7 @@ type typedKey struct {
 }
 
 func (k *typedKey) Fields(ctx context.Context, names ...string) (types.Type, []types.Field, error) {
-	q := k.store.newRequest(core.OpGetFields, k.key, k.options)
+	q := k.store.newRequest(clientop.OpGetFields, k.key, k.options)
 	defer k.store.recycle(q)
 	q.Names = names
 	r, err := k.store.send(ctx, q)
@@ -102,7 +102,7 @@ func (k *typedKey) Fields(ctx context.Context, names ...string) (types.Type, []t
 }
 
 func (k *typedKey) Update(ctx context.Context, u types.Update) (int64, error) {
-	q := k.store.newRequest(core.OpUpdate, k.key, k.options)
+	q := k.store.newRequest(clientop.OpUpdate, k.key, k.options)
 	defer k.store.recycle(q)
 	q.Update = u
 	q.Reject(u.Check())
@@ -111,9 +111,9 @@ func (k *typedKey) Update(ctx context.Context, u types.Update) (int64, error) {
 }
 
 func (k *typedKey) Hit(ctx context.Context, amount int64, window time.Duration) (count int64, left time.Duration, err error) {
-	q := k.store.newRequest(core.OpHit, k.key, k.options)
+	q := k.store.newRequest(clientop.OpHit, k.key, k.options)
 	defer k.store.recycle(q)
-	q.Increment = core.Increment{Amount: amount, Window: window}
+	q.Increment = clientop.Increment{Amount: amount, Window: window}
 	if q.Lifetime != (contract.Lifetime{}) {
 		q.Reject(errors.New("WithTTL and WithExpires are not allowed for Hit, whose window is the TTL"))
 	}
@@ -125,7 +125,7 @@ func (k *typedKey) Hit(ctx context.Context, amount int64, window time.Duration) 
 }
 
 func (k *typedKey) Expiry(ctx context.Context) (at int64, left time.Duration, err error) {
-	q := k.store.newRequest(core.OpGetExpiry, k.key, k.options)
+	q := k.store.newRequest(clientop.OpGetExpiry, k.key, k.options)
 	defer k.store.recycle(q)
 	r, err := k.store.send(ctx, q)
 	if err != nil {
@@ -135,7 +135,7 @@ func (k *typedKey) Expiry(ctx context.Context) (at int64, left time.Duration, er
 }
 
 func (k *typedKey) SetExpiry(ctx context.Context, l contract.Lifetime) error {
-	q := k.store.newRequest(core.OpSetExpiry, k.key, k.options)
+	q := k.store.newRequest(clientop.OpSetExpiry, k.key, k.options)
 	defer k.store.recycle(q)
 	q.Lifetime = l
 	_, err := k.store.send(ctx, q)

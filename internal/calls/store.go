@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/request"
 	"github.com/dynamo-kv/dynamo/store"
@@ -28,14 +28,14 @@ type Result struct {
 	Quorum  store.QuorumMet // of a get
 	Context *store.Context  // of a get, put or delete; with Request.Remember also of a counter, set or map
 
-	Type   types.Type // and Fields: of core.OpGetFields, as from types.Read
+	Type   types.Type // and Fields: of clientop.OpGetFields, as from types.Read
 	Fields []types.Field
-	Number int64  // of core.OpUpdate
-	State  *State // of a guarded key, an expiry or a core.Increment
+	Number int64  // of clientop.OpUpdate
+	State  *State // of a guarded key, an expiry or a clientop.Increment
 
 	Keys    []string      // of a list without values
 	Entries []store.Entry // of a list with values, a range or a watch
-	Rows    int           // of core.OpCount
+	Rows    int           // of clientop.OpCount
 	Watch   contract.WatchState
 	Next    string // the cursor after this page
 }
@@ -68,7 +68,7 @@ func New(sender Sender, timeout, attempt time.Duration) *Store {
 }
 
 // newRequest returns a request, which the caller must recycle.
-func (s *Store) newRequest(op core.Op, key string, options []store.Option) *Request {
+func (s *Store) newRequest(op clientop.Op, key string, options []store.Option) *Request {
 	q := s.requests.Get().(*Request)
 	for _, option := range options {
 		option(q)

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
@@ -91,7 +91,7 @@ func notWritten(err error) error {
 // forReads returns the options of an update's reads.
 func forReads(options []store.Option) []store.Option {
 	return append(slices.Clip(options), func(o *Request) {
-		o.KeepFor(core.OpGet)
+		o.KeepFor(clientop.OpGet)
 		o.Settle = nil
 	})
 }
@@ -99,7 +99,7 @@ func forReads(options []store.Option) []store.Option {
 // forWrites returns the options of an update's writes.
 func forWrites(options []store.Option) []store.Option {
 	return append(slices.Clip(options), func(o *Request) {
-		o.KeepFor(core.OpPut)
+		o.KeepFor(clientop.OpPut)
 		o.Settle, o.Seen = nil, nil
 	})
 }
@@ -118,7 +118,7 @@ func settle(ctx context.Context, via readWriter, key string, resolve store.Resol
 	if resolve == nil {
 		return
 	}
-	allSiblings := append(forReads(options), func(o *Request) { o.ClearFlags(core.Flags) })
+	allSiblings := append(forReads(options), func(o *Request) { o.ClearFlags(clientop.Flags) })
 	for range maxSettles {
 		r, err := via.Get(ctx, key, allSiblings...)
 		if err != nil || len(r.Values) < 2 {

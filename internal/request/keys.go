@@ -14,7 +14,7 @@ type Key interface {
 	Fields(ctx context.Context, names ...string) (types.Type, []types.Field, error)
 	// Update changes the key, and returns the number of types.Result.
 	Update(ctx context.Context, u types.Update) (int64, error)
-	// Hit executes a core.OpHit, and returns the new number and the time until the window ends.
+	// Hit executes a clientop.OpHit, and returns the new number and the time until the window ends.
 	Hit(ctx context.Context, amount int64, window time.Duration) (count int64, left time.Duration, err error)
 }
 
@@ -45,7 +45,7 @@ type State struct {
 	Expires int64  // in Unix nanoseconds; 0: never
 	// Left is the time until then. A read of an expiry, also that of an ordinary key, returns only these two.
 	Left time.Duration
-	// Number is the result of a core.Increment. A core.OpHit also returns Left.
+	// Number is the result of a clientop.Increment. A clientop.OpHit also returns Left.
 	Number int64
 }
 

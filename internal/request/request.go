@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -15,26 +15,26 @@ import (
 //
 // The parameters are the types of package store with these names, because that package imports this one.
 type Request[Context, QuorumMet, Version any] struct {
-	Op      core.Op      // may be a variant
+	Op      clientop.Op  // may be a variant
 	Key     string       // or the sort key of a row, or the prefix of a list, range or watch
 	Value   []byte       // of a put
 	Context *Context     // what a write replaces, or else Seen; may be nil
-	Update  types.Update // of core.OpUpdate; it may refer to the caller's memory
-	Names   []string     // of the fields that core.OpGetFields must return; none: all
-	core.Increment
+	Update  types.Update // of clientop.OpUpdate; it may refer to the caller's memory
+	Names   []string     // of the fields that clientop.OpGetFields must return; none: all
+	clientop.Increment
 	Page
 	Guarded
 
-	core.Options                   // without Expires, Typed and OnlyExpiry, which follow from Lifetime and Op
-	Lifetime     contract.Lifetime // of the value of a put, or of the key of a change
-	Timeout      time.Duration
-	RequestID    string
-	Seen         *Context
-	Wait         *Wait                                    // of a get
-	Report       *QuorumMet                               // the request sets it when it ends
-	Cursor       *string                                  // where a list, range or watch keeps its place
-	Progress     bool                                     // of a watch; other requests ignore it
-	Settle       func(siblings []Version) ([]byte, error) // only for Update
+	clientop.Options                   // without Expires, Typed and OnlyExpiry, which follow from Lifetime and Op
+	Lifetime         contract.Lifetime // of the value of a put, or of the key of a change
+	Timeout          time.Duration
+	RequestID        string
+	Seen             *Context
+	Wait             *Wait                                    // of a get
+	Report           *QuorumMet                               // the request sets it when it ends
+	Cursor           *string                                  // where a list, range or watch keeps its place
+	Progress         bool                                     // of a watch; other requests ignore it
+	Settle           func(siblings []Version) ([]byte, error) // only for Update
 
 	// Collection, unless it is nil, has the rows that the request is about.
 	Collection *string
@@ -69,8 +69,8 @@ type Guarded struct {
 
 // Condition is the condition of a write of a guarded key.
 type Condition struct {
-	Kind    core.Condition
-	Version uint64 // of core.IfVersion; above 0
+	Kind    clientop.Condition
+	Version uint64 // of clientop.IfVersion; above 0
 }
 
 // Wait says for how long a get waits while the tag of its key stays the same. The tag of a guarded key is its version.
@@ -89,34 +89,34 @@ func (q *Request[_, _, _]) Reject(err error) {
 // Check returns the error of an invalid argument or option, or of an option that the operation does not take.
 func (q *Request[_, _, _]) Check() error {
 	given := q.Given() |
-		core.OptionLifetime.If(q.Lifetime != contract.Lifetime{}) |
-		core.OptionSeen.If(q.Seen != nil && q.Remember == nil) |
-		core.OptionWait.If(q.Wait != nil) |
-		core.OptionCursor.If(q.Cursor != nil) |
-		core.OptionReport.If(q.Report != nil) |
-		core.OptionSettle.If(q.Settle != nil) |
-		core.OptionDatabase.If(q.Database != 0) |
-		core.OptionCondition.If(q.If.Kind != core.Always) |
-		core.OptionKeepExpiry.If(q.KeepExpiry)
+		clientop.OptionLifetime.If(q.Lifetime != contract.Lifetime{}) |
+		clientop.OptionSeen.If(q.Seen != nil && q.Remember == nil) |
+		clientop.OptionWait.If(q.Wait != nil) |
+		clientop.OptionCursor.If(q.Cursor != nil) |
+		clientop.OptionReport.If(q.Report != nil) |
+		clientop.OptionSettle.If(q.Settle != nil) |
+		clientop.OptionDatabase.If(q.Database != 0) |
+		clientop.OptionCondition.If(q.If.Kind != clientop.Always) |
+		clientop.OptionKeepExpiry.If(q.KeepExpiry)
 	return cmp.Or(q.Err, q.Op.CheckGoOptions(given), q.Lifetime.Check())
 }
 
 // KeepFor removes the flags, the lifetime and the blocking repair, unless an operation takes them. It is for options that
 // several requests share, such as those of a collection.
-func (q *Request[_, _, _]) KeepFor(op core.Op) {
+func (q *Request[_, _, _]) KeepFor(op clientop.Op) {
 	others := ^op.Info().Takes
 	q.ClearFlags(others)
-	if others&core.OptionLifetime != 0 {
+	if others&clientop.OptionLifetime != 0 {
 		q.Lifetime = contract.Lifetime{}
 	}
-	if others&core.OptionRepair != 0 {
-		q.Repair = core.RepairBackground
+	if others&clientop.OptionRepair != 0 {
+		q.Repair = clientop.RepairBackground
 	}
 }
 
 // ListsValues reports whether a list returns the content of each key.
 func (q *Request[_, _, _]) ListsValues() bool {
-	return q.Op == core.OpList || q.Op == core.OpGuardedList
+	return q.Op == clientop.OpList || q.Op == clientop.OpGuardedList
 }
 
 // DatabaseOrNone returns the database of a request for guarded keys, and 0 for ordinary keys.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
@@ -21,7 +21,7 @@ import (
 // own returns the values in a node's own replica of a key.
 func own(t *testing.T, n *dynamo.Node, key string) (values []string) {
 	t.Helper()
-	r := testaccess.Service(n).Parts().Runtime.Do(t.Context(), &core.Request{Op: core.OpInspect, Key: kvstore.NewKey(key)}, time.Minute)
+	r := testaccess.Service(n).Parts().Runtime.Do(t.Context(), &clientop.Request{Op: clientop.OpInspect, Key: kvstore.NewKey(key)}, time.Minute)
 	for _, v := range r.Set.Live() {
 		values = append(values, string(v.Data))
 	}

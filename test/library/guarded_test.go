@@ -18,7 +18,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
@@ -144,7 +144,7 @@ func TestRefusedGuardedRequests(t *testing.T) {
 		wantError(t, errorOf(keysOf(s.GuardedKeys(ctx, "", store.WithR(1)))), store.ErrInvalidRequest, "do not apply to guarded keys")
 		wantError(t, errorOf(s.Guarded("").Get(ctx)), store.ErrInvalidRequest, "the key is empty")
 		wantError(t, errorOf(g.Put(ctx, nil, store.WithExpires(time.Unix(5, 0)))), store.ErrInvalidRequest, "which is in the past")
-		largest := bytes.Repeat([]byte("v"), core.SmallGuardedBytes)
+		largest := bytes.Repeat([]byte("v"), clientop.SmallGuardedBytes)
 		wantError(t, errorOf(g.Put(ctx, append(largest, 'v'))), store.ErrTooLarge)
 		wantGuarded(t, g, string(largest), must(g.Put(ctx, largest))(t))
 	})
@@ -155,8 +155,8 @@ func TestGuardedSetIsNoValue(t *testing.T) {
 	t.Parallel()
 	onBothGuarded(t, func(t *testing.T, s store.GuardedStore, n *dynamo.Node) {
 		ctx, g := t.Context(), s.Guarded("k")
-		set := &core.Guarded{Database: 1, Write: core.GuardedWrite{Value: core.GuardedValue{Type: types.Set, Data: []byte("members")}}}
-		r := must(testaccess.Service(n).Do(ctx, &core.Request{Op: core.OpGuardedWrite, Key: kvstore.NewKey("k"), Guarded: set}, time.Minute))(t)
+		set := &clientop.Guarded{Database: 1, Write: clientop.GuardedWrite{Value: clientop.GuardedValue{Type: types.Set, Data: []byte("members")}}}
+		r := must(testaccess.Service(n).Do(ctx, &clientop.Request{Op: clientop.OpGuardedWrite, Key: kvstore.NewKey("k"), Guarded: set}, time.Minute))(t)
 		wantError(t, errorOf(g.Get(ctx)), store.ErrWrongType, "Redis")
 		wantError(t, errorOf(g.Change(ctx, increment)), store.ErrWrongType)
 		wantGuarded(t, g, "v", must(g.Put(ctx, []byte("v"), store.IfVersion(r.Guarded.Version)))(t))

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
@@ -14,7 +14,7 @@ import (
 func TestLargeGuardedValue(t *testing.T) {
 	t.Parallel()
 	raised := memoryConfig(2)
-	raised.MaxValueBytes = core.MaxGuardedBytes
+	raised.MaxValueBytes = clientop.MaxGuardedBytes
 	n1, n2 := startNode(t, "n1", raised), startNode(t, "n2", memoryConfig(2))
 	if err := n2.Join([]string{n1.Addr()}); err != nil {
 		t.Fatal(err)
@@ -22,7 +22,7 @@ func TestLargeGuardedValue(t *testing.T) {
 	waitReady(t, n1)
 	waitReady(t, n2)
 
-	ctx, largest := t.Context(), strings.Repeat("v", core.MaxGuardedBytes)
+	ctx, largest := t.Context(), strings.Repeat("v", clientop.MaxGuardedBytes)
 	version := must(connect(t, n1).Guarded("k").Put(ctx, []byte(largest)))(t)
 	wantGuarded(t, connect(t, n2).Guarded("k"), largest, version)
 	wantError(t, errorOf(n1.Guarded("k").Put(ctx, []byte(largest+"v"))), store.ErrTooLarge)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -146,7 +147,7 @@ func TestOldDiskIsSetAside(t *testing.T) {
 	if found := aside(); len(found) != 1 {
 		t.Errorf("the directories with old data are %v, want one", found)
 	}
-	own := testaccess.Service(restored).Parts().Runtime.Do(t.Context(), &core.Request{Op: core.OpInspect, Key: kvstore.NewKey("k")}, time.Minute)
+	own := testaccess.Service(restored).Parts().Runtime.Do(t.Context(), &clientop.Request{Op: clientop.OpInspect, Key: kvstore.NewKey("k")}, time.Minute)
 	for _, v := range own.Set.Live() {
 		if string(v.Data) == "old" {
 			t.Error("the node still has a value of its old disk")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/migrate"
@@ -94,7 +95,7 @@ func TestSalvageOfWholeTable(t *testing.T) {
 		if result := l.salvageFirst(); countOlder(t, h.node) != blockKeys || result.Guarded != 1 {
 			t.Errorf("not all keys have their first values after %+v", result)
 		}
-		accept := &core.Change{Kind: core.AcceptLoss, Force: true}
+		accept := &clientop.Change{Kind: clientop.AcceptLoss, Force: true}
 		if _, _, err := testaccess.Service(h.node).Change(t.Context(), accept, false, time.Minute); err != nil {
 			t.Fatal(err)
 		}

@@ -27,8 +27,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
@@ -200,9 +200,9 @@ func TestTopFindsBackup(t *testing.T) {
 // holdKey holds a guarded key of database 1, as a transaction does whose node has failed before the commit.
 func (l *lab) holdKey(key string) {
 	l.t.Helper()
-	do := func(op core.Op, key string, step core.GuardedStep) (stamp uint64) {
+	do := func(op clientop.Op, key string, step clientop.GuardedStep) (stamp uint64) {
 		step.ID = 7
-		q := &core.Request{Op: op, Key: kvstore.NewKey(key), Guarded: &core.Guarded{Database: 1, Step: &step}}
+		q := &clientop.Request{Op: op, Key: kvstore.NewKey(key), Guarded: &clientop.Guarded{Database: 1, Step: &step}}
 		r := testaccess.Service(l.hosts[0].node).Parts().Runtime.Do(l.t.Context(), q, 10*time.Second)
 		if r.Code != contract.CodeOK && r.Code != contract.CodeNotFound {
 			l.t.Fatalf("%+v: %v", step, r.Code)
@@ -210,9 +210,9 @@ func (l *lab) holdKey(key string) {
 		return r.Guarded.Stamp
 	}
 	last := key + "-last"
-	do(core.OpGuardedWrite, key, core.GuardedStep{
-		Kind: core.HoldStep, Stamp: do(core.OpGuardedGet, key, core.GuardedStep{}), Writes: true,
-		Last: kvstore.NewKey(last), LastStamp: do(core.OpGuardedGet, last, core.GuardedStep{}),
+	do(clientop.OpGuardedWrite, key, clientop.GuardedStep{
+		Kind: clientop.HoldStep, Stamp: do(clientop.OpGuardedGet, key, clientop.GuardedStep{}), Writes: true,
+		Last: kvstore.NewKey(last), LastStamp: do(clientop.OpGuardedGet, last, clientop.GuardedStep{}),
 	})
 }
 

@@ -18,8 +18,8 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -439,7 +439,7 @@ func send(t *testing.T, n *dynamo.Node, o *audit.Op) (values [][]byte, c *dynamo
 // copies returns the replicas of a key at all nodes, without hints.
 func (l *lab) copies(key string) (out []audit.Replica) {
 	for _, h := range l.hosts {
-		q := &core.Request{Op: core.OpInspect, Key: kvstore.NewKey(key)}
+		q := &clientop.Request{Op: clientop.OpInspect, Key: kvstore.NewKey(key)}
 		r := testaccess.Service(h.node).Parts().Runtime.Do(l.t.Context(), q, 10*time.Second)
 		if r.Code != contract.CodeOK && r.Code != contract.CodeNotFound {
 			l.t.Fatalf("read the replica of %s at %s: %v", key, h.name, r.Code)

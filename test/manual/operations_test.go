@@ -4,16 +4,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/testkit/generated"
 )
 
 // TestDocumentedOperations checks the manual's table of operations against that of the code.
 func TestDocumentedOperations(t *testing.T) {
-	const explainedAbove = core.OptionQuorum | core.OptionWriteID | core.OptionDatabase
+	const explainedAbove = clientop.OptionQuorum | clientop.OptionWriteID | clientop.OptionDatabase
 	table := generated.NewTable("operation", "name", "right", "further options", "after `unknown`, or without an answer")
-	for base := range core.Op(core.Ops) {
-		for op := range core.Op(core.OpsWithVariants) {
+	for base := range clientop.Op(clientop.Ops) {
+		for op := range clientop.Op(clientop.OpsWithVariants) {
 			info := op.Info()
 			if op.Base() != base || info.Title == "" {
 				continue

@@ -4907,7 +4907,7 @@ func (x *Propose) GetPeeks() bool {
 // ProposedStep is what a transaction across guarded keys does with one of them.
 type ProposedStep struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Kind is a StepKind of package core. Only a hold and a commit come with a write.
+	// Kind is a StepKind of package clientop. Only a hold and a commit come with a write.
 	Kind uint32 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	// Id names one attempt of the transaction.
 	Id uint64 `protobuf:"fixed64,2,opt,name=id,proto3" json:"id,omitempty"`

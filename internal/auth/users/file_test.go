@@ -9,7 +9,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/osutil/textfile"
 )
@@ -22,7 +22,7 @@ func hashOf(t testing.TB, given string) string {
 }
 
 // has reports whether a right covers some keys in any database.
-func (r *Rights) has(right core.Right, keys string) bool { return r.databasesOf(right, keys) != 0 }
+func (r *Rights) has(right clientop.Right, keys string) bool { return r.databasesOf(right, keys) != 0 }
 
 func TestRightsForDatabases(t *testing.T) {
 	for _, test := range []struct{ given, written, ofCart string }{
@@ -33,7 +33,7 @@ func TestRightsForDatabases(t *testing.T) {
 		{"read=cart/@2", "read=cart/@2", ""},
 	} {
 		rights, err := ParseRights(strings.Fields(test.given))
-		if got := rights.databasesOf(core.RightRead, "cart/1"); err != nil || rights.String() != test.written || got.String() != test.ofCart {
+		if got := rights.databasesOf(clientop.RightRead, "cart/1"); err != nil || rights.String() != test.written || got.String() != test.ofCart {
 			t.Errorf("%+v: got %q, which covers the databases %q: %v", test, rights.String(), got, err)
 		}
 	}
@@ -62,7 +62,7 @@ func TestRights(t *testing.T) {
 		if got := rights.String(); got != test.want {
 			t.Errorf("%s is written as %s, want %s", test.given, got, test.want)
 		}
-		if !rights.has(core.RightRead, test.allows) || test.refuses != "" && rights.has(core.RightRead, test.refuses) || rights.has(core.RightWrite, test.allows) {
+		if !rights.has(clientop.RightRead, test.allows) || test.refuses != "" && rights.has(clientop.RightRead, test.refuses) || rights.has(clientop.RightWrite, test.allows) {
 			t.Errorf("%s is for other keys than it says", test.given)
 		}
 	}
@@ -136,9 +136,9 @@ func TestEdit(t *testing.T) {
 	}
 	err := Edit(link, func(f *File) error {
 		u := *f.Find("ann")
-		u.Rights = Rights{core.RightWrite: {{kvstore.AllDatabases, "a b"}}}
+		u.Rights = Rights{clientop.RightWrite: {{kvstore.AllDatabases, "a b"}}}
 		f.Set(&u)
-		f.Set(&User{Name: "eve", Rights: Rights{core.RightRead: {{kvstore.AllDatabases, ""}}}})
+		f.Set(&User{Name: "eve", Rights: Rights{clientop.RightRead: {{kvstore.AllDatabases, ""}}}})
 		if !f.Remove("bob") || f.Remove("nobody") {
 			t.Error("the wrong user was removed")
 		}

@@ -17,8 +17,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/osutil/textfile"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -269,11 +269,11 @@ func TestCutFile(t *testing.T) {
 			}
 			entries := g.table.Load().entries
 			for name, e := range entries {
-				if name != "ops" && (e.Rights.has(core.RightWrite, "car") || e.Rights.has(core.RightRead, "car")) {
+				if name != "ops" && (e.Rights.has(clientop.RightWrite, "car") || e.Rights.has(clientop.RightRead, "car")) {
 					t.Errorf("%s: after %q, %s has %s", c.name, c.copied[:n], name, e.Rights.String())
 				}
 			}
-			if entries["ops"] == nil || c.copied == enclosed && (entries["ann"] == nil || !entries["ann"].Rights.has(core.RightWrite, "cart/1")) {
+			if entries["ops"] == nil || c.copied == enclosed && (entries["ann"] == nil || !entries["ann"].Rights.has(clientop.RightWrite, "cart/1")) {
 				t.Errorf("%s: rights are lost after %q", c.name, c.copied[:n])
 			}
 		}

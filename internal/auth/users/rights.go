@@ -9,13 +9,13 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Rights has the grants of each right, sorted by their databases.
-type Rights [core.Rights][]grant
+type Rights [clientop.Rights][]grant
 
 // grant covers the keys with a prefix in some databases. The empty prefix stands for all keys.
 type grant struct {
@@ -24,7 +24,7 @@ type grant struct {
 }
 
 // databasesOf returns the databases in which a right covers a key, or all keys that begin with a prefix.
-func (r *Rights) databasesOf(right core.Right, keys string) (covered kvstore.Databases) {
+func (r *Rights) databasesOf(right clientop.Right, keys string) (covered kvstore.Databases) {
 	for _, g := range r[right] {
 		if strings.HasPrefix(keys, g.prefix) {
 			covered |= g.databases
@@ -55,11 +55,11 @@ func (r *Rights) add(text string) (err error) {
 	head, prefixList, hasPrefixes := strings.Cut(text, "=")
 	// The databases come before the "=", so releases up to 0.7 see an unknown right and refuse the file.
 	name, databaseList, hasDatabases := strings.Cut(head, "@")
-	right := core.RightRead
-	for right < core.Rights && right.String() != strings.ToLower(name) {
+	right := clientop.RightRead
+	for right < clientop.Rights && right.String() != strings.ToLower(name) {
 		right++
 	}
-	if right == core.Rights {
+	if right == clientop.Rights {
 		return fmt.Errorf("%s is not a right; write read, write or admin for all keys, or add prefixes or databases, as in read=cart/,user/ or write@2", shown)
 	}
 	databases := kvstore.AllDatabases
@@ -105,7 +105,7 @@ func (r *Rights) String() string {
 		for i, g := range grants {
 			prefixes = append(prefixes, g.prefix)
 			if i+1 == len(grants) || grants[i+1].databases != g.databases {
-				texts = append(texts, format(core.Right(right), g.databases, prefixes))
+				texts = append(texts, format(clientop.Right(right), g.databases, prefixes))
 				prefixes = nil
 			}
 		}
@@ -113,7 +113,7 @@ func (r *Rights) String() string {
 	return strings.Join(texts, " ")
 }
 
-func format(right core.Right, databases kvstore.Databases, prefixes []string) string {
+func format(right clientop.Right, databases kvstore.Databases, prefixes []string) string {
 	head := right.String()
 	if databases != kvstore.AllDatabases {
 		head += "@" + databases.String()

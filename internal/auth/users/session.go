@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
@@ -176,7 +176,7 @@ func parseAuthorization(text string) (credentials.Credentials, error) {
 }
 
 // lacks returns the error of a request that needs another right.
-func (u *User) lacks(right core.Right, needed kvstore.Databases, keys string) error {
+func (u *User) lacks(right clientop.Right, needed kvstore.Databases, keys string) error {
 	what, has := "for all keys", u.Rights.String()
 	if keys != "" {
 		what = "for " + shorten(escape(keys))

@@ -3,8 +3,8 @@ package admission
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // wayShare is the part of a timeout that is kept for the way between the client and the shard, which the shard cannot measure.
@@ -19,11 +19,11 @@ type Backlog struct {
 	Free int // further requests that may wait
 
 	waiting     int
-	connections int                      // with waiting requests
-	busiest     map[core.Connection]bool // those with the most waiting requests; nil if none has many
-	lasted      time.Duration            // for how long requests have waited without a break
-	peak        int                      // the most requests that have lately ended in an interval
-	slowest     time.Duration            // the longest time that a request has lately taken after it began
+	connections int                          // with waiting requests
+	busiest     map[clientop.Connection]bool // those with the most waiting requests; nil if none has many
+	lasted      time.Duration                // for how long requests have waited without a break
+	peak        int                          // the most requests that have lately ended in an interval
+	slowest     time.Duration                // the longest time that a request has lately taken after it began
 }
 
 // patience returns for how long a request with this timeout may wait. It must have twice the time left that the slowest recent
@@ -43,12 +43,12 @@ func (b Backlog) IsLong() bool { return b.waiting >= MinRunning && b.lasted >= i
 
 // Accepts reports whether a new request with this timeout may begin or wait. ahead is the number of other new requests
 // that come first.
-func (b Backlog) Accepts(from core.Connection, ahead int, timeout time.Duration) bool {
+func (b Backlog) Accepts(from clientop.Connection, ahead int, timeout time.Duration) bool {
 	return ahead < b.freeFor(from) && b.wait(from, ahead, timeout) <= b.patience(timeout)
 }
 
 // freeFor returns how many further requests of a connection may wait.
-func (b Backlog) freeFor(c core.Connection) int {
+func (b Backlog) freeFor(c clientop.Connection) int {
 	if b.busiest[c] {
 		return b.Free - reservedPlaces
 	}
@@ -58,7 +58,7 @@ func (b Backlog) freeFor(c core.Connection) int {
 // wait returns for how long a new request must wait at least. The estimate is optimistic, because a request that is refused later
 // costs little, and one that is refused needlessly is an error. It is 0 until the backlog has lasted for a quarter of the
 // timeout, because the rate of a shard that was idle says nothing about its capacity.
-func (b Backlog) wait(from core.Connection, ahead int, timeout time.Duration) time.Duration {
+func (b Backlog) wait(from clientop.Connection, ahead int, timeout time.Duration) time.Duration {
 	if !b.IsLong() || b.lasted < timeout/4 {
 		return 0
 	}

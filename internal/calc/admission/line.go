@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -32,7 +33,7 @@ const (
 
 // line has the requests of one connection in one shard.
 type line[R Request] struct {
-	of      core.Connection
+	of      clientop.Connection
 	waiting []R // oldest first
 	running int
 	shards  int // in which the connection had running requests at the latest look; at least share.BaseShards

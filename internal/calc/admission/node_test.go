@@ -5,16 +5,17 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // node has the limiters of all shards of a node.
-type node []*RequestLimiter[*core.Request]
+type node []*RequestLimiter[*clientop.Request]
 
 func newNode(shards int, windows bool) node {
 	n, totals := make(node, shards), share.NewTotals(shards, share.NewSerialCounter)
 	for i := range n {
-		n[i] = NewRequestLimiter[*core.Request](MinRunning, 10_000, totals.Ordinary)
+		n[i] = NewRequestLimiter[*clientop.Request](MinRunning, 10_000, totals.Ordinary)
 		n[i].UseWindows(windows)
 	}
 	return n
@@ -96,7 +97,7 @@ func TestConnectionWithOneRequestInManyShardsIsBusy(t *testing.T) {
 // The shards share one CPU, so a quiet request waits for all running requests of a pipeline.
 func TestWindowsOfManyShardsStaySmall(t *testing.T) {
 	type running struct {
-		in    *RequestLimiter[*core.Request]
+		in    *RequestLimiter[*clientop.Request]
 		began time.Duration
 	}
 	const cpu, steps = ms / 2, 10_000
@@ -107,7 +108,7 @@ func TestWindowsOfManyShardsStaySmall(t *testing.T) {
 			now := time.Duration(step) * cpu
 			for _, l := range n {
 				for l.Waiting() < 2 {
-					l.Add(now, &core.Request{Op: core.OpPut, Connection: busy, Arrived: now, Deadline: now + time.Minute})
+					l.Add(now, &clientop.Request{Op: clientop.OpPut, Connection: busy, Arrived: now, Deadline: now + time.Minute})
 				}
 				if _, _, ok := l.Next(now); ok {
 					l.Began(now, busy)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -39,12 +40,12 @@ const (
 	fadeShare = 16
 )
 
-// Request is a client's request. *core.Request implements it.
+// Request is a client's request. *clientop.Request implements it.
 type Request interface {
 	// Times returns when the request has arrived, until when it may begin, and its deadline.
 	Times() (arrived, beginBy, deadline time.Duration)
 	// From returns the connection that has sent the request.
-	From() core.Connection
+	From() clientop.Connection
 }
 
 // RequestLimiter decides which client requests a shard runs, so that it answers them in time.
@@ -68,9 +69,9 @@ type RequestLimiter[R Request] struct {
 	running                int
 
 	turns        turns[R]
-	waitingSince time.Duration            // since then, some request has always waited for the limit
-	sweepAt      time.Duration            // no waiting request must be refused before this time
-	busiest      map[core.Connection]bool // at the end of the latest interval; immutable
+	waitingSince time.Duration                // since then, some request has always waited for the limit
+	sweepAt      time.Duration                // no waiting request must be refused before this time
+	busiest      map[clientop.Connection]bool // at the end of the latest interval; immutable
 
 	measuredAt  time.Duration // the end of the latest interval
 	ended       int           // requests since measuredAt
@@ -86,7 +87,7 @@ type RequestLimiter[R Request] struct {
 func NewRequestLimiter[R Request](minRunning, maxRunning int, node share.Requests) *RequestLimiter[R] {
 	return &RequestLimiter[R]{
 		minRunning: minRunning, maxRunning: maxRunning, limit: min(IdleRunning, maxRunning),
-		turns: turns[R]{lines: map[core.Connection]*line[R]{}, widensAt: core.Never, node: node},
+		turns: turns[R]{lines: map[clientop.Connection]*line[R]{}, widensAt: core.Never, node: node},
 	}
 }
 
@@ -117,7 +118,7 @@ func (l *RequestLimiter[R]) isFull() bool {
 func (l *RequestLimiter[R]) UseWindows(yes bool) { l.turns.useWindows = yes }
 
 // MayBegin reports whether a new request of a connection may begin without waiting.
-func (l *RequestLimiter[R]) MayBegin(now time.Duration, from core.Connection) bool {
+func (l *RequestLimiter[R]) MayBegin(now time.Duration, from clientop.Connection) bool {
 	l.measure(now)
 	return !l.isFull() && l.turns.isFirst(from)
 }
@@ -203,7 +204,7 @@ func (l *RequestLimiter[R]) AllWaiting() (all []R) {
 }
 
 // Began records a request of a connection that has begun. It returns whether the connection is quiet or busy.
-func (l *RequestLimiter[R]) Began(now time.Duration, from core.Connection) core.Traffic {
+func (l *RequestLimiter[R]) Began(now time.Duration, from clientop.Connection) core.Traffic {
 	l.running++
 	l.turns.node.AddRunning(1)
 	return l.turns.began(now, from)
@@ -214,7 +215,7 @@ func (l *RequestLimiter[R]) Running() int { return l.running }
 
 // Finished records a request that has ended: the time since it began, and the time that it should have taken at most.
 // With a target of 0 the request shows that requests end, but not that they are fast. It returns the same as Began.
-func (l *RequestLimiter[R]) Finished(now time.Duration, from core.Connection, took, target time.Duration) core.Traffic {
+func (l *RequestLimiter[R]) Finished(now time.Duration, from clientop.Connection, took, target time.Duration) core.Traffic {
 	l.running--
 	l.turns.node.AddRunning(-1)
 	l.ended++

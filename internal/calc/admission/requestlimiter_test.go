@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -13,12 +14,12 @@ const target = 100 * time.Millisecond
 
 // shard has a limiter and a clock.
 type shard struct {
-	*RequestLimiter[*core.Request]
+	*RequestLimiter[*clientop.Request]
 	now time.Duration
 }
 
 func newShard(limit int) *shard {
-	s := &shard{RequestLimiter: NewRequestLimiter[*core.Request](MinRunning, 10_000, share.Requests{}), now: time.Second}
+	s := &shard{RequestLimiter: NewRequestLimiter[*clientop.Request](MinRunning, 10_000, share.Requests{}), now: time.Second}
 	s.measure(s.now)
 	s.limit = limit
 	return s
@@ -38,8 +39,8 @@ func (s *shard) nextInterval(fast, slow, running int) {
 }
 
 // put returns a write that arrives now.
-func (s *shard) put(timeout time.Duration) *core.Request {
-	return &core.Request{Op: core.OpPut, Arrived: s.now, Deadline: s.now + timeout}
+func (s *shard) put(timeout time.Duration) *clientop.Request {
+	return &clientop.Request{Op: clientop.OpPut, Arrived: s.now, Deadline: s.now + timeout}
 }
 
 // fill lets n writes wait for a minute.
@@ -156,10 +157,10 @@ func TestRefuseLate(t *testing.T) {
 	long, short := s.put(2*time.Second), s.put(time.Second)
 	s.Add(s.now, long)
 	s.Add(s.now, short)
-	for _, want := range []*core.Request{short, long} {
-		var refused []*core.Request
+	for _, want := range []*clientop.Request{short, long} {
+		var refused []*clientop.Request
 		due := s.Due()
-		s.RefuseLate(due, func(q *core.Request, _ contract.Code) { refused = append(refused, q) })
+		s.RefuseLate(due, func(q *clientop.Request, _ contract.Code) { refused = append(refused, q) })
 		if len(refused) != 1 || refused[0] != want || due >= want.Deadline {
 			t.Fatalf("%d requests are refused at %v; want the one that is due at %v", len(refused), due, want.Deadline)
 		}

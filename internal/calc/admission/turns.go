@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // turns has the requests of a shard by connection, and chooses the waiting one that begins next. Each connection begins one
 // request in its turn, unless its window is full.
 type turns[R Request] struct {
-	lines   map[core.Connection]*line[R]
+	lines   map[clientop.Connection]*line[R]
 	order   []*line[R] // the lines with waiting requests; it is the first one's turn
 	waiting int        // requests in all lines
 	node    share.Requests
@@ -23,7 +24,7 @@ type turns[R Request] struct {
 }
 
 // lineOf returns the line of a connection. It creates a missing one.
-func (t *turns[R]) lineOf(c core.Connection) *line[R] {
+func (t *turns[R]) lineOf(c clientop.Connection) *line[R] {
 	n := t.lines[c]
 	if n == nil {
 		n = &line[R]{of: c, window: minWindow, shards: share.BaseShards}
@@ -36,7 +37,7 @@ func (t *turns[R]) lineOf(c core.Connection) *line[R] {
 func (t *turns[R]) isOpen(n *line[R]) bool { return !t.useWindows || !n.isFull() }
 
 // isFirst reports whether it would be the turn of a new request.
-func (t *turns[R]) isFirst(c core.Connection) bool {
+func (t *turns[R]) isFirst(c clientop.Connection) bool {
 	if slices.ContainsFunc(t.order, t.isOpen) {
 		return false
 	}
@@ -93,7 +94,7 @@ func (t *turns[R]) take(place int) R {
 }
 
 // began records a request that has begun, and returns its kind of traffic.
-func (t *turns[R]) began(now time.Duration, c core.Connection) core.Traffic {
+func (t *turns[R]) began(now time.Duration, c clientop.Connection) core.Traffic {
 	n, entered := t.lineOf(c), 0
 	if n.running == 0 {
 		entered = 1
@@ -103,7 +104,7 @@ func (t *turns[R]) began(now time.Duration, c core.Connection) core.Traffic {
 }
 
 // finished records a request that has ended, and returns its kind of traffic.
-func (t *turns[R]) finished(now time.Duration, c core.Connection, took time.Duration) core.Traffic {
+func (t *turns[R]) finished(now time.Duration, c clientop.Connection, took time.Duration) core.Traffic {
 	n := t.lineOf(c)
 	if t.useWindows && n.fillsWindow() { // otherwise the time says nothing about this window
 		n.adapt(took)
@@ -128,7 +129,7 @@ func (t *turns[R]) removeIf(remove func(R) bool) {
 }
 
 // busiest returns the busy connections that have at least half as many waiting requests as any other, or nil.
-func (t *turns[R]) busiest() map[core.Connection]bool {
+func (t *turns[R]) busiest() map[clientop.Connection]bool {
 	longest := 0
 	for _, n := range t.order {
 		longest = max(longest, len(n.waiting))
@@ -136,7 +137,7 @@ func (t *turns[R]) busiest() map[core.Connection]bool {
 	if longest <= minWindow {
 		return nil
 	}
-	found := map[core.Connection]bool{}
+	found := map[clientop.Connection]bool{}
 	for _, n := range t.order {
 		if 2*len(n.waiting) >= longest {
 			found[n.of] = true
@@ -151,7 +152,7 @@ func (t *turns[R]) forgetIdle(now time.Duration) {
 		return
 	}
 	t.forgetAt = now + remembered
-	maps.DeleteFunc(t.lines, func(_ core.Connection, n *line[R]) bool {
+	maps.DeleteFunc(t.lines, func(_ clientop.Connection, n *line[R]) bool {
 		return n.running == 0 && len(n.waiting) == 0 && now-n.movedAt >= remembered
 	})
 }

@@ -4,13 +4,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
-const busy, quiet core.Connection = 1, 2
+const busy, quiet clientop.Connection = 1, 2
 
-func (s *shard) putFrom(c core.Connection, timeout time.Duration) *core.Request {
+func (s *shard) putFrom(c clientop.Connection, timeout time.Duration) *clientop.Request {
 	q := s.put(timeout)
 	q.Connection = c
 	return q
@@ -28,11 +29,11 @@ type cluster struct {
 }
 
 type execution struct {
-	*core.Request
+	*clientop.Request
 	began, ends time.Duration
 }
 
-func (c *cluster) submit(from core.Connection) {
+func (c *cluster) submit(from clientop.Connection) {
 	q := c.putFrom(from, 2*time.Second)
 	if c.MayBegin(c.now, from) {
 		c.begin(q, contract.CodeOK)
@@ -41,7 +42,7 @@ func (c *cluster) submit(from core.Connection) {
 	}
 }
 
-func (c *cluster) begin(q *core.Request, code contract.Code) {
+func (c *cluster) begin(q *clientop.Request, code contract.Code) {
 	if code != contract.CodeOK {
 		c.refused++
 		return
@@ -96,8 +97,8 @@ func TestQuietConnectionIsServedBesideAPipeline(t *testing.T) {
 
 func TestConnectionsTakeTurns(t *testing.T) {
 	s := newShard(IdleRunning)
-	var sent []*core.Request
-	for _, from := range []core.Connection{1, 1, 1, 2, 3, 3} {
+	var sent []*clientop.Request
+	for _, from := range []clientop.Connection{1, 1, 1, 2, 3, 3} {
 		sent = append(sent, s.putFrom(from, time.Second))
 		s.Add(s.now, sent[len(sent)-1])
 	}
@@ -134,7 +135,7 @@ func TestBusiestConnectionIsRefusedFirst(t *testing.T) {
 		for range 10 {
 			s.nextInterval(100, 0, MinRunning)
 		}
-		for from, want := range map[core.Connection]contract.Code{busy: contract.CodeOverloaded, quiet: contract.CodeOK} {
+		for from, want := range map[clientop.Connection]contract.Code{busy: contract.CodeOverloaded, quiet: contract.CodeOK} {
 			accepts := s.Backlog(s.now).Accepts(from, 0, timeout)
 			if got := s.Add(s.now, s.putFrom(from, timeout)); got != want || accepts != (want == contract.CodeOK) {
 				t.Errorf("%d wait: connection %d gets %v, and the backlog accepts it: %t; want %v", waiting, from, got, accepts, want)

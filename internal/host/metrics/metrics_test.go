@@ -18,6 +18,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/metrics"
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -48,7 +49,7 @@ func TestFailuresOfAllOperations(t *testing.T) {
 		r.Counters.Requests[op][contract.CodeTimeout] = 37
 	}
 	body := wantLines(t, &r, `dynamo_requests_total{op="range",status="timeout"} 37`)
-	for op := range core.Op(core.OpsWithVariants) {
+	for op := range clientop.Op(clientop.OpsWithVariants) {
 		series := `_total{op="` + op.String() + `",status="timeout"} 37`
 		if title := op.Info().Title; title != "" && !strings.Contains(body, series) {
 			t.Errorf("no series counts the failures of %q", title)
@@ -161,7 +162,7 @@ func TestCounters(t *testing.T) {
 		Process:   metrics.Process{Started: time.Unix(70, 500_000_000), Peak: 67},
 	}
 	c := &r.Counters
-	c.Requests[core.OpPut][contract.CodeQuorum] = 30
+	c.Requests[clientop.OpPut][contract.CodeQuorum] = 30
 	c.Quorums[core.QuorumWrite][core.QuorumLost] = 31
 	c.Fallbacks[core.QuorumRead] = 32
 	c.Reduced[core.QuorumRead], c.Reduced[core.QuorumWrite] = 71, 72
@@ -297,7 +298,7 @@ func TestHistogram(t *testing.T) {
 		h.Observe(d)
 	}
 	var r metrics.Reading
-	r.Counters.Durations[core.OpGet] = h
+	r.Counters.Durations[clientop.OpGet] = h
 	wantLines(t, &r,
 		`dynamo_request_duration_seconds_bucket{op="get",le="0.001"} 2`,
 		`dynamo_request_duration_seconds_bucket{op="get",le="1"} 4`,

@@ -1,12 +1,13 @@
 package metrics
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 func requestFamilies(r *Reading) []family {
-	ops := core.AsRequest.Ops()
+	ops := clientop.AsRequest.Ops()
 	return []family{
 		durations("request_duration_seconds", "Time from the arrival of a client's request to its answer. The op update changes a counter, set or map, and guarded_write puts or deletes a guarded key. One page of rows can count as several requests with the op range, if deleted rows had to be skipped.",
 			[]string{"op"}, func(emit emitHistogram) {
@@ -17,7 +18,7 @@ func requestFamilies(r *Reading) []family {
 		counters("requests_total", "Client requests that this node has answered, except malformed ones. The status is ok, or the code of the error.",
 			[]string{"op", "status"}, statusesOf(r, ops)),
 		counters("request_steps_total", "Steps of long requests that this node has answered: reads for watches, key listings and backups, and writes for restores. The status is as for dynamo_requests_total.",
-			[]string{"op", "status"}, statusesOf(r, core.AsStep.Ops())),
+			[]string{"op", "status"}, statusesOf(r, clientop.AsStep.Ops())),
 		counters("quorum_total", "Quorums that this node coordinated. The type repair is the second quorum of a blocking read. A quorum is lost if too many replicas fail, and expired if the deadline comes first.",
 			[]string{"type", "result"}, func(emit emitValue) {
 				for _, kind := range []core.QuorumKind{core.QuorumRead, core.QuorumWrite, core.QuorumRepair} {
@@ -46,7 +47,7 @@ func requestFamilies(r *Reading) []family {
 }
 
 // statusesOf returns the series that count the answers to some operations.
-func statusesOf(r *Reading, ops []core.Op) func(emitValue) {
+func statusesOf(r *Reading, ops []clientop.Op) func(emitValue) {
 	return func(emit emitValue) {
 		for _, op := range ops {
 			for code := contract.CodeOK; code < contract.Codes; code++ {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -26,11 +27,11 @@ func foreground(t *testing.T, all []*member, length time.Duration) []time.Durati
 			defer func() { done <- struct{}{} }()
 			for i := c; time.Now().Before(end); i += callers {
 				began := time.Now()
-				r := all[c%2].Do(t.Context(), &core.Request{
-					Op: core.OpPut, Key: kvstore.NewKey(fmt.Appendf(nil, "foreground-%d", i%997)), Value: []byte("v"),
-					Options: core.Options{Overwrite: true, W: 3},
+				r := all[c%2].Do(t.Context(), &clientop.Request{
+					Op: clientop.OpPut, Key: kvstore.NewKey(fmt.Appendf(nil, "foreground-%d", i%997)), Value: []byte("v"),
+					Options: clientop.Options{Overwrite: true, W: 3},
 				}, 2*time.Second)
-				if r.Outcome != core.Written {
+				if r.Outcome != clientop.Written {
 					t.Errorf("put: %v", r.Code)
 				}
 				took[c] = append(took[c], time.Since(began))

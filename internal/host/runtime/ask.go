@@ -6,11 +6,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -120,19 +120,19 @@ func (r *Runtime) askOnce(ctx context.Context, from id.Node, key kvstore.Key, m 
 // Sum returns the checksum of this node's data at the positions first to last. If most is above
 // 0, it also lists about that many keys, ordered by position, and stops there. RangeSum.More
 // then reports that there are more keys.
-func (r *Runtime) Sum(ctx context.Context, first, last ring.Position, most int, timeout time.Duration) (core.RangeSum, contract.Code) {
+func (r *Runtime) Sum(ctx context.Context, first, last ring.Position, most int, timeout time.Duration) (clientop.RangeSum, contract.Code) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	l := r.view.Load().ReadLayout()
 	if l == nil {
-		return core.RangeSum{}, contract.CodeNotReady
+		return clientop.RangeSum{}, contract.CodeNotReady
 	}
-	var sum core.RangeSum
+	var sum clientop.RangeSum
 	for p := l.At(first); ; p++ {
 		from, to := l.Range(p)
-		part := core.Range{First: max(first, from), Last: min(last, to), Keys: most > 0}
+		part := clientop.Range{First: max(first, from), Last: min(last, to), Keys: most > 0}
 		if code := r.sumPartition(ctx, part, most, &sum); code != contract.CodeOK {
-			return core.RangeSum{}, code
+			return clientop.RangeSum{}, code
 		}
 		if !sum.More && part.Last == last {
 			return sum, contract.CodeOK
@@ -147,14 +147,14 @@ func (r *Runtime) Sum(ctx context.Context, first, last ring.Position, most int, 
 }
 
 // sumPartition adds the data of a range within one partition to sum.
-func (r *Runtime) sumPartition(ctx context.Context, part core.Range, most int, sum *core.RangeSum) contract.Code {
+func (r *Runtime) sumPartition(ctx context.Context, part clientop.Range, most int, sum *clientop.RangeSum) contract.Code {
 	for {
 		ask := part // each request needs its own copy
-		reply := r.do(ctx, &core.Request{Op: core.OpSum, Range: &ask}, id.MaxMessageAge)
+		reply := r.do(ctx, &clientop.Request{Op: clientop.OpSum, Range: &ask}, id.MaxMessageAge)
 		if reply.Result.Code != contract.CodeOK {
 			return reply.Result.Code
 		}
-		sum.Sum = core.TreeHash(merkle.Hash(sum.Sum).Plus(merkle.Hash(reply.Sum.Sum)))
+		sum.Sum = sum.Sum.Plus(reply.Sum.Sum)
 		sum.Keys = append(sum.Keys, reply.Sum.Keys...)
 		if part.After = reply.Sum.After; !reply.Sum.More {
 			return contract.CodeOK

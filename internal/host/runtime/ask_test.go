@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -46,7 +48,7 @@ func TestAskIsAnsweredByThisNodeAlone(t *testing.T) {
 		if m, _ := c.ask("k", &core.Apply{Key: kvstore.NewKey("k"), Set: setOf("other bytes")}); m.(*core.Refused).Why != core.RefusedInvalid {
 			t.Errorf("equal dots with different bytes are answered with %#v", m)
 		}
-		if r := c.nodes[1].Do(t.Context(), &core.Request{Op: core.OpInspect, Key: kvstore.NewKey("k")}, time.Second); r.Code != contract.CodeNotFound {
+		if r := c.nodes[1].Do(t.Context(), &clientop.Request{Op: clientop.OpInspect, Key: kvstore.NewKey("k")}, time.Second); r.Code != contract.CodeNotFound {
 			t.Errorf("another node has stored it: %+v", r)
 		}
 	})
@@ -103,7 +105,7 @@ func TestAskWaitsUntilItIsDurable(t *testing.T) {
 		if m, code := c.ask("k", &core.Apply{Key: kvstore.NewKey("k"), Set: setOf("v")}); code != contract.CodeOK {
 			t.Errorf("a repeated apply: %#v, %v", m, code)
 		}
-		if sum, code := c.nodes[0].Sum(t.Context(), 0, ^ring.Position(0), 0, time.Second); code != contract.CodeOK || sum.Sum == (core.TreeHash{}) {
+		if sum, code := c.nodes[0].Sum(t.Context(), 0, ^ring.Position(0), 0, time.Second); code != contract.CodeOK || sum.Sum == (merkle.Hash{}) {
 			t.Errorf("the sum is %+v, %v", sum, code)
 		}
 	})
@@ -158,7 +160,7 @@ func TestPeersDoNotAnswerAsks(t *testing.T) {
 		}
 		c.nodes[0].Process()
 		synctest.Wait()
-		if r := c.nodes[0].Do(t.Context(), &core.Request{Op: core.OpInspect, Key: kvstore.NewKey("k")}, time.Second); r.Code != contract.CodeNotFound {
+		if r := c.nodes[0].Do(t.Context(), &clientop.Request{Op: clientop.OpInspect, Key: kvstore.NewKey("k")}, time.Second); r.Code != contract.CodeNotFound {
 			t.Errorf("a peer's message with the ID of an Ask is executed: %+v", r)
 		}
 	})

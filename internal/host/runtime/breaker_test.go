@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -62,7 +63,7 @@ func (c *cluster) load(t *testing.T, d time.Duration, puts bool) (slowest time.D
 		key := fmt.Sprint("key-", i%50)
 		began := time.Now()
 		if puts {
-			if r := c.put(0, key, "v"); r.Outcome != core.Written {
+			if r := c.put(0, key, "v"); r.Outcome != clientop.Written {
 				t.Fatalf("put %s: %+v", key, r)
 			}
 		}

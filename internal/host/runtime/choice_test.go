@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -118,7 +119,7 @@ func (c *strategy) gets(t *testing.T, what string, through int, extra func(to st
 	c.inCluster(t, extra, func(cl *cluster) {
 		const keys = 200
 		for i := range keys {
-			if r := cl.put(0, fmt.Sprint(i), "v"); r.Outcome != core.Written {
+			if r := cl.put(0, fmt.Sprint(i), "v"); r.Outcome != clientop.Written {
 				t.Fatalf("put: %+v", r)
 			}
 		}
@@ -167,8 +168,8 @@ func TestFiguresOfSlowNode(t *testing.T) {
 		}
 		c.inCluster(t, late, func(cl *cluster) {
 			put := func(i int) {
-				r := cl.nodes[0].Do(cl.t.Context(), &core.Request{Op: core.OpPut, Key: kvstore.NewKey(cl.foreign(i)), Value: []byte("v")}, 2*time.Second)
-				if r.Outcome != core.Written {
+				r := cl.nodes[0].Do(cl.t.Context(), &clientop.Request{Op: clientop.OpPut, Key: kvstore.NewKey(cl.foreign(i)), Value: []byte("v")}, 2*time.Second)
+				if r.Outcome != clientop.Written {
 					t.Errorf("put: %+v", r)
 				}
 			}

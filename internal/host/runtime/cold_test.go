@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -127,7 +127,7 @@ func newColdCluster(t *testing.T, guarded bool, hintBytes uint64) *coldCluster {
 	return c
 }
 
-func (c *coldCluster) do(q *core.Request) {
+func (c *coldCluster) do(q *clientop.Request) {
 	c.t.Helper()
 	r := c.members[0].Do(c.t.Context(), q, 30*time.Second)
 	if r.Code != contract.CodeOK {
@@ -145,10 +145,10 @@ func (c *coldCluster) write(ttl time.Duration) {
 		expires = time.Now().Add(ttl).UnixNano()
 	}
 	for i := range coldKeys {
-		q := &core.Request{Op: core.OpPut, Value: value, Options: core.Options{Overwrite: true, Expires: expires}}
+		q := &clientop.Request{Op: clientop.OpPut, Value: value, Options: clientop.Options{Overwrite: true, Expires: expires}}
 		if c.guarded {
-			write := core.GuardedWrite{Value: core.GuardedValue{Type: types.Value, Data: value, Expires: expires, TTL: ttl}}
-			q = &core.Request{Op: core.OpGuardedWrite, Guarded: &core.Guarded{Database: 1, Write: write}}
+			write := clientop.GuardedWrite{Value: clientop.GuardedValue{Type: types.Value, Data: value, Expires: expires, TTL: ttl}}
+			q = &clientop.Request{Op: clientop.OpGuardedWrite, Guarded: &clientop.Guarded{Database: 1, Write: write}}
 		}
 		q.Key = kvstore.NewKey(fmt.Sprint(i))
 		c.do(q)
@@ -156,9 +156,9 @@ func (c *coldCluster) write(ttl time.Duration) {
 }
 
 func (c *coldCluster) get(i int) {
-	q := &core.Request{Op: core.OpGet, Key: kvstore.NewKey(fmt.Sprint(i))}
+	q := &clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey(fmt.Sprint(i))}
 	if c.guarded {
-		q.Op, q.Guarded = core.OpGuardedGet, &core.Guarded{Database: 1}
+		q.Op, q.Guarded = clientop.OpGuardedGet, &clientop.Guarded{Database: 1}
 	}
 	c.do(q)
 }
@@ -175,10 +175,10 @@ func (c *coldCluster) getAll() {
 // list reads all values, as a backup does.
 func (c *coldCluster) list() {
 	for p := range ring.Partition(coldPartitions) {
-		q := &core.Request{Op: core.OpList, Range: new(core.Range), List: &core.ListOptions{Data: true}}
+		q := &clientop.Request{Op: clientop.OpList, Range: new(clientop.Range), List: &clientop.ListOptions{Data: true}}
 		q.Range.First, q.Range.Last = c.members[0].Status().Layouts.Reading().Range(p)
 		if c.guarded {
-			q.Op, q.Guarded = core.OpGuardedList, &core.Guarded{Database: 1}
+			q.Op, q.Guarded = clientop.OpGuardedList, &clientop.Guarded{Database: 1}
 		}
 		c.do(q)
 	}
@@ -186,15 +186,15 @@ func (c *coldCluster) list() {
 
 // restore writes slices of new keys between the others, as an import does.
 func (c *coldCluster) restore() {
-	var all [coldPartitions][]core.RestoredKey
+	var all [coldPartitions][]clientop.RestoredKey
 	for i := range coldKeys {
 		key := kvstore.NewKey(fmt.Sprint("new", i))
 		p := c.members[0].Status().Layouts.Reading().At(key.Position())
-		all[p] = append(all[p], core.RestoredKey{Key: key, Writes: []version.Write{{ID: version.WriteID{1}, Data: []byte("v")}}})
+		all[p] = append(all[p], clientop.RestoredKey{Key: key, Writes: []version.Write{{ID: version.WriteID{1}, Data: []byte("v")}}})
 	}
 	for _, slice := range all {
-		slices.SortFunc(slice, func(a, b core.RestoredKey) int { return a.Key.Compare(b.Key) })
-		c.do(&core.Request{Op: core.OpRestoreSlice, Key: slice[0].Key, Slice: slice})
+		slices.SortFunc(slice, func(a, b clientop.RestoredKey) int { return a.Key.Compare(b.Key) })
+		c.do(&clientop.Request{Op: clientop.OpRestoreSlice, Key: slice[0].Key, Slice: slice})
 	}
 }
 

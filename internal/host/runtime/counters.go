@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -16,12 +17,12 @@ const countWait = 500 * time.Millisecond
 
 // refused counts the requests that were refused before they reached a loop.
 type refused struct {
-	requests [core.Ops][contract.Codes]atomic.Uint64
+	requests [clientop.Ops][contract.Codes]atomic.Uint64
 	peers    atomic.Uint64 // requests of peers
 	expired  atomic.Uint64 // client requests that had timed out or were abandoned before they started
 }
 
-func (r *refused) count(op core.Op, code contract.Code) { r.requests[op][code].Add(1) }
+func (r *refused) count(op clientop.Op, code contract.Code) { r.requests[op][code].Add(1) }
 
 // add adds the counts to those of the loops.
 func (r *refused) add(to *core.Counters) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
@@ -63,7 +64,7 @@ func TestCountersDoNotWaitForADisk(t *testing.T) {
 		n.Counters() // does not queue a second request for the blocked loop
 		close(h.release)
 		synctest.Wait()
-		if got := n.Counters().Requests[core.OpPut][contract.CodeOK]; got != 1 {
+		if got := n.Counters().Requests[clientop.OpPut][contract.CodeOK]; got != 1 {
 			t.Errorf("%d puts are counted at the end; want 1", got)
 		}
 	})
@@ -91,13 +92,13 @@ func TestRefusedRequestsAreCounted(t *testing.T) {
 				t.Errorf("a put above the limit: %v", got.Code)
 			}
 		}
-		if n.Refuses(0, core.OpPut, kvstore.NewKey("k"), time.Second) != contract.CodeOverloaded {
+		if n.Refuses(0, clientop.OpPut, kvstore.NewKey("k"), time.Second) != contract.CodeOverloaded {
 			t.Error("a put above the limit would be accepted")
 		}
 		got := n.Counters()
-		if got.Limits[core.LimitClients] != more || got.Requests[core.OpPut][contract.CodeOverloaded] != more {
+		if got.Limits[core.LimitClients] != more || got.Requests[clientop.OpPut][contract.CodeOverloaded] != more {
 			t.Errorf("the limit was hit %d times, %d puts were overloaded; want %d",
-				got.Limits[core.LimitClients], got.Requests[core.OpPut][contract.CodeOverloaded], more)
+				got.Limits[core.LimitClients], got.Requests[clientop.OpPut][contract.CodeOverloaded], more)
 		}
 		st := n.Status()
 		at := st.Layouts.Live[0].Partition([]byte("k"))
@@ -136,7 +137,7 @@ func TestDurations(t *testing.T) {
 		close(h.release)
 		synctest.Wait()
 		counters := n.Counters()
-		gets := &counters.Durations[core.OpGet]
+		gets := &counters.Durations[clientop.OpGet]
 		if gets.Count() != 2 || gets.UpTo(1) != 0 || gets.UpTo(2) != 2 || gets.Sum() != 3*time.Second {
 			t.Errorf("%d gets took %v together; %d up to a second", gets.Count(), gets.Sum(), gets.UpTo(1))
 		}
@@ -146,7 +147,7 @@ func TestDurations(t *testing.T) {
 		without := h.alone(t, nil)
 		without.get(0, "k")
 		counters = without.nodes[0].Counters()
-		for _, d := range []*histogram.Histogram{&counters.Durations[core.OpGet], &counters.Drains, &counters.Gossip.Durations} {
+		for _, d := range []*histogram.Histogram{&counters.Durations[clientop.OpGet], &counters.Drains, &counters.Gossip.Durations} {
 			if d.Count() != 0 {
 				t.Errorf("without buckets there are %d durations", d.Count())
 			}

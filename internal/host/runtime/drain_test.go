@@ -8,8 +8,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -25,7 +25,7 @@ func TestDrain(t *testing.T) {
 		}
 		c := tunedCluster(t, 1, wrap, func(o *node.Options) { o.N, o.Coordinator.R, o.Coordinator.W = 1, 1, 1 })
 		n := c.nodes[0]
-		put := &core.Request{Op: core.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true}}
+		put := &clientop.Request{Op: clientop.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Options: clientop.Options{Overwrite: true}}
 		slow.hold()
 		result := make(resultChannel, 1)
 		n.Enqueue(put, time.Minute, result)
@@ -38,7 +38,7 @@ func TestDrain(t *testing.T) {
 		if took := time.Since(began); took != time.Second {
 			t.Errorf("Drain returns after %v while a request is running; want 1s", took)
 		}
-		if r := c.get(0, "other"); r.Code != contract.CodeStopped || r.Outcome != core.NotWritten {
+		if r := c.get(0, "other"); r.Code != contract.CodeStopped || r.Outcome != clientop.NotWritten {
 			t.Errorf("a request after Drain ends with %v, %v", r.Code, r.Outcome)
 		}
 		drained := make(chan struct{})
@@ -54,7 +54,7 @@ func TestDrain(t *testing.T) {
 		}
 		slow.release()
 		<-drained
-		if r := <-result; r.Outcome != core.Written {
+		if r := <-result; r.Outcome != clientop.Written {
 			t.Errorf("the running request ends with %v", r.Code)
 		}
 	})

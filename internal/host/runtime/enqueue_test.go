@@ -12,8 +12,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -22,9 +22,9 @@ import (
 )
 
 // resultChannel receives results. It must have room for them.
-type resultChannel chan core.Result
+type resultChannel chan clientop.Result
 
-func (t resultChannel) Take(r *core.Reply) core.Flusher {
+func (t resultChannel) Take(r *clientop.Reply) clientop.Flusher {
 	t <- r.Result
 	return nil
 }
@@ -34,14 +34,14 @@ func (t resultChannel) Take(r *core.Reply) core.Flusher {
 func TestEnqueue(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
-		results := make(chan core.Result, 100)
-		begin := func(op core.Op, i int) {
-			c.nodes[0].Enqueue(&core.Request{
-				Op: op, Key: kvstore.NewKey(fmt.Append(nil, i)), Value: fmt.Append(nil, i), Options: core.Options{Overwrite: op == core.OpPut},
+		results := make(chan clientop.Result, 100)
+		begin := func(op clientop.Op, i int) {
+			c.nodes[0].Enqueue(&clientop.Request{
+				Op: op, Key: kvstore.NewKey(fmt.Append(nil, i)), Value: fmt.Append(nil, i), Options: clientop.Options{Overwrite: op == clientop.OpPut},
 			}, 2*time.Second, resultChannel(results))
 			c.nodes[0].Process()
 		}
-		await := func(n int) (all []core.Result) {
+		await := func(n int) (all []clientop.Result) {
 			t.Helper()
 			for range n {
 				select {
@@ -54,15 +54,15 @@ func TestEnqueue(t *testing.T) {
 			return all
 		}
 		for i := range 10 {
-			begin(core.OpPut, i)
+			begin(clientop.OpPut, i)
 		}
 		for _, r := range await(10) {
-			if r.Outcome != core.Written {
+			if r.Outcome != clientop.Written {
 				t.Errorf("a put: %v", r.Code)
 			}
 		}
 		for i := range 10 {
-			begin(core.OpGet, i)
+			begin(clientop.OpGet, i)
 		}
 		for _, r := range await(10) {
 			if r.Code != contract.CodeOK || len(r.Set.Live()) != 1 {
@@ -70,14 +70,14 @@ func TestEnqueue(t *testing.T) {
 			}
 		}
 		for i := range 10 {
-			begin(core.OpPut, i)
+			begin(clientop.OpPut, i)
 		}
 		if err := c.nodes[0].Stop(); err != nil {
 			t.Fatal(err)
 		}
 		await(10)
-		begin(core.OpPut, 0)
-		if r := await(1)[0]; r.Code != contract.CodeStopped || r.Outcome != core.NotWritten {
+		begin(clientop.OpPut, 0)
+		if r := await(1)[0]; r.Code != contract.CodeStopped || r.Outcome != clientop.NotWritten {
 			t.Errorf("after the stop: %v, %v", r.Code, r.Outcome)
 		}
 		synctest.Wait()
@@ -94,14 +94,14 @@ func BenchmarkRequest(b *testing.B) {
 	b.Run("do", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			r.Do(context.Background(), &core.Request{Op: core.OpInspect, Key: kvstore.NewKey(key)}, time.Second)
+			r.Do(context.Background(), &clientop.Request{Op: clientop.OpInspect, Key: kvstore.NewKey(key)}, time.Second)
 		}
 	})
 	b.Run("enqueue", func(b *testing.B) {
 		results := make(resultChannel, 1)
 		b.ReportAllocs()
 		for b.Loop() {
-			r.Enqueue(&core.Request{Op: core.OpInspect, Key: kvstore.NewKey(key)}, time.Second, results)
+			r.Enqueue(&clientop.Request{Op: clientop.OpInspect, Key: kvstore.NewKey(key)}, time.Second, results)
 			r.Process()
 			<-results
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
@@ -282,19 +283,19 @@ func (w *watched) grows(by float64, series string, do func()) {
 }
 
 // do sends a request through a node.
-func (w *watched) do(n int, op core.Op, key string, o core.Options, timeout time.Duration) core.Result {
-	q := &core.Request{Op: op, Key: kvstore.NewKey(key), Options: o}
+func (w *watched) do(n int, op clientop.Op, key string, o clientop.Options, timeout time.Duration) clientop.Result {
+	q := &clientop.Request{Op: op, Key: kvstore.NewKey(key), Options: o}
 	switch op { //nolint:exhaustive // the others have no value
-	case core.OpPut:
+	case clientop.OpPut:
 		q.Value = []byte("v")
-	case core.OpUpdate:
+	case clientop.OpUpdate:
 		u := types.Update{Type: types.Value, Changes: []types.Change{{Action: types.Add, Number: 1}}}
 		q.Update = &u
 	}
 	return w.nodes[n].Do(w.t.Context(), q, timeout)
 }
 
-func (w *watched) want(code contract.Code, r core.Result) {
+func (w *watched) want(code contract.Code, r clientop.Result) {
 	w.t.Helper()
 	if r.Code != code {
 		w.t.Errorf("a request ended with %v; want %v", r.Code, code)
@@ -322,12 +323,12 @@ const usual = 5 * time.Second // timeout of most requests
 
 // healthy runs requests while all nodes work.
 func (w *watched) healthy() {
-	overwrite := core.Options{Overwrite: true}
+	overwrite := clientop.Options{Overwrite: true}
 	w.grows(keys, "dynamo_requests_total{op=put,status=ok}", func() {
 		w.grows(keys, "dynamo_quorum_total{result=met,type=write}", func() {
 			w.grows(1, "dynamo_forwards_executed_total{}", func() {
 				for i := range keys {
-					w.want(contract.CodeOK, w.do(i%4, core.OpPut, key(i), overwrite, usual))
+					w.want(contract.CodeOK, w.do(i%4, clientop.OpPut, key(i), overwrite, usual))
 				}
 			})
 		})
@@ -335,21 +336,21 @@ func (w *watched) healthy() {
 	w.grows(keys, "dynamo_request_duration_seconds{op=get}", func() {
 		w.grows(keys, "dynamo_quorum_total{result=met,type=read}", func() {
 			for i := range keys {
-				w.want(contract.CodeOK, w.do(i%4, core.OpGet, key(i), core.Options{}, usual))
+				w.want(contract.CodeOK, w.do(i%4, clientop.OpGet, key(i), clientop.Options{}, usual))
 			}
 		})
 	})
 	w.grows(1, "dynamo_requests_total{op=update,status=ok}", func() {
-		w.want(contract.CodeOK, w.do(0, core.OpUpdate, "counter", core.Options{}, usual))
+		w.want(contract.CodeOK, w.do(0, clientop.OpUpdate, "counter", clientop.Options{}, usual))
 	})
 	w.grows(1, "dynamo_requests_total{op=get,status=not_found}", func() {
-		w.want(contract.CodeNotFound, w.do(0, core.OpGet, "nothing", core.Options{}, usual))
+		w.want(contract.CodeNotFound, w.do(0, clientop.OpGet, "nothing", clientop.Options{}, usual))
 	})
 	w.grows(1, "dynamo_divergent_versions_total{}", func() {
 		for range 2 {
-			w.do(0, core.OpPut, "siblings", core.Options{}, usual)
+			w.do(0, clientop.OpPut, "siblings", clientop.Options{}, usual)
 		}
-		w.want(contract.CodeOK, w.do(1, core.OpGet, "siblings", core.Options{}, usual))
+		w.want(contract.CodeOK, w.do(1, clientop.OpGet, "siblings", clientop.Options{}, usual))
 	})
 	w.grows(1, "dynamo_hedged_reads_total{}", func() {
 		first := true // the first read gets no answer
@@ -359,7 +360,7 @@ func (w *watched) healthy() {
 			first = first && !read
 			return lost
 		})
-		w.want(contract.CodeOK, w.do(0, core.OpGet, key(0), core.Options{}, usual))
+		w.want(contract.CodeOK, w.do(0, clientop.OpGet, key(0), clientop.Options{}, usual))
 		w.lose(nil)
 	})
 	w.grows(1, "dynamo_antientropy_syncs_total{}", func() { w.pass(2*compareEach, time.Second) })
@@ -367,23 +368,23 @@ func (w *watched) healthy() {
 
 // unreachable isolates a node, and runs requests before the others notice it.
 func (w *watched) unreachable() {
-	strict := core.Options{Quorum: core.QuorumStrict, R: 3, W: 3, Overwrite: true}
+	strict := clientop.Options{Quorum: clientop.QuorumStrict, R: 3, W: 3, Overwrite: true}
 	const short = 200 * time.Millisecond
 	w.network.Isolate("n4")
 	w.grows(1, "dynamo_quorum_total{result=expired,type=read}", func() {
 		for i := range keys {
-			w.do(0, core.OpGet, key(i), strict, short)
+			w.do(0, clientop.OpGet, key(i), strict, short)
 		}
 	})
 	w.grows(1, "dynamo_quorum_total{result=expired,type=write}", func() {
 		w.grows(1, "dynamo_requests_total{op=put,status=timeout}", func() {
 			for i := range keys {
-				w.do(0, core.OpPut, key(i), strict, short)
+				w.do(0, clientop.OpPut, key(i), strict, short)
 			}
 		})
 	})
 	w.grows(1, "dynamo_quorum_total{result=lost,type=read}", func() { // n2's breaker is still closed
-		w.want(contract.CodeQuorum, w.do(1, core.OpGet, w.ownedBy("n4"), strict, usual))
+		w.want(contract.CodeQuorum, w.do(1, clientop.OpGet, w.ownedBy("n4"), strict, usual))
 	})
 	w.pass(30*time.Second, 500*time.Millisecond) // n4 becomes suspected, then dead
 	if got := w.series(0)["dynamo_cluster_members{status=dead}"]; got != 1 {
@@ -396,18 +397,18 @@ func (w *watched) dead() {
 	w.grows(1, "dynamo_hints_stored_total{}", func() {
 		w.grows(1, "dynamo_quorum_fallbacks_total{type=write}", func() {
 			for i := range keys {
-				w.want(contract.CodeOK, w.do(i%3, core.OpPut, key(i), core.Options{Overwrite: true, W: 3}, usual))
+				w.want(contract.CodeOK, w.do(i%3, clientop.OpPut, key(i), clientop.Options{Overwrite: true, W: 3}, usual))
 			}
 		})
 	})
 	w.grows(1, "dynamo_quorum_fallbacks_total{type=read}", func() {
 		for i := range keys {
-			w.want(contract.CodeOK, w.do(i%3, core.OpGet, key(i), core.Options{R: 3}, usual))
+			w.want(contract.CodeOK, w.do(i%3, clientop.OpGet, key(i), clientop.Options{R: 3}, usual))
 		}
 	})
 	w.grows(1, "dynamo_quorum_total{result=lost,type=write}", func() {
 		for i := range keys {
-			w.do(0, core.OpPut, key(i), core.Options{Quorum: core.QuorumStrict, W: 3, Overwrite: true}, usual)
+			w.do(0, clientop.OpPut, key(i), clientop.Options{Quorum: clientop.QuorumStrict, W: 3, Overwrite: true}, usual)
 		}
 	})
 	w.look()
@@ -422,25 +423,25 @@ func (w *watched) dead() {
 
 // guarded writes and deletes guarded keys, and cuts a node off from their owners.
 func (w *watched) guarded() {
-	do := func(n int, op core.Op, key string, typ types.Type) core.Result {
-		g := &core.Guarded{Database: 1, Write: core.GuardedWrite{Value: core.GuardedValue{Type: typ}}}
-		return w.nodes[n].Do(w.t.Context(), &core.Request{Op: op, Key: kvstore.NewKey(key), Guarded: g}, usual)
+	do := func(n int, op clientop.Op, key string, typ types.Type) clientop.Result {
+		g := &clientop.Guarded{Database: 1, Write: clientop.GuardedWrite{Value: clientop.GuardedValue{Type: typ}}}
+		return w.nodes[n].Do(w.t.Context(), &clientop.Request{Op: op, Key: kvstore.NewKey(key), Guarded: g}, usual)
 	}
 	w.grows(keys, "dynamo_request_duration_seconds{op=guarded_write}", func() {
 		w.grows(keys, "dynamo_requests_total{op=guarded_get,status=ok}", func() {
 			for i := range keys {
-				w.want(contract.CodeOK, do(i%4, core.OpGuardedWrite, key(i), types.Value))
-				w.want(contract.CodeOK, do(0, core.OpGuardedGet, key(i), types.None))
+				w.want(contract.CodeOK, do(i%4, clientop.OpGuardedWrite, key(i), types.Value))
+				w.want(contract.CodeOK, do(0, clientop.OpGuardedGet, key(i), types.None))
 			}
 		})
 	})
-	w.want(contract.CodeOK, do(0, core.OpGuardedWrite, key(0), types.None)) // its record is erased later
+	w.want(contract.CodeOK, do(0, clientop.OpGuardedWrite, key(0), types.None)) // its record is erased later
 	w.grows(1, "dynamo_guarded_short_rounds_failed_total{}", func() {
 		w.lose(func(_ string, m core.Message) bool {
 			accept, ok := m.(*core.Accept)
 			return ok && accept.First != 0
 		})
-		w.want(contract.CodeOK, do(0, core.OpGuardedWrite, key(1), types.Value))
+		w.want(contract.CodeOK, do(0, clientop.OpGuardedWrite, key(1), types.Value))
 		w.lose(nil)
 	})
 	w.grows(1, "dynamo_guarded_conflicts_total{}", func() {
@@ -450,7 +451,7 @@ func (w *watched) guarded() {
 		})
 		var writers sync.WaitGroup
 		for i := range 4 * keys {
-			writers.Go(func() { do(i%4, core.OpGuardedWrite, key(1+i/4), types.Value) })
+			writers.Go(func() { do(i%4, clientop.OpGuardedWrite, key(1+i/4), types.Value) })
 		}
 		writers.Wait()
 		w.lose(nil)
@@ -461,19 +462,19 @@ func (w *watched) guarded() {
 		w.t.Error("guarded keys must be unavailable at the node that is cut off, and only there")
 	}
 	w.grows(1, "dynamo_requests_total{op=guarded_write,status=no_majority}", func() {
-		w.want(contract.CodeNoMajority, do(3, core.OpGuardedWrite, key(1), types.Value))
+		w.want(contract.CodeNoMajority, do(3, clientop.OpGuardedWrite, key(1), types.Value))
 	})
 	w.healed()
 }
 
 // stale reads from an owner that has missed writes.
 func (w *watched) stale() {
-	all := core.Options{Quorum: core.QuorumStrict, R: 3}
+	all := clientop.Options{Quorum: clientop.QuorumStrict, R: 3}
 	miss := func() {
 		w.network.Isolate("n4")
 		w.pass(30*time.Second, time.Second)
 		for i := range keys {
-			w.want(contract.CodeOK, w.do(i%3, core.OpPut, key(i), core.Options{Quorum: core.QuorumStrict, Overwrite: true}, usual))
+			w.want(contract.CodeOK, w.do(i%3, clientop.OpPut, key(i), clientop.Options{Quorum: clientop.QuorumStrict, Overwrite: true}, usual))
 		}
 		w.network.Heal()
 	}
@@ -483,19 +484,19 @@ func (w *watched) stale() {
 				miss()
 				var reads sync.WaitGroup
 				for i := range keys { // concurrently, so that there are too many repairs
-					reads.Go(func() { w.do(i%3, core.OpGet, key(i), all, usual) })
+					reads.Go(func() { w.do(i%3, clientop.OpGet, key(i), all, usual) })
 				}
 				reads.Wait()
 			})
 		})
 	})
 	w.healed()
-	blocking := core.Options{R: 3, Repair: core.RepairBlocking}
+	blocking := clientop.Options{R: 3, Repair: clientop.RepairBlocking}
 	w.grows(1, "dynamo_blocking_reads_waited_total{}", func() {
 		w.grows(1, "dynamo_quorum_total{result=met,type=repair}", func() {
 			miss()
 			for i := range keys {
-				w.do(i%3, core.OpGet, key(i), blocking, usual)
+				w.do(i%3, clientop.OpGet, key(i), blocking, usual)
 			}
 		})
 	})
@@ -508,10 +509,10 @@ func (w *watched) stale() {
 		miss()
 		key := w.ownedBy("n4")
 		w.grows(1, "dynamo_quorum_total{result=expired,type=repair}", func() {
-			w.want(contract.CodeTimeout, w.do(0, core.OpGet, key, blocking, 200*time.Millisecond))
+			w.want(contract.CodeTimeout, w.do(0, clientop.OpGet, key, blocking, 200*time.Millisecond))
 		})
 		w.grows(1, "dynamo_quorum_total{result=lost,type=repair}", func() {
-			w.want(contract.CodeQuorum, w.do(0, core.OpGet, key, blocking, usual))
+			w.want(contract.CodeQuorum, w.do(0, clientop.OpGet, key, blocking, usual))
 		})
 		w.lose(nil)
 	})
@@ -603,7 +604,7 @@ func (w *watched) join() {
 // evictions lets a counter expire more often than it keeps hidden lives.
 func (w *watched) evictions() {
 	for range 2*expiry.KeptLives + 2 {
-		w.want(contract.CodeOK, w.do(0, core.OpUpdate, "window", core.Options{Expires: time.Now().Add(time.Second).UnixNano()}, usual))
+		w.want(contract.CodeOK, w.do(0, clientop.OpUpdate, "window", clientop.Options{Expires: time.Now().Add(time.Second).UnixNano()}, usual))
 		w.pass(2*time.Second, time.Second)
 	}
 }
@@ -611,7 +612,7 @@ func (w *watched) evictions() {
 // removal deletes keys, writes a long clock, and cancels a removal round.
 func (w *watched) removal() {
 	expires := time.Now().Add(time.Minute).UnixNano()
-	w.want(contract.CodeOK, w.do(0, core.OpPut, "ends", core.Options{Expires: expires, W: 3}, usual))
+	w.want(contract.CodeOK, w.do(0, clientop.OpPut, "ends", clientop.Options{Expires: expires, W: 3}, usual))
 	w.grows(3*keys, "dynamo_tombstones_reaped_total{}", func() {
 		w.grows(1, "dynamo_clock_entries_pruned_total{}", func() {
 			w.grows(keys, "dynamo_requests_total{op=delete,status=ok}", w.deletes)
@@ -627,12 +628,12 @@ func (w *watched) removal() {
 }
 
 func (w *watched) deletes() {
-	long := &core.Request{
-		Op: core.OpPut, Key: kvstore.NewKey("long"), Value: []byte("v"), Context: clockOf(20), HasContext: true, Options: core.Options{W: 3},
+	long := &clientop.Request{
+		Op: clientop.OpPut, Key: kvstore.NewKey("long"), Value: []byte("v"), Context: clockOf(20), HasContext: true, Options: clientop.Options{W: 3},
 	}
 	w.want(contract.CodeOK, w.nodes[0].Do(w.t.Context(), long, usual))
 	for i := range keys {
-		w.want(contract.CodeOK, w.do(i%4, core.OpDelete, key(i), core.Options{Overwrite: true, W: 3}, usual))
+		w.want(contract.CodeOK, w.do(i%4, clientop.OpDelete, key(i), clientop.Options{Overwrite: true, W: 3}, usual))
 	}
 }
 
@@ -641,7 +642,7 @@ func (w *watched) deletes() {
 func (w *watched) cancelRound() {
 	w.network.Isolate("n5")
 	for i := range keys {
-		w.want(contract.CodeOK, w.do(i%4, core.OpDelete, "late-"+key(i), core.Options{Overwrite: true}, usual))
+		w.want(contract.CodeOK, w.do(i%4, clientop.OpDelete, "late-"+key(i), clientop.Options{Overwrite: true}, usual))
 	}
 	w.pass(3*time.Minute, 10*time.Second)
 	if w.sum("dynamo_forgetting_blocked{}") == 0 {
@@ -666,13 +667,13 @@ func (w *watched) limits() {
 	w.grows(1, "dynamo_limits_hit_total{limit=siblings}", func() {
 		w.grows(1, "dynamo_requests_total{op=put,status=too_many_siblings}", func() {
 			for range id.MaxSiblings + 1 {
-				w.do(0, core.OpPut, "many", core.Options{}, usual)
+				w.do(0, clientop.OpPut, "many", clientop.Options{}, usual)
 			}
 		})
 	})
 	w.grows(1, "dynamo_limits_hit_total{limit=clock_entries}", func() {
-		w.want(contract.CodeOK, w.owner("clock").Do(w.t.Context(), &core.Request{Op: core.OpPut, Key: kvstore.NewKey("clock")}, usual))
-		q := &core.Request{Op: core.OpPut, Key: kvstore.NewKey("clock"), Context: clockOf(id.MaxClockEntries), HasContext: true} // its context does not cover the stored version
+		w.want(contract.CodeOK, w.owner("clock").Do(w.t.Context(), &clientop.Request{Op: clientop.OpPut, Key: kvstore.NewKey("clock")}, usual))
+		q := &clientop.Request{Op: clientop.OpPut, Key: kvstore.NewKey("clock"), Context: clockOf(id.MaxClockEntries), HasContext: true} // its context does not cover the stored version
 		w.want(contract.CodeClockTooLong, w.owner("clock").Do(w.t.Context(), q, usual))
 	})
 }
@@ -693,19 +694,19 @@ func (w *watched) owner(key string) *observed {
 func (w *watched) alarms() {
 	const key = "alarm"
 	n := w.owner(key)
-	put := func(o core.Options, context version.Clock) core.Result {
-		return n.Do(w.t.Context(), &core.Request{
-			Op: core.OpPut, Key: kvstore.NewKey(key), Value: []byte("v"), Context: context, HasContext: !context.IsEmpty(), Options: o,
+	put := func(o clientop.Options, context version.Clock) clientop.Result {
+		return n.Do(w.t.Context(), &clientop.Request{
+			Op: clientop.OpPut, Key: kvstore.NewKey(key), Value: []byte("v"), Context: context, HasContext: !context.IsEmpty(), Options: o,
 		}, usual)
 	}
-	w.want(contract.CodeOK, put(core.Options{Overwrite: true}, version.Clock{}))
-	held := n.Do(w.t.Context(), &core.Request{Op: core.OpInspect, Key: kvstore.NewKey(key)}, usual).Set
+	w.want(contract.CodeOK, put(clientop.Options{Overwrite: true}, version.Clock{}))
+	held := n.Do(w.t.Context(), &clientop.Request{Op: clientop.OpInspect, Key: kvstore.NewKey(key)}, usual).Set
 	dot := held.Versions[0].Dot
 	w.grows(1, "dynamo_lost_data_total{}", func() {
-		put(core.Options{}, version.DotClock(version.Dot{Actor: dot.Actor, Counter: dot.Counter + 5}))
+		put(clientop.Options{}, version.DotClock(version.Dot{Actor: dot.Actor, Counter: dot.Counter + 5}))
 	})
 	w.grows(1, "dynamo_conflicts_total{}", func() {
-		held = n.Do(w.t.Context(), &core.Request{Op: core.OpInspect, Key: kvstore.NewKey(key)}, usual).Set
+		held = n.Do(w.t.Context(), &clientop.Request{Op: clientop.OpInspect, Key: kvstore.NewKey(key)}, usual).Set
 		forged := version.Siblings{Clock: held.Clock, Versions: slices.Clone(held.Versions)}
 		forged.Versions[0].Data = []byte("forged")
 		w.deliver(n, "n1", &core.Apply{Key: kvstore.NewKey(key), Set: forged}, 0)
@@ -770,7 +771,7 @@ func (w *watched) stops() {
 	w.look()
 	last := len(w.nodes) - 1
 	w.grows(1, "dynamo_requests_total{op=get,status=not_ready}", func() {
-		w.want(contract.CodeNotReady, w.do(last, core.OpGet, "k", core.Options{}, usual))
+		w.want(contract.CodeNotReady, w.do(last, clientop.OpGet, "k", clientop.Options{}, usual))
 	})
 	if s := w.series(last); s["dynamo_serving{}"] != 0 || s["dynamo_layout_version{}"] != 0 {
 		w.t.Errorf("a node that waits for its cluster shows serving %v, layout %v", s["dynamo_serving{}"], s["dynamo_layout_version{}"])
@@ -780,7 +781,7 @@ func (w *watched) stops() {
 	}
 	w.stop(3)
 	w.grows(1, "dynamo_requests_total{op=get,status=stopped}", func() {
-		w.want(contract.CodeStopped, w.do(3, core.OpGet, "k", core.Options{}, usual))
+		w.want(contract.CodeStopped, w.do(3, clientop.OpGet, "k", clientop.Options{}, usual))
 	})
 	w.pass(2*time.Second, time.Second) // the others fail to connect to it
 }

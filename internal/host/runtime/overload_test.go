@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -43,7 +43,7 @@ const counted = 400 * time.Millisecond
 func (c *cluster) offer(rate int, warm time.Duration) (o offered) {
 	const tick = time.Millisecond
 	const timeout = 500 * time.Millisecond
-	results := make(chan core.Result)
+	results := make(chan clientop.Result)
 	began, sent := time.Now(), 0
 	counts := func(at time.Duration) bool { return at >= warm }
 	for at := time.Duration(0); at < warm+counted; at += tick {
@@ -53,12 +53,12 @@ func (c *cluster) offer(rate int, warm time.Duration) (o offered) {
 			ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 			go func() {
 				defer cancel()
-				r := c.nodes[i%len(c.nodes)].Do(ctx, &core.Request{
-					Op: core.OpPut, Key: kvstore.NewKey(fmt.Appendf(nil, "key-%d", i%5000)), Value: []byte("v"),
-					Options: core.Options{Overwrite: true},
+				r := c.nodes[i%len(c.nodes)].Do(ctx, &clientop.Request{
+					Op: clientop.OpPut, Key: kvstore.NewKey(fmt.Appendf(nil, "key-%d", i%5000)), Value: []byte("v"),
+					Options: clientop.Options{Overwrite: true},
 				}, timeout)
 				if !counts(at) {
-					r = core.Result{}
+					r = clientop.Result{}
 				}
 				results <- r
 			}()
@@ -83,7 +83,7 @@ func (c *cluster) offer(rate int, warm time.Duration) (o offered) {
 	return o
 }
 
-func (o *offered) count(r core.Result) {
+func (o *offered) count(r clientop.Result) {
 	switch r.Code {
 	case 0: // during the warm-up
 	case contract.CodeOK:
@@ -139,15 +139,15 @@ func TestCallersThatWaitAreServed(t *testing.T) {
 		const callers, each = 3000, 10
 		const timeout = 2 * time.Second
 		c := newCluster(t, 3, func(e runtime.Engine) runtime.Engine { return busyEngine{e} })
-		results := make(chan core.Result)
+		results := make(chan clientop.Result)
 		began := time.Now()
 		for caller := range callers {
 			go func() {
 				n := caller % len(c.nodes) // each has its own keys, because overwrites that meet need a second version
 				for i := range each {
-					results <- c.nodes[n].Do(t.Context(), &core.Request{
-						Op: core.OpPut, Key: kvstore.NewKey(fmt.Appendf(nil, "key-%d-%d", n, (caller*each+i*7)%5000)), Value: []byte("v"),
-						Options: core.Options{Overwrite: true},
+					results <- c.nodes[n].Do(t.Context(), &clientop.Request{
+						Op: clientop.OpPut, Key: kvstore.NewKey(fmt.Appendf(nil, "key-%d-%d", n, (caller*each+i*7)%5000)), Value: []byte("v"),
+						Options: clientop.Options{Overwrite: true},
 					}, timeout)
 				}
 			}()

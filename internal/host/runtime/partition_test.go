@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -14,14 +15,14 @@ import (
 )
 
 // write puts a value through a node. It is a blind put, unless the options say otherwise.
-func (c *cluster) write(n int, key, value string, o core.Options) core.Result {
-	return c.nodes[n].Do(c.t.Context(), &core.Request{
-		Op: core.OpPut, Key: kvstore.NewKey(key), Value: []byte(value), Options: o,
+func (c *cluster) write(n int, key, value string, o clientop.Options) clientop.Result {
+	return c.nodes[n].Do(c.t.Context(), &clientop.Request{
+		Op: clientop.OpPut, Key: kvstore.NewKey(key), Value: []byte(value), Options: o,
 	}, 2*time.Second)
 }
 
 // values returns the live values of a set, sorted.
-func values(r core.Result) []string {
+func values(r clientop.Result) []string {
 	var out []string
 	for _, v := range r.Set.Live() {
 		out = append(out, string(v.Data))
@@ -31,8 +32,8 @@ func values(r core.Result) []string {
 }
 
 // own returns a node's own copy of a key.
-func (c *cluster) own(n int, key string) core.Result {
-	return c.nodes[n].Do(c.t.Context(), &core.Request{Op: core.OpInspect, Key: kvstore.NewKey(key)}, 2*time.Second)
+func (c *cluster) own(n int, key string) clientop.Result {
+	return c.nodes[n].Do(c.t.Context(), &clientop.Request{Op: clientop.OpInspect, Key: kvstore.NewKey(key)}, 2*time.Second)
 }
 
 // rejoined heals the network and waits until all nodes see each other alive and no hints are
@@ -68,19 +69,19 @@ func (c *cluster) wantEverywhere(key string, want ...string) {
 func TestStrictQuorumsInAPartition(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
-		strict := core.Options{Quorum: core.QuorumStrict, Overwrite: true}
+		strict := clientop.Options{Quorum: clientop.QuorumStrict, Overwrite: true}
 		key := func(side string, i int) string { return fmt.Sprint(side, "-", i) }
 		const keys = 20
 		c.network.Isolate(string(name(2)))
 		for i := range keys {
-			if r := c.write(i%2, key("majority", i), "v", strict); r.Outcome != core.Written || r.Required != 2 {
+			if r := c.write(i%2, key("majority", i), "v", strict); r.Outcome != clientop.Written || r.Required != 2 {
 				t.Fatalf("a put of the majority: %+v", r)
 			}
 			if r := c.get(1-i%2, key("majority", i)); !slices.Equal(values(r), []string{"v"}) {
 				t.Fatalf("a get of the majority: %v %q", r.Code, values(r))
 			}
 			r := c.write(2, key("minority", i), "v", strict)
-			if r.Code != contract.CodeQuorum && r.Code != contract.CodeTimeout || r.Outcome == core.Written || r.Required != 2 {
+			if r.Code != contract.CodeQuorum && r.Code != contract.CodeTimeout || r.Outcome == clientop.Written || r.Required != 2 {
 				t.Fatalf("a put of the minority: %+v", r)
 			}
 		}
@@ -89,7 +90,7 @@ func TestStrictQuorumsInAPartition(t *testing.T) {
 			c.wantEverywhere(key("majority", i), "v")
 			// An owner had minted it, and its client got the outcome unknown.
 			c.wantEverywhere(key("minority", i), "v")
-			if r := c.write(2, key("majority", i), "after", strict); r.Outcome != core.Written {
+			if r := c.write(2, key("majority", i), "after", strict); r.Outcome != clientop.Written {
 				t.Errorf("a put after the heal: %+v", r)
 			}
 		}
@@ -114,7 +115,7 @@ func TestSloppyWritesOnBothSides(t *testing.T) {
 			for s, side := range sides {
 				for _, n := range side[:2] {
 					value := fmt.Sprintf("side %d, %s", s, name(n))
-					if r := c.write(n, key, value, core.Options{}); r.Outcome != core.Written {
+					if r := c.write(n, key, value, clientop.Options{}); r.Outcome != clientop.Written {
 						t.Fatalf("%s of %s through %s: %+v", value, key, name(n), r)
 					}
 					want[key] = append(want[key], value)

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -73,7 +74,7 @@ func (s *shardStore) fetch(read core.Prefetch, forClient bool) {
 
 // prefetchForClient takes over a request that must wait for the disk, and reports whether it did. The request joins the
 // queue again after its prefetch.
-func (l *loop) prefetchForClient(q *core.Request) bool {
+func (l *loop) prefetchForClient(q *clientop.Request) bool {
 	if l.out.PrefetchMode != core.PrefetchAll || q.Prefetched {
 		return false
 	}
@@ -95,7 +96,7 @@ func (l *loop) prefetchForClient(q *core.Request) bool {
 	return true
 }
 
-func (l *loop) submitPrefetched(q *core.Request) {
+func (l *loop) submitPrefetched(q *clientop.Request) {
 	q.Prefetched = true
 	if !l.submit(q) {
 		l.runtime.refuseRequest(q, l.runtime.whyRefused())

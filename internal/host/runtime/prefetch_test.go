@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -85,7 +86,7 @@ func TestCachedRecordsAreNotPrefetched(t *testing.T) {
 		c.get(0, "another one") // now the node has noticed that the disk is slow
 		key := kvstore.NewKey("k")
 		c.get(0, "k")
-		if r := c.nodes[0].Do(t.Context(), &core.Request{Op: core.OpPut, Key: key}, time.Minute); r.Code != contract.CodeOK {
+		if r := c.nodes[0].Do(t.Context(), &clientop.Request{Op: clientop.OpPut, Key: key}, time.Minute); r.Code != contract.CodeOK {
 			t.Fatalf("the put ends with %v", r.Code)
 		}
 		c.get(0, "k")
@@ -167,9 +168,9 @@ func TestOverloadByRanges(t *testing.T) {
 
 // readRows returns how many rows a range or the first step of a watch has.
 func readRows(t *testing.T, n *runtime.Runtime, c kvstore.Collection, watch bool, timeout time.Duration) int {
-	q := &core.Request{Op: core.OpRange, List: &core.ListOptions{Rows: &kvstore.RowRange{Collection: c}, Data: true}}
+	q := &clientop.Request{Op: clientop.OpRange, List: &clientop.ListOptions{Rows: &kvstore.RowRange{Collection: c}, Data: true}}
 	if watch {
-		q = &core.Request{Op: core.OpWatch, Watch: &core.Watch{Collection: c}}
+		q = &clientop.Request{Op: clientop.OpWatch, Watch: &clientop.Watch{Collection: c}}
 	}
 	switch r := n.Do(t.Context(), q, timeout); {
 	case r.Code != contract.CodeOK:
@@ -183,7 +184,7 @@ func readRows(t *testing.T, n *runtime.Runtime, c kvstore.Collection, watch bool
 
 func (c *cluster) putRow(row kvstore.Key) {
 	c.t.Helper()
-	if r := c.nodes[0].Do(c.t.Context(), &core.Request{Op: core.OpPut, Key: row}, time.Minute); r.Code != contract.CodeOK {
+	if r := c.nodes[0].Do(c.t.Context(), &clientop.Request{Op: clientop.OpPut, Key: row}, time.Minute); r.Code != contract.CodeOK {
 		c.t.Fatalf("the put ends with %v", r.Code)
 	}
 }

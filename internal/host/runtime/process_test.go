@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -45,7 +45,7 @@ func TestLargeRoundRunsShardsInParallel(t *testing.T) {
 			gate.isShut.Store(true)
 			results := make(resultChannel, puts)
 			for i := range puts {
-				n.Enqueue(&core.Request{Op: core.OpPut, Key: kvstore.NewKey(fmt.Append(nil, i)), Value: []byte("v")}, time.Second, results)
+				n.Enqueue(&clientop.Request{Op: clientop.OpPut, Key: kvstore.NewKey(fmt.Append(nil, i)), Value: []byte("v")}, time.Second, results)
 			}
 			go n.EndRound()
 			synctest.Wait()
@@ -54,7 +54,7 @@ func TestLargeRoundRunsShardsInParallel(t *testing.T) {
 			}
 			close(gate.opened)
 			for range puts {
-				if r := <-results; r.Outcome != core.Written {
+				if r := <-results; r.Outcome != clientop.Written {
 					t.Errorf("a put gets %v", r.Code)
 				}
 			}

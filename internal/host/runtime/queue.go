@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -34,7 +35,7 @@ type queue struct {
 
 	mu                   sync.Mutex // guards the fields below
 	inputs               []input    // all except client requests and reads of rows
-	clients              []*core.Request
+	clients              []*clientop.Request
 	peerRows, clientRows rowList
 	backlog              admission.Backlog // of the machine, after its latest drain
 	waiting              inputs            // added and not stepped yet
@@ -63,7 +64,7 @@ func newQueue() *queue {
 }
 
 // isTooLongFor reports whether so many client requests wait that a new one with this timeout must be refused.
-func (q *queue) isTooLongFor(from core.Connection, timeout time.Duration) bool {
+func (q *queue) isTooLongFor(from clientop.Connection, timeout time.Duration) bool {
 	if !q.busy.Load() {
 		return false
 	}
@@ -73,7 +74,7 @@ func (q *queue) isTooLongFor(from core.Connection, timeout time.Duration) bool {
 }
 
 // addRequest adds a client's request. It returns false if too many wait, or if the node stops.
-func (q *queue) addRequest(r *core.Request) bool {
+func (q *queue) addRequest(r *clientop.Request) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed || q.draining || q.waiting.clients >= q.backlog.Free {
@@ -165,7 +166,7 @@ func (q *queue) signal() {
 // lists has inputs that the loop has taken, or memory for new ones.
 type lists struct {
 	inputs  []input
-	clients []*core.Request
+	clients []*clientop.Request
 }
 
 // take moves the queue's inputs to left, and gives the queue spare memory for new ones. It skips
@@ -215,7 +216,7 @@ func (q *queue) hasClients() bool {
 }
 
 // close makes the queue refuse everything. It returns the client requests that are still in the queue.
-func (q *queue) close() []*core.Request {
+func (q *queue) close() []*clientop.Request {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed = true

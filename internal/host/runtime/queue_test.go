@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -22,7 +23,9 @@ type recorder struct {
 	capacity int
 }
 
-func (r *recorder) Submit(core.Now, *core.Request, *core.Out) { r.steps = append(r.steps, "client") }
+func (r *recorder) Submit(core.Now, *clientop.Request, *core.Out) {
+	r.steps = append(r.steps, "client")
+}
 
 func (r *recorder) Deliver(_ core.Now, e *core.Envelope, _ *core.Out) {
 	if e.Reply {
@@ -58,7 +61,7 @@ func newRecorder(capacity int) (*loop, *recorder) {
 func (l *loop) fill(t *testing.T, clients, requests, replies int) {
 	t.Helper()
 	for range clients {
-		if !l.queue.addRequest(&core.Request{}) {
+		if !l.queue.addRequest(&clientop.Request{}) {
 			t.Fatal("a client's request is refused")
 		}
 	}
@@ -81,7 +84,7 @@ type readingRecorder struct {
 	store *shardStore
 }
 
-func (r readingRecorder) Submit(now core.Now, q *core.Request, out *core.Out) {
+func (r readingRecorder) Submit(now core.Now, q *clientop.Request, out *core.Out) {
 	_, _ = r.store.Get(nil)
 	r.recorder.Submit(now, q, out)
 }
@@ -138,7 +141,7 @@ func TestPeersGoBeforeClients(t *testing.T) {
 func TestQueuesAreBounded(t *testing.T) {
 	l, _ := newRecorder(10)
 	l.fill(t, maxClients, 0, 0)
-	if l.queue.addRequest(&core.Request{}) {
+	if l.queue.addRequest(&clientop.Request{}) {
 		t.Error("more client requests wait than maxClients")
 	}
 	if !l.queue.isTooLongFor(0, time.Minute) {
@@ -151,7 +154,7 @@ func TestQueuesAreBounded(t *testing.T) {
 		t.Error("the queue is empty and still shows that it is full")
 	}
 	l.fill(t, 10, maxPeers, 3*maxPeers)
-	if l.queue.addRequest(&core.Request{}) {
+	if l.queue.addRequest(&clientop.Request{}) {
 		t.Error("more client requests wait than the machine has capacity for")
 	}
 	if l.queue.addMessage(&core.Envelope{}) {
@@ -167,12 +170,12 @@ func TestOutcomeOfAnAbandonedRequest(t *testing.T) {
 	for _, begun := range []bool{false, true} {
 		r := &Runtime{}
 		w := r.waiters.get()
-		want, left := core.NotWritten, uint64(1)
+		want, left := clientop.NotWritten, uint64(1)
 		if begun {
-			want, left = core.Unknown, 0
+			want, left = clientop.Unknown, 0
 			w.Begins()
 		}
-		if got := r.await(ctx, w, core.OpPut).Result; got.Code != contract.CodeTimeout || got.Outcome != want {
+		if got := r.await(ctx, w, clientop.OpPut).Result; got.Code != contract.CodeTimeout || got.Outcome != want {
 			t.Errorf("begun %t: %v, %v; want %v", begun, got.Code, got.Outcome, want)
 		}
 		if w.Begins() || r.refused.expired.Load() != left {

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -22,11 +22,11 @@ func TestDeletedKeysAreRemoved(t *testing.T) {
 		const keys, replicas = 40, 3
 		c := newCluster(t, 4, nil)
 		for i := range keys {
-			del := &core.Request{Op: core.OpDelete, Key: kvstore.NewKey(fmt.Append(nil, i)), Options: core.Options{Overwrite: true, W: replicas}}
-			if r := c.put(i%4, fmt.Sprint(i), "v"); r.Outcome != core.Written {
+			del := &clientop.Request{Op: clientop.OpDelete, Key: kvstore.NewKey(fmt.Append(nil, i)), Options: clientop.Options{Overwrite: true, W: replicas}}
+			if r := c.put(i%4, fmt.Sprint(i), "v"); r.Outcome != clientop.Written {
 				t.Fatalf("put %d: %v", i, r.Code)
 			}
-			if r := c.nodes[i%4].Do(t.Context(), del, 2*time.Second); r.Outcome != core.Written {
+			if r := c.nodes[i%4].Do(t.Context(), del, 2*time.Second); r.Outcome != clientop.Written {
 				t.Fatalf("delete %d: %v", i, r.Code)
 			}
 		}
@@ -57,7 +57,7 @@ func TestDeletedKeysAreRemoved(t *testing.T) {
 			if r := c.get(i%4, fmt.Sprint(i)); r.Code != contract.CodeNotFound || !r.Context.IsEmpty() {
 				t.Errorf("get %d: %v with the context %v", i, r.Code, r.Context)
 			}
-			if r := c.put(i%4, fmt.Sprint(i), "again"); r.Outcome != core.Written {
+			if r := c.put(i%4, fmt.Sprint(i), "again"); r.Outcome != clientop.Written {
 				t.Errorf("put %d again: %v", i, r.Code)
 			}
 		}

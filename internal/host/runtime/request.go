@@ -6,18 +6,18 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // Enqueue queues a client's request. The caller must call Process afterwards, and must not modify q any more. The
 // receiver gets the reply then or later, or before Enqueue returns if the request is refused.
-func (r *Runtime) Enqueue(q *core.Request, timeout time.Duration, to core.ResultReceiver) {
+func (r *Runtime) Enqueue(q *clientop.Request, timeout time.Duration, to clientop.ResultReceiver) {
 	q.To, q.Arrived = to, r.clock.mono()
 	q.Deadline = q.Arrived + timeout
-	q.Timing = core.Timing{Until: q.Arrived}
+	q.Timing = clientop.Timing{Until: q.Arrived}
 	if timeout <= 0 {
 		r.refuseRequest(q, contract.CodeTimeout)
 		return
@@ -26,7 +26,7 @@ func (r *Runtime) Enqueue(q *core.Request, timeout time.Duration, to core.Result
 	switch {
 	case code != contract.CodeOK:
 		r.refuseRequest(q, code)
-	case q.Op == core.OpRange, q.Op == core.OpWatch:
+	case q.Op == clientop.OpRange, q.Op == clientop.OpWatch:
 		if !shard.queue.addRows(rowRead{request: q}) {
 			r.refuseRequest(q, r.whyRefused())
 		}
@@ -35,20 +35,20 @@ func (r *Runtime) Enqueue(q *core.Request, timeout time.Duration, to core.Result
 	}
 }
 
-func (r *Runtime) refuseRequest(q *core.Request, code contract.Code) {
+func (r *Runtime) refuseRequest(q *clientop.Request, code contract.Code) {
 	if code == contract.CodeTimeout {
 		r.refused.expired.Add(1)
 	} else {
 		r.refused.count(q.Op, code)
 	}
-	if f := q.To.Take(&core.Reply{Request: q, Result: core.NotExecuted(code)}); f != nil {
+	if f := q.To.Take(&clientop.Reply{Request: q, Result: clientop.NotExecuted(code)}); f != nil {
 		f.Flush()
 	}
 }
 
 // Refuses returns the error code with which a request for this key and with this timeout would be refused now, and
 // counts the refusal. It returns CodeOK if the request would be accepted.
-func (r *Runtime) Refuses(from core.Connection, op core.Op, key kvstore.Key, timeout time.Duration) contract.Code {
+func (r *Runtime) Refuses(from clientop.Connection, op clientop.Op, key kvstore.Key, timeout time.Duration) contract.Code {
 	_, code := r.shardOf(from, op, key.Position(), timeout)
 	if code != contract.CodeOK {
 		r.refused.count(op, code)
@@ -58,7 +58,7 @@ func (r *Runtime) Refuses(from core.Connection, op core.Op, key kvstore.Key, tim
 
 // shardOf returns the shard of a position and CodeOK, or the reason why it does not accept a client's
 // request. Requests for guarded keys do not wait behind the backlog of the others.
-func (r *Runtime) shardOf(from core.Connection, op core.Op, at ring.Position, timeout time.Duration) (*loop, contract.Code) {
+func (r *Runtime) shardOf(from clientop.Connection, op clientop.Op, at ring.Position, timeout time.Duration) (*loop, contract.Code) {
 	l := r.view.Load().ReadLayout()
 	switch {
 	case r.draining.Load():
@@ -88,11 +88,11 @@ func (r *Runtime) whyRefused() contract.Code {
 
 // Do runs a client's request and returns the result. It returns by the timeout, or when ctx
 // ends.
-func (r *Runtime) Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
+func (r *Runtime) Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
 	return r.do(ctx, q, timeout).Result
 }
 
-func (r *Runtime) do(ctx context.Context, q *core.Request, timeout time.Duration) core.Reply {
+func (r *Runtime) do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Reply {
 	if at, ok := ctx.Deadline(); ok { // a later answer is useless, and peers see this deadline too
 		timeout = min(timeout, time.Until(at))
 	}
@@ -104,58 +104,58 @@ func (r *Runtime) do(ctx context.Context, q *core.Request, timeout time.Duration
 }
 
 // await waits for the reply to a request, or for the end of ctx.
-func (r *Runtime) await(ctx context.Context, w *waiter, op core.Op) core.Reply {
+func (r *Runtime) await(ctx context.Context, w *waiter, op clientop.Op) clientop.Reply {
 	select {
 	case reply := <-w.reply:
 		r.waiters.put(w)
 		return reply
 	case <-ctx.Done():
-		outcome := core.Unknown
+		outcome := clientop.Unknown
 		if w.abandon() {
 			r.refused.expired.Add(1)
-			outcome = core.NotWritten
+			outcome = clientop.NotWritten
 		}
-		if op == core.OpGet {
-			outcome = core.NotWritten
+		if op == clientop.OpGet {
+			outcome = clientop.NotWritten
 		}
-		return core.Reply{Result: core.Result{Code: contract.CodeTimeout, Outcome: outcome}}
+		return clientop.Reply{Result: clientop.Result{Code: contract.CodeTimeout, Outcome: outcome}}
 	}
 }
 
 // Join makes this node join the cluster of the seeds. It returns when the node has the cluster's
 // ID, members and layout.
-func (r *Runtime) Join(ctx context.Context, seeds []string, timeout time.Duration) core.Reply {
-	return r.askControl(ctx, &core.Request{Op: core.OpJoin, Seeds: seeds}, timeout)
+func (r *Runtime) Join(ctx context.Context, seeds []string, timeout time.Duration) clientop.Reply {
+	return r.askControl(ctx, &clientop.Request{Op: clientop.OpJoin, Seeds: seeds}, timeout)
 }
 
 // Change changes the cluster. It returns when the change is decided, not when it is complete.
-func (r *Runtime) Change(ctx context.Context, c *core.Change, timeout time.Duration) core.Reply {
-	return r.askControl(ctx, &core.Request{Op: core.OpChange, Change: c}, timeout)
+func (r *Runtime) Change(ctx context.Context, c *clientop.Change, timeout time.Duration) clientop.Reply {
+	return r.askControl(ctx, &clientop.Request{Op: clientop.OpChange, Change: c}, timeout)
 }
 
 // askControl runs a request that Control answers.
-func (r *Runtime) askControl(ctx context.Context, q *core.Request, timeout time.Duration) core.Reply {
+func (r *Runtime) askControl(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Reply {
 	if r.engine.hangs.Load() {
-		return core.Reply{Result: core.Result{Code: contract.CodeNotReady}, Detail: "this node waits for " + waitsForDisk}
+		return clientop.Reply{Result: clientop.Result{Code: contract.CodeNotReady}, Detail: "this node waits for " + waitsForDisk}
 	}
 	w, now := r.waiters.get(), r.clock.mono()
 	q.To, q.Arrived, q.Deadline = w, now, now+timeout
 	if !r.control.submit(q) {
-		return core.Reply{Result: core.Result{Code: r.whyRefused()}}
+		return clientop.Reply{Result: clientop.Result{Code: r.whyRefused()}}
 	}
 	select {
 	case reply := <-w.reply:
 		return reply
 	case <-r.stop:
-		return core.Reply{Result: core.Result{Code: contract.CodeStopped}}
+		return clientop.Reply{Result: clientop.Result{Code: contract.CodeStopped}}
 	case <-ctx.Done():
-		return core.Reply{Result: core.Result{Code: contract.CodeTimeout}, Detail: "the caller has given up"}
+		return clientop.Reply{Result: clientop.Result{Code: contract.CodeTimeout}, Detail: "the caller has given up"}
 	}
 }
 
-// waiter is a caller that waits for a reply. It is a core.ResultReceiver and a core.Client.
+// waiter is a caller that waits for a reply. It is a clientop.ResultReceiver and a clientop.Client.
 type waiter struct {
-	reply chan core.Reply // capacity 1
+	reply chan clientop.Reply // capacity 1
 	state atomic.Uint32
 }
 
@@ -168,7 +168,7 @@ const (
 )
 
 // Take passes the reply to the caller.
-func (w *waiter) Take(r *core.Reply) core.Flusher {
+func (w *waiter) Take(r *clientop.Reply) clientop.Flusher {
 	w.reply <- *r
 	return nil
 }
@@ -188,7 +188,7 @@ func (s *spareWaiters) get() *waiter {
 		w.state.Store(waiting)
 		return w
 	}
-	return &waiter{reply: make(chan core.Reply, 1)}
+	return &waiter{reply: make(chan clientop.Reply, 1)}
 }
 
 func (s *spareWaiters) put(w *waiter) { s.pool.Put(w) }

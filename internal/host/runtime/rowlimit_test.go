@@ -3,13 +3,14 @@ package runtime
 import (
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 func TestWatchersLeavePlacesToRanges(t *testing.T) {
 	for step, page := range map[rowRead]rowRead{
-		{request: &core.Request{Op: core.OpWatch}}:     {request: &core.Request{Op: core.OpRange}},
-		{message: &core.Envelope{Msg: &core.Follow{}}}: {message: &core.Envelope{Msg: &core.List{}}},
+		{request: &clientop.Request{Op: clientop.OpWatch}}: {request: &clientop.Request{Op: clientop.OpRange}},
+		{message: &core.Envelope{Msg: &core.Follow{}}}:     {message: &core.Envelope{Msg: &core.List{}}},
 	} {
 		var q queue
 		for range maxRowReads {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -23,16 +24,16 @@ const (
 	clientRowReads, peerRowReads = 2, 8
 )
 
-// rowRead is a range or a step of a watch: a client's request, or else a peer's message. It may read core.MaxRangeRows records,
+// rowRead is a range or a step of a watch: a client's request, or else a peer's message. It may read clientop.MaxRangeRows records,
 // and so cost as much as a hundred gets. These reads wait in lists of their own, and other requests go before them.
 type rowRead struct {
-	request *core.Request
+	request *clientop.Request
 	message *core.Envelope
 }
 
 // limit returns the length at which a rowList refuses the read.
 func (r rowRead) limit() int {
-	isRange := r.request != nil && r.request.Op == core.OpRange
+	isRange := r.request != nil && r.request.Op == clientop.OpRange
 	if r.message != nil {
 		_, isRange = r.message.Msg.(*core.List)
 	}
@@ -135,7 +136,7 @@ func (l *loop) stepRows(now core.Now, list *rowList, out *core.Out) (n int) {
 
 // isLateForPrefetch reports whether a request has waited for a quarter of its time. Admission would probably refuse it after the
 // prefetch, and an overloaded node would do nothing but such prefetches.
-func isLateForPrefetch(now time.Duration, q *core.Request) bool {
+func isLateForPrefetch(now time.Duration, q *clientop.Request) bool {
 	return now-q.Arrived > (q.Deadline-q.Arrived)/4
 }
 

@@ -299,7 +299,7 @@ func (r *Runtime) noticeStandstill(suspended, jump time.Duration) {
 	}
 }
 
-// Mono returns the time of the clock on which core.Request.BeginBy is.
+// Mono returns the time of the clock on which clientop.Request.BeginBy is.
 func (r *Runtime) Mono() time.Duration { return r.clock.mono() }
 
 // Status returns the status that Control had after its latest drain, with the present state of the disk. The caller must not

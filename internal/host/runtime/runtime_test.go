@@ -17,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -157,14 +158,14 @@ func (c *cluster) options(i int, engine runtime.Engine) runtime.Options {
 
 func name(i int) id.Node { return id.Node(fmt.Sprintf("n%d", i+1)) }
 
-func (c *cluster) put(n int, key, value string) core.Result {
-	return c.nodes[n].Do(c.t.Context(), &core.Request{
-		Op: core.OpPut, Key: kvstore.NewKey(key), Value: []byte(value), Options: core.Options{Overwrite: true},
+func (c *cluster) put(n int, key, value string) clientop.Result {
+	return c.nodes[n].Do(c.t.Context(), &clientop.Request{
+		Op: clientop.OpPut, Key: kvstore.NewKey(key), Value: []byte(value), Options: clientop.Options{Overwrite: true},
 	}, 2*time.Second)
 }
 
-func (c *cluster) get(n int, key string) core.Result {
-	return c.nodes[n].Do(c.t.Context(), &core.Request{Op: core.OpGet, Key: kvstore.NewKey(key)}, 2*time.Second)
+func (c *cluster) get(n int, key string) clientop.Result {
+	return c.nodes[n].Do(c.t.Context(), &clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey(key)}, 2*time.Second)
 }
 
 func TestClusterFormsGrowsAndServes(t *testing.T) {
@@ -172,7 +173,7 @@ func TestClusterFormsGrowsAndServes(t *testing.T) {
 		c := newCluster(t, 5, nil)
 		for i := range 100 {
 			key := fmt.Sprint("key-", i)
-			if r := c.put(i%5, key, key); r.Outcome != core.Written {
+			if r := c.put(i%5, key, key); r.Outcome != clientop.Written {
 				t.Fatalf("put %s: %v", key, r.Code)
 			}
 			for n := range c.nodes {
@@ -193,7 +194,7 @@ func TestSilentPeerDelaysAReadByItsP95(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		for i := range 50 {
-			if r := c.put(0, fmt.Sprint(i), "v"); r.Outcome != core.Written {
+			if r := c.put(0, fmt.Sprint(i), "v"); r.Outcome != clientop.Written {
 				t.Fatal(r.Code)
 			}
 		}
@@ -214,7 +215,7 @@ func TestSilentPeerDelaysAReadByItsP95(t *testing.T) {
 			t.Errorf("a read took %v, above %v", slowest, bound)
 		}
 		for i := range 20 {
-			if r := c.put(0, fmt.Sprint(i), "w"); r.Outcome != core.Written {
+			if r := c.put(0, fmt.Sprint(i), "w"); r.Outcome != clientop.Written {
 				t.Fatalf("put with one silent owner: %v", r.Code)
 			}
 		}
@@ -226,7 +227,7 @@ func TestNothingHangsPastItsDeadline(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		c.network.Isolate("n1")
 		began := time.Now()
-		if r := c.put(0, "k", "v"); r.Code == contract.CodeOK || r.Outcome != core.Unknown || r.Required != 2 {
+		if r := c.put(0, "k", "v"); r.Code == contract.CodeOK || r.Outcome != clientop.Unknown || r.Required != 2 {
 			t.Errorf("an isolated node's put: %+v", r)
 		}
 		if r := c.get(0, "k"); r.Code == contract.CodeOK {
@@ -236,7 +237,7 @@ func TestNothingHangsPastItsDeadline(t *testing.T) {
 			t.Errorf("two requests with 2 s each took %v", took)
 		}
 		c.network.Heal()
-		if r := c.put(0, "k", "w"); r.Outcome != core.Written {
+		if r := c.put(0, "k", "w"); r.Outcome != clientop.Written {
 			t.Errorf("after the heal: %+v", r)
 		}
 	})
@@ -251,8 +252,8 @@ func TestDeadlineOfTheContextLimitsTheTimeout(t *testing.T) {
 		for _, within := range []time.Duration{short, time.Minute} {
 			ctx, cancel := context.WithTimeout(t.Context(), within)
 			defer cancel()
-			q := &core.Request{Op: core.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true}}
-			if r := c.nodes[0].Do(ctx, q, timeout); r.Outcome != core.Written {
+			q := &clientop.Request{Op: clientop.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Options: clientop.Options{Overwrite: true}}
+			if r := c.nodes[0].Do(ctx, q, timeout); r.Outcome != clientop.Written {
 				t.Fatalf("%v", r.Code)
 			}
 			if got, want := q.Deadline-q.Arrived, min(timeout, within); got != want {
@@ -266,13 +267,13 @@ func TestStopAnswersPendingRequests(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		c.network.Isolate("n1")
-		results := make(chan core.Result)
+		results := make(chan clientop.Result)
 		go func() { results <- c.put(0, "k", "v") }()
 		synctest.Wait()
 		if err := c.nodes[0].Stop(); err != nil {
 			t.Fatal(err)
 		}
-		if r := <-results; r.Code != contract.CodeStopped || r.Outcome != core.Unknown {
+		if r := <-results; r.Code != contract.CodeStopped || r.Outcome != clientop.Unknown {
 			t.Errorf("the pending request: %+v", r)
 		}
 		if r := c.get(0, "k"); r.Code != contract.CodeStopped {
@@ -311,14 +312,14 @@ func TestFailedCommitStopsTheNode(t *testing.T) {
 		})
 		close(now)
 		r := c.put(0, "k", "v")
-		if r.Outcome == core.NotWritten {
+		if r.Outcome == clientop.NotWritten {
 			t.Errorf("peers may have stored it: %+v", r)
 		}
 		<-c.nodes[0].Done()
 		if err := c.nodes[0].Err(); !errors.Is(err, errDisk) {
 			t.Errorf("stopped by %v", err)
 		}
-		if r := c.put(1, "l", "v"); r.Outcome != core.Written {
+		if r := c.put(1, "l", "v"); r.Outcome != clientop.Written {
 			t.Errorf("a put through another node: %+v", r)
 		}
 	})
@@ -327,11 +328,11 @@ func TestFailedCommitStopsTheNode(t *testing.T) {
 func TestIdempotencyKeyIsExecutedOnce(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
-		q := func() *core.Request {
-			return &core.Request{Op: core.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{7}}}
+		q := func() *clientop.Request {
+			return &clientop.Request{Op: clientop.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Options: clientop.Options{WriteID: version.WriteID{7}}}
 		}
 		for range 3 {
-			if r := c.nodes[0].Do(t.Context(), q(), time.Second); r.Outcome != core.Written {
+			if r := c.nodes[0].Do(t.Context(), q(), time.Second); r.Outcome != clientop.Written {
 				t.Fatal(r.Code)
 			}
 		}

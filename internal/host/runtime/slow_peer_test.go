@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -58,7 +58,7 @@ func TestSlowDiskDelaysNoQuorumWithoutIt(t *testing.T) {
 			for i := range keys {
 				began := time.Now()
 				n := first + i%(last-first+1)
-				if r := c.put(n, fmt.Sprint(i), "v"); r.Outcome != core.Written {
+				if r := c.put(n, fmt.Sprint(i), "v"); r.Outcome != clientop.Written {
 					t.Fatalf("put %d through %s: %v", i, name(n), r.Code)
 				}
 				if r := c.get(n, fmt.Sprint(i)); r.Code != contract.CodeOK {
@@ -78,7 +78,7 @@ func TestSlowDiskDelaysNoQuorumWithoutIt(t *testing.T) {
 		if most := before + 15*time.Millisecond; after > most || through > most {
 			t.Errorf("requests take %v and %v with a slow disk; before %v", after, through, before)
 		}
-		if r := c.write(0, "needs all", "v", core.Options{W: 3, Overwrite: true}); r.Code == contract.CodeOK {
+		if r := c.write(0, "needs all", "v", clientop.Options{W: 3, Overwrite: true}); r.Code == contract.CodeOK {
 			t.Error("a write that needs the slow disk succeeds within its timeout")
 		}
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -65,7 +66,7 @@ func TestMessageFromBeforeASuspension(t *testing.T) {
 				n := c.nodes[0]
 				disk.hold() // this also blocks the loop of the key
 				put := make(resultChannel, 1)
-				n.Enqueue(&core.Request{Op: core.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true}}, time.Minute, put)
+				n.Enqueue(&clientop.Request{Op: clientop.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Options: clientop.Options{Overwrite: true}}, time.Minute, put)
 				go n.Process()
 				synctest.Wait()
 				answered := make(chan contract.Code)
@@ -96,7 +97,7 @@ func TestRequestExpiresAfterASuspension(t *testing.T) {
 		c.network.Isolate("n1")
 		began := time.Now()
 		result := make(resultChannel, 1)
-		c.nodes[0].Enqueue(&core.Request{Op: core.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true, W: 3}}, 50*time.Second, result)
+		c.nodes[0].Enqueue(&clientop.Request{Op: clientop.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Options: clientop.Options{Overwrite: true, W: 3}}, 50*time.Second, result)
 		c.nodes[0].Process()
 		synctest.Wait()
 		machine.suspended.Add(int64(time.Hour))
@@ -117,7 +118,7 @@ func TestRequestsSucceedAfterTheClockWasSet(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			for n := range c.nodes {
 				key := fmt.Sprint(i, n)
-				if r := c.put(n, key, "v"); r.Outcome != core.Written {
+				if r := c.put(n, key, "v"); r.Outcome != clientop.Written {
 					t.Errorf("set by %v: a put through %s ends with %v", by, name(n), r.Code)
 				}
 				if r := c.get(0, key); r.Code != contract.CodeOK || len(r.Set.Live()) != 1 {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -12,16 +13,16 @@ func TestCauseOfSlowRequest(t *testing.T) {
 	for name, c := range map[string]struct {
 		queued, peer, stalled, lastDrain time.Duration
 		prefetched                       bool
-		want                             core.Cause
+		want                             clientop.Cause
 	}{
-		"a long queue":                 {queued: long, peer: time.Millisecond, want: core.CauseQueue},
-		"a slow read in advance":       {queued: long, prefetched: true, want: core.CauseDisk},
-		"a slow peer":                  {peer: long, stalled: long / 10, want: core.CausePeer},
-		"an answer behind a large key": {peer: long, stalled: long - time.Millisecond, want: core.CauseCPU},
-		"a large key":                  {peer: time.Millisecond, lastDrain: long, want: core.CauseCPU},
+		"a long queue":                 {queued: long, peer: time.Millisecond, want: clientop.CauseQueue},
+		"a slow read in advance":       {queued: long, prefetched: true, want: clientop.CauseDisk},
+		"a slow peer":                  {peer: long, stalled: long / 10, want: clientop.CausePeer},
+		"an answer behind a large key": {peer: long, stalled: long - time.Millisecond, want: clientop.CauseCPU},
+		"a large key":                  {peer: time.Millisecond, lastDrain: long, want: clientop.CauseCPU},
 	} {
 		l := &loop{stalled: time.Hour}
-		reply := &core.Reply{Request: &core.Request{Prefetched: c.prefetched}}
+		reply := &clientop.Reply{Request: &clientop.Request{Prefetched: c.prefetched}}
 		l.beginTiming(core.Now{Mono: c.queued}, reply.Request)
 		l.stalled += c.stalled
 		l.drainBegan = c.queued + c.peer

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -134,8 +135,8 @@ func (m *member) loseKeys(t *testing.T) {
 func (m *member) put(t *testing.T, i int) {
 	t.Helper()
 	key := fmt.Appendf(nil, "key-%d", i)
-	q := &core.Request{Op: core.OpPut, Key: kvstore.NewKey(key), Value: bytes.Repeat(key, 5), Options: core.Options{Overwrite: true}}
-	if r := m.Do(t.Context(), q, 2*time.Second); r.Outcome != core.Written {
+	q := &clientop.Request{Op: clientop.OpPut, Key: kvstore.NewKey(key), Value: bytes.Repeat(key, 5), Options: clientop.Options{Overwrite: true}}
+	if r := m.Do(t.Context(), q, 2*time.Second); r.Outcome != clientop.Written {
 		t.Fatalf("put %s: %v", key, r.Code)
 	}
 }

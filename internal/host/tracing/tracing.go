@@ -15,6 +15,7 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -85,7 +86,7 @@ func New(o Options) (*Tracer, error) {
 // or the span in ctx. The parent determines whether the request is sampled. Without a parent,
 // the ratio does. request is nil if it is not sampled. The caller must call end with the
 // result.
-func (t *Tracer) Begin(ctx context.Context, op core.Op, traceparent, requestID string) (request *core.Trace, end func(core.Result)) {
+func (t *Tracer) Begin(ctx context.Context, op clientop.Op, traceparent, requestID string) (request *clientop.Trace, end func(clientop.Result)) {
 	if traceparent != "" {
 		ctx = propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{"traceparent": traceparent})
 	}
@@ -95,7 +96,7 @@ func (t *Tracer) Begin(ctx context.Context, op core.Op, traceparent, requestID s
 		sampled = parent.IsSampled()
 	}
 	if !sampled {
-		return nil, func(core.Result) {}
+		return nil, func(clientop.Result) {}
 	}
 	now := t.clock()
 	start := now.wall
@@ -108,7 +109,7 @@ func (t *Tracer) Begin(ctx context.Context, op core.Op, traceparent, requestID s
 	if requestID != "" {
 		span.SetAttributes(attribute.String("dynamo.request_id", requestID))
 	}
-	return &core.Trace{ID: own.TraceID(), Span: core.SpanID(own.SpanID())}, func(r core.Result) {
+	return &clientop.Trace{ID: own.TraceID(), Span: clientop.SpanID(own.SpanID())}, func(r clientop.Result) {
 		span.SetAttributes(resultAttributes(core.SpanResult{
 			Code: r.Code, Acknowledged: r.Acknowledged, Required: r.Required, Fallbacks: r.Fallbacks,
 		})...)

@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/goleak"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -54,7 +55,7 @@ func TestSpansOfMachines(t *testing.T) {
 	tracer, end := newTracer(t, 0)
 	began := time.Date(2026, 11, 26, 10, 0, 0, 0, time.UTC)
 	tracer.clock = func() reading { return reading{wall: began.Add(3 * time.Second)} }
-	request, done := tracer.Begin(t.Context(), core.OpPut, sampledParent, "r7")
+	request, done := tracer.Begin(t.Context(), clientop.OpPut, sampledParent, "r7")
 	if request == nil {
 		t.Fatal("the request is not traced, but its parent is sampled")
 	}
@@ -69,7 +70,7 @@ func TestSpansOfMachines(t *testing.T) {
 		{Trace: ask.Child(0), Parent: ask.Span, Kind: core.SpanServe, Name: "apply", Peer: "n1", Begin: time.Second, End: time.Second},
 		{Trace: ask.Child(1), Parent: ask.Span, Kind: core.SpanEngine, Name: "write", Begin: time.Second, End: time.Second},
 	})
-	done(core.Result{Code: contract.CodeTimeout, Acknowledged: 1, Required: 2})
+	done(clientop.Result{Code: contract.CodeTimeout, Acknowledged: 1, Required: 2})
 	spans := map[string]tracetest.SpanStub{}
 	for _, s := range end() {
 		spans[s.Name] = s
@@ -116,7 +117,7 @@ func TestClockIsSet(t *testing.T) {
 	const uptime = 7 * time.Hour // of the node
 	mono := func() time.Duration { return now.mono + uptime }
 	began := now.wall
-	run := func(op core.Op, set time.Duration) {
+	run := func(op clientop.Op, set time.Duration) {
 		request, done := tracer.Begin(t.Context(), op, "", "")
 		s := core.Span{Trace: request.Child(0), Parent: request.Span, Kind: core.SpanCoordinate, Name: op.String(), Begin: mono()}
 		pass(time.Second)
@@ -125,10 +126,10 @@ func TestClockIsSet(t *testing.T) {
 		s.End = mono()
 		tracer.Spans(mono(), []core.Span{s})
 		pass(time.Second)
-		done(core.Result{Code: contract.CodeOK})
+		done(clientop.Result{Code: contract.CodeOK})
 	}
-	run(core.OpPut, -time.Hour)
-	run(core.OpGet, 24*time.Hour)
+	run(clientop.OpPut, -time.Hour)
+	run(clientop.OpGet, 24*time.Hour)
 	second := began.Add(3*time.Second - time.Hour)
 	want := map[string][2]time.Time{
 		"dynamo put":     {began, began.Add(3 * time.Second)},
@@ -176,9 +177,9 @@ func TestSampling(t *testing.T) {
 	var sampled int
 	half, end := newTracer(t, 0.5)
 	for range 1000 {
-		if request, done := half.Begin(t.Context(), core.OpGet, "", ""); request != nil {
+		if request, done := half.Begin(t.Context(), clientop.OpGet, "", ""); request != nil {
 			sampled++
-			done(core.Result{Code: contract.CodeOK})
+			done(clientop.Result{Code: contract.CodeOK})
 		}
 	}
 	if n := len(end()); n != sampled || n < 300 || n > 700 { // a correct tracer fails once in 10^36 runs
@@ -197,8 +198,8 @@ func TestSampling(t *testing.T) {
 		"invalid parent with ratio 0": {0, "00-xyz-01", false},
 	} {
 		tracer, end := newTracer(t, c.ratio)
-		request, done := tracer.Begin(t.Context(), core.OpGet, c.traceparent, "")
-		done(core.Result{Code: contract.CodeNotFound})
+		request, done := tracer.Begin(t.Context(), clientop.OpGet, c.traceparent, "")
+		done(clientop.Result{Code: contract.CodeNotFound})
 		if spans := end(); (request != nil) != c.traced || len(spans) > 0 != c.traced {
 			t.Errorf("%s: request %+v, %d spans", name, request, len(spans))
 		}
@@ -209,8 +210,8 @@ func TestSampling(t *testing.T) {
 func TestParentInContext(t *testing.T) {
 	tracer, end := newTracer(t, 0)
 	parent := trace.NewSpanContext(trace.SpanContextConfig{TraceID: trace.TraceID{1}, SpanID: trace.SpanID{2}, TraceFlags: trace.FlagsSampled})
-	request, done := tracer.Begin(trace.ContextWithSpanContext(t.Context(), parent), core.OpGet, "", "")
-	done(core.Result{Code: contract.CodeOK})
+	request, done := tracer.Begin(trace.ContextWithSpanContext(t.Context(), parent), clientop.OpGet, "", "")
+	done(clientop.Result{Code: contract.CodeOK})
 	spans := end()
 	if request == nil || request.ID != parent.TraceID() || len(spans) != 1 || spans[0].Parent.SpanID() != parent.SpanID() {
 		t.Errorf("request %+v, spans %+v", request, spans)
@@ -271,10 +272,10 @@ func TestUnreachableCollector(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if request, done := tracer.Begin(t.Context(), core.OpGet, "", ""); request == nil {
+	if request, done := tracer.Begin(t.Context(), clientop.OpGet, "", ""); request == nil {
 		t.Error("the request is not traced")
 	} else {
-		done(core.Result{Code: contract.CodeOK})
+		done(clientop.Result{Code: contract.CodeOK})
 	}
 	tracer.Close()
 }

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/increments"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
-// backend is the runtime as HTTP, gRPC and the library use it. Its Do also takes requests with a core.Increment.
+// backend is the runtime as HTTP, gRPC and the library use it. Its Do also takes requests with a clientop.Increment.
 type backend struct {
 	*runtime.Runtime
 	increments *increments.Executor
@@ -25,7 +25,7 @@ func newBackend(r *runtime.Runtime, recorder *top.Recorder, batches *batch.Runne
 }
 
 // Do implements rules.Backend. It counts the request for the sender in ctx. Only the library's calls have none.
-func (b backend) Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
+func (b backend) Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
 	sender := cmp.Or(top.SenderOf(ctx), b.library)
 	q.Connection = sender.Connection()
 	request := top.Begin(sender, q)

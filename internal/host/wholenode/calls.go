@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -16,10 +17,10 @@ import (
 const joinTimeout = 30 * time.Second
 
 // Do executes a client's request, with a trace if tracing is on.
-func (s *Service) Do(ctx context.Context, q *core.Request, timeout time.Duration) (core.Result, error) {
+func (s *Service) Do(ctx context.Context, q *clientop.Request, timeout time.Duration) (clientop.Result, error) {
 	p, err := s.running()
 	if err != nil {
-		return core.Result{}, err
+		return clientop.Result{}, err
 	}
 	if p.tracer == nil {
 		return p.backend.Do(ctx, q, timeout), nil
@@ -63,7 +64,7 @@ func (s *Service) Await(ctx context.Context, ready func(core.ClusterStatus) bool
 
 // Join makes the node a member of the cluster at these addresses, and waits until it has the
 // layout. The reply says whether this was possible.
-func (s *Service) Join(seeds []string) (core.Reply, error) {
+func (s *Service) Join(seeds []string) (clientop.Reply, error) {
 	p, err := s.running()
 	for err == nil {
 		reply := p.Runtime.Join(context.Background(), seeds, joinTimeout)
@@ -76,7 +77,7 @@ func (s *Service) Join(seeds []string) (core.Reply, error) {
 		}
 		p, err = s.running()
 	}
-	return core.Reply{}, err
+	return clientop.Reply{}, err
 }
 
 // Watch returns the changes of the health of peers from now on. With each of them comes the number

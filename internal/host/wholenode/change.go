@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
@@ -17,16 +18,16 @@ import (
 
 // Change changes the cluster, and waits until the change is decided. The plan says what moves
 // because of it. A dry run changes nothing, and has the same reply and plan.
-func (s *Service) Change(ctx context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan, error) {
+func (s *Service) Change(ctx context.Context, c *clientop.Change, dryRun bool, timeout time.Duration) (clientop.Reply, nodestatus.Plan, error) {
 	p, err := s.running()
 	if err != nil {
-		return core.Reply{}, nodestatus.Plan{}, err
+		return clientop.Reply{}, nodestatus.Plan{}, err
 	}
 	reply, plan := s.change(ctx, p, c, dryRun, timeout)
 	return reply, plan, nil
 }
 
-func (s *Service) change(ctx context.Context, p *Parts, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {
+func (s *Service) change(ctx context.Context, p *Parts, c *clientop.Change, dryRun bool, timeout time.Duration) (clientop.Reply, nodestatus.Plan) {
 	st := p.Runtime.Status()
 	if !dryRun {
 		reply := s.changeWithAudit(ctx, p, c, timeout)
@@ -37,17 +38,17 @@ func (s *Service) change(ctx context.Context, p *Parts, c *core.Change, dryRun b
 		return reply, plan
 	}
 	if st.Layouts.Newest() == nil {
-		return core.Reply{Result: core.Result{Code: contract.CodeNotReady}}, nodestatus.Plan{}
+		return clientop.Reply{Result: clientop.Result{Code: contract.CodeNotReady}}, nodestatus.Plan{}
 	}
 	plan, reply := p.preview(&st, c)
 	return reply, plan
 }
 
 // changeWithAudit asks for a change, and writes the request and its outcome to the audit log.
-func (s *Service) changeWithAudit(ctx context.Context, p *Parts, c *core.Change, timeout time.Duration) core.Reply {
+func (s *Service) changeWithAudit(ctx context.Context, p *Parts, c *clientop.Change, timeout time.Duration) clientop.Reply {
 	from, details := top.SenderOf(ctx), auditDetails(c)
 	// Operators repeat this request until the node may stop, and it destroys nothing. So only the permission is logged.
-	logsAll := c.Kind != core.StopNode
+	logsAll := c.Kind != clientop.StopNode
 	if logsAll {
 		auditlog.Record(s.logger, from, auditlog.Change, details...)
 	}
@@ -65,31 +66,31 @@ func (s *Service) changeWithAudit(ctx context.Context, p *Parts, c *core.Change,
 }
 
 // auditDetails returns all parameters of a change, as attributes for the log.
-func auditDetails(c *core.Change) []any {
+func auditDetails(c *clientop.Change) []any {
 	details := []any{
 		"change", c.Kind.String(), "nodes", c.Nodes, "datacentre", c.Datacentre, "replacement", string(c.Replacement), "replicas", c.Replicas,
 		"force", c.Force,
 	}
-	if c.Kind == core.SetReplicas {
+	if c.Kind == clientop.SetReplicas {
 		copies := make([]string, len(c.Copies))
 		for i, in := range c.Copies {
 			copies[i] = fmt.Sprintf("%s=%d", in.Datacentre, in.Replicas)
 		}
 		details = append(details, "r", c.Quorums.R, "w", c.Quorums.W, "copies", copies)
 	}
-	if c.Kind == core.SetFallbacks {
+	if c.Kind == clientop.SetFallbacks {
 		details = append(details, "fallbacks", c.Fallbacks)
 	}
 	return details
 }
 
 // preview returns what a change would move, and the reply that it would get.
-func (p *Parts) preview(st *core.ClusterStatus, c *core.Change) (nodestatus.Plan, core.Reply) {
+func (p *Parts) preview(st *core.ClusterStatus, c *clientop.Change) (nodestatus.Plan, clientop.Reply) {
 	next, notes, refusal := operator.Preview(st, time.Duration(time.Now().UnixNano()), c)
 	if refusal != "" {
-		return nodestatus.Plan{}, core.Reply{Result: core.Result{Code: contract.CodeRefused}, Detail: refusal}
+		return nodestatus.Plan{}, clientop.Reply{Result: clientop.Result{Code: contract.CodeRefused}, Detail: refusal}
 	}
-	reply := core.Reply{Result: core.Result{Code: contract.CodeOK}, Notes: notes}
+	reply := clientop.Reply{Result: clientop.Result{Code: contract.CodeOK}, Notes: notes}
 	if next == nil {
 		return nodestatus.Plan{}, reply
 	}

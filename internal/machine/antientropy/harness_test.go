@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -291,7 +292,7 @@ func (c *cluster) requireEqual(keys int) {
 	c.tb.Helper()
 	for p := range ring.Partition(c.layout.Partitions()) {
 		first, last := c.layout.Range(p)
-		var want []core.Item
+		var want []clientop.Item
 		for i, owner := range c.layout.Owners(p) {
 			h := c.host(owner)
 			s := h.shards[int(p)%len(h.shards)]
@@ -307,7 +308,7 @@ func (c *cluster) requireEqual(keys int) {
 				keys -= len(items)
 				continue
 			}
-			same := slices.EqualFunc(items, want, func(a, b core.Item) bool {
+			same := slices.EqualFunc(items, want, func(a, b clientop.Item) bool {
 				return a.Key.String() == b.Key.String() && a.Set.Equal(b.Set)
 			})
 			first := c.host(c.layout.Owners(p)[0])

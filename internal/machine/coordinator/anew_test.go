@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -37,7 +38,7 @@ func TestFallbackThatBecomesAnOwnerIsAskedAgain(t *testing.T) {
 		}
 	}
 	b.believe(core.Dead, "b", "c")
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(key)})
 	hints := b.take("d")
 	b.move(core.PhaseMoved, old, next)
 	own := b.take("d")
@@ -81,10 +82,10 @@ func (b *bench) gained(n id.Node) (key kvstore.Key, replaced id.Node, next *ring
 }
 
 // strictPut returns a strict put of a key that n gains, see gained.
-func (b *bench) strictPut(n id.Node) (r core.Request, replaced id.Node, next *ring.Layout) {
+func (b *bench) strictPut(n id.Node) (r clientop.Request, replaced id.Node, next *ring.Layout) {
 	b.t.Helper()
 	r = b.put(false)
-	r.Options.Quorum = core.QuorumStrict
+	r.Options.Quorum = clientop.QuorumStrict
 	r.Key, replaced, next = b.gained(n)
 	return r, replaced, next
 }
@@ -107,7 +108,7 @@ func TestForwardBecomesAWriteOfTheNewOwner(t *testing.T) {
 	for _, n := range b.peers(r.Key.Name()) {
 		b.answer(b.take(n), &core.Applied{})
 	}
-	if got := b.result(); got.Outcome != core.Written || b.Active() != 0 {
+	if got := b.result(); got.Outcome != clientop.Written || b.Active() != 0 {
 		t.Errorf("%+v, %d slots open", got, b.Active())
 	}
 }
@@ -127,8 +128,8 @@ func TestUnansweredForwardGoesToTheNewOwner(t *testing.T) {
 	if m, ok := e.Msg.(*core.Forward); !ok || m.Options.WriteID != r.Options.WriteID {
 		t.Fatalf("e is sent %+v", e.Msg)
 	}
-	b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeTooManySiblings, Outcome: core.NotWritten}})
-	if got := b.result(); got.Code != contract.CodeTooManySiblings || got.Outcome != core.Unknown {
+	b.answer(e, &core.Forwarded{Result: clientop.Result{Code: contract.CodeTooManySiblings, Outcome: clientop.NotWritten}})
+	if got := b.result(); got.Code != contract.CodeTooManySiblings || got.Outcome != clientop.Unknown {
 		t.Errorf("%+v", got)
 	}
 }
@@ -171,9 +172,9 @@ func TestForwardKeepsItsStartAfterALayoutChange(t *testing.T) {
 			for range 2 {
 				b.answer(b.take(b.sent[0].To), &core.Refused{Why: core.RefusedInvalid})
 			}
-			want := core.NotWritten
+			want := clientop.NotWritten
 			if c.start == was.Start {
-				want = core.Unknown
+				want = clientop.Unknown
 			}
 			if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != want {
 				t.Errorf("%+v; want %v", got, want)
@@ -198,9 +199,9 @@ func (b *bench) restart(next *ring.Layout, fastest id.Node) {
 }
 
 // overwriteDelete returns a delete of a key that this node gains, see gained.
-func (b *bench) overwriteDelete() (r core.Request, replaced id.Node, next *ring.Layout) {
+func (b *bench) overwriteDelete() (r clientop.Request, replaced id.Node, next *ring.Layout) {
 	b.t.Helper()
-	r = core.Request{Op: core.OpDelete, Options: core.Options{Overwrite: true, WriteID: version.WriteID{1}}}
+	r = clientop.Request{Op: clientop.OpDelete, Options: clientop.Options{Overwrite: true, WriteID: version.WriteID{1}}}
 	r.Key, replaced, next = b.gained(b.shard.Self)
 	return r, replaced, next
 }
@@ -236,7 +237,7 @@ func TestForwardKeepsItsStartAfterAFallback(t *testing.T) {
 func TestRefusedReadLeavesTheOutcomeOfTheForwardUnknown(t *testing.T) {
 	b := newBench(t, "f", 6)
 	r, gone, next := b.overwriteDelete()
-	r.Options.Quorum = core.QuorumStrict
+	r.Options.Quorum = clientop.QuorumStrict
 	b.believe(core.Suspected, gone) // so that another owner gets the delete
 	b.submit(r)
 	b.take(b.sent[0].To)
@@ -245,7 +246,7 @@ func TestRefusedReadLeavesTheOutcomeOfTheForwardUnknown(t *testing.T) {
 	for range 2 {
 		b.answer(b.read(), &core.Refused{Why: core.RefusedInvalid})
 	}
-	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != core.Unknown {
+	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != clientop.Unknown {
 		t.Errorf("%+v", got)
 	}
 }
@@ -256,7 +257,7 @@ func TestForwardedDeleteIsRefusedWhenTheKeyMoves(t *testing.T) {
 	b := newBench(t, "a", 6)
 	old := b.Coordinator.view.ReadLayout()
 	m := b.forwardOf()
-	m.Op, m.Value, m.Options.Overwrite = core.OpDelete, nil, true
+	m.Op, m.Value, m.Options.Overwrite = clientop.OpDelete, nil, true
 	b.forward(m, 1)
 	b.take(b.sent[0].To) // its read
 	b.move(core.PhaseDone, without(t, old, "a"))
@@ -284,7 +285,7 @@ func TestHintIsKeptForNewOwners(t *testing.T) {
 	b.pass(3 * time.Second)
 	kept := b.hintOwners(r.Key.Name())
 	for _, n := range append(owners, "e") {
-		if !slices.ContainsFunc(kept, func(o core.HintOwner) bool { return o.Node == n && o.Data }) {
+		if !slices.ContainsFunc(kept, func(o clientop.HintOwner) bool { return o.Node == n && o.Data }) {
 			t.Errorf("no hint for %s; only for %+v", n, kept)
 		}
 	}
@@ -297,7 +298,7 @@ func TestRepairsEndWithTheLayout(t *testing.T) {
 	old := b.Coordinator.view.ReadLayout()
 	next := without(t, old, "a")
 	for want, live := range []*ring.Layout{next, old} {
-		b.get(b.key(false), core.Options{})
+		b.get(b.key(false), clientop.Options{})
 		b.answer(b.read(), &core.ReadReply{Set: versionOf("x", 1, version.Clock{}, false)})
 		b.answer(b.read(), &core.ReadReply{})
 		b.result()

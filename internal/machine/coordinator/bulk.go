@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -25,7 +26,7 @@ type bulk struct {
 	pool  *admission.SlotPool
 	slots [maxBulk]bulkSlot
 	// waiting has the requests without a slot, in the order of their arrival.
-	waiting []*core.Request
+	waiting []*clientop.Request
 	// gate is for the first waiting request.
 	gate core.PrefetchGate
 }
@@ -55,7 +56,7 @@ func (b *bulk) due() time.Duration {
 }
 
 // SubmitBulk takes a client's list or slice. The next Tick begins it, if there is a slot.
-func (c *Coordinator) SubmitBulk(q *core.Request, out *core.Out) {
+func (c *Coordinator) SubmitBulk(q *clientop.Request, out *core.Out) {
 	switch {
 	case c.view.ReadLayout() == nil, c.isOfOtherCluster(q):
 		c.refuseRequest(q, contract.CodeNotReady, out)
@@ -73,7 +74,7 @@ func (c *Coordinator) beginBulk(now core.Now, out *core.Out) {
 	if len(b.waiting) == 0 {
 		return
 	}
-	b.waiting = slices.DeleteFunc(b.waiting, func(q *core.Request) bool {
+	b.waiting = slices.DeleteFunc(b.waiting, func(q *clientop.Request) bool {
 		late := q.Deadline <= now.Mono
 		if late {
 			c.counters.ExpiredRequests++
@@ -102,7 +103,7 @@ func (c *Coordinator) beginBulk(now core.Now, out *core.Out) {
 }
 
 // startBulk starts a request in a slot, unless its client has given up.
-func (c *Coordinator) startBulk(now core.Now, q *core.Request, s *bulkSlot, out *core.Out) {
+func (c *Coordinator) startBulk(now core.Now, q *clientop.Request, s *bulkSlot, out *core.Out) {
 	if q.Client != nil && !q.Client.Begins() {
 		c.refuseRequest(q, contract.CodeTimeout, out)
 		return
@@ -112,15 +113,15 @@ func (c *Coordinator) startBulk(now core.Now, q *core.Request, s *bulkSlot, out 
 		c.refuseRequest(q, contract.CodeOverloaded, out)
 		return
 	}
-	q.Timing.Charge(now.Mono, core.CauseQueue)
+	q.Timing.Charge(now.Mono, clientop.CauseQueue)
 	s.used = true
 	c.bulk.pool.NoteStep(admission.Patient)
 	r.Request, r.began = q, now.Mono
 	r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge)
-	r.rule.Sloppy = c.quorumKind(r.Options.Quorum) == core.QuorumSloppy
+	r.rule.Sloppy = c.quorumKind(r.Options.Quorum) == clientop.QuorumSloppy
 	r.partition = c.view.ReadLayout().At(q.Position())
 	var t task
-	if q.Op == core.OpList {
+	if q.Op == clientop.OpList {
 		t = &listing{r: r, slot: s, options: q.List.Bounded()}
 	} else {
 		t = &restoring{r: r, slot: s}
@@ -130,11 +131,11 @@ func (c *Coordinator) startBulk(now core.Now, q *core.Request, s *bulkSlot, out 
 
 // endBulk answers the client, and frees the slot after it has charged a cost in bytes. The request does not count among the
 // latencies, because background work gets fewer slots when those grow.
-func (r *request) endBulk(now core.Now, s *bulkSlot, result core.Result, cost int, out *core.Out) outcome {
+func (r *request) endBulk(now core.Now, s *bulkSlot, result clientop.Result, cost int, out *core.Out) outcome {
 	c := r.c
 	invariant.Check(s.used, "a running bulk request has a slot")
 	c.counters.Requests[r.Op][result.Code]++
-	out.Replies = append(out.Replies, core.Reply{Request: r.Request, Result: result})
+	out.Replies = append(out.Replies, clientop.Reply{Request: r.Request, Result: result})
 	c.bulk.pool.NoteStep(admission.Patient)
 	c.bulk.pool.Charge(now.Mono, &s.Slot, cost)
 	c.bulk.pool.Release(now.Mono, &s.Slot)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -59,7 +60,7 @@ func TestOpenBreakerInAStrictQuorum(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.open("b")
 	put := b.put(true)
-	put.Options.Quorum = core.QuorumStrict
+	put.Options.Quorum = clientop.QuorumStrict
 	b.submit(put)
 	b.answer(b.take("c"), &core.Applied{})
 	b.commit()
@@ -70,7 +71,7 @@ func TestOpenBreakerInAStrictQuorum(t *testing.T) {
 		t.Errorf("pending hints: %+v", p)
 	}
 	put = b.put(true)
-	put.Options.Quorum, put.Options.W = core.QuorumStrict, 3
+	put.Options.Quorum, put.Options.W = clientop.QuorumStrict, 3
 	b.submit(put)
 	b.answer(b.take("c"), &core.Applied{})
 	b.answer(b.take("b"), &core.Applied{}) // there is no other owner to ask
@@ -114,7 +115,7 @@ func TestOwnersAreSkippedWithoutFallbacks(t *testing.T) {
 }
 
 func TestOwnersWithOpenBreakersAreAskedLast(t *testing.T) {
-	for _, quorum := range []core.Quorum{core.QuorumSloppy, core.QuorumStrict} {
+	for _, quorum := range []clientop.Quorum{clientop.QuorumSloppy, clientop.QuorumStrict} {
 		b := newBench(t, "a", 3)
 		b.open("b", "c")
 		put := b.put(true)
@@ -126,7 +127,7 @@ func TestOwnersWithOpenBreakersAreAskedLast(t *testing.T) {
 			t.Errorf("%v: a put: %+v", quorum, r)
 		}
 		b.sent = nil
-		b.submit(core.Request{Op: core.OpGet, Key: put.Key, Options: core.Options{Quorum: quorum}})
+		b.submit(clientop.Request{Op: clientop.OpGet, Key: put.Key, Options: clientop.Options{Quorum: quorum}})
 		b.answer(b.take(b.sent[0].To), &core.ReadReply{})
 		if r := b.result(); r.Code != contract.CodeOK {
 			t.Errorf("%v: a get: %+v", quorum, r)
@@ -135,7 +136,7 @@ func TestOwnersWithOpenBreakersAreAskedLast(t *testing.T) {
 }
 
 func TestForwardSkipsOpenBreakers(t *testing.T) {
-	for _, quorum := range []core.Quorum{core.QuorumSloppy, core.QuorumStrict} {
+	for _, quorum := range []clientop.Quorum{clientop.QuorumSloppy, clientop.QuorumStrict} {
 		b := newBench(t, "f", 6)
 		put := b.put(false)
 		put.Options.Quorum = quorum
@@ -146,7 +147,7 @@ func TestForwardSkipsOpenBreakers(t *testing.T) {
 			t.Errorf("%v: forwarded to %v; want %v", quorum, got, owners[2:])
 		}
 		b.refuse(b.take(owners[2]))
-		if got := b.targets(); quorum == core.QuorumStrict && !slices.Equal(got, owners[:1]) {
+		if got := b.targets(); quorum == clientop.QuorumStrict && !slices.Equal(got, owners[:1]) {
 			t.Errorf("then forwarded to %v; want %v", got, owners[:1])
 		}
 	}
@@ -156,7 +157,7 @@ func TestReadSkipsOpenBreakers(t *testing.T) {
 	b := newBench(t, "a", 3)
 	key := b.key(true)
 	b.open("b")
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(key)})
 	if got := b.targets(); !slices.Equal(got, []id.Node{"c"}) {
 		t.Fatalf("asked %v", got)
 	}
@@ -170,7 +171,7 @@ func TestReadSkipsOpenBreakers(t *testing.T) {
 func TestHedgeWithoutAnotherOwnerIsTriedOnce(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.believe(core.Dead, "b")
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true))})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(b.key(true))})
 	b.take("c")
 	b.pass(b.config.PeerTimeout - ms)
 	if len(b.reports) != 1 || b.reports[0].Peer != "c" || b.reports[0].Latency != unknownP95 || len(b.sent) > 0 {
@@ -199,10 +200,10 @@ func TestNoRetryWhenTheBreakerOpens(t *testing.T) {
 // A read also asks owners again whose breaker has opened since, if there is no other node to
 // ask.
 func TestReadAsksOwnersWithOpenBreakersLast(t *testing.T) {
-	for _, quorum := range []core.Quorum{core.QuorumSloppy, core.QuorumStrict} {
+	for _, quorum := range []clientop.Quorum{clientop.QuorumSloppy, clientop.QuorumStrict} {
 		b := newBench(t, "a", 3)
 		b.configure(func(c *Config) { c.ReadAll = true })
-		b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true)), Options: core.Options{Quorum: quorum}})
+		b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(b.key(true)), Options: clientop.Options{Quorum: quorum}})
 		b.refuse(b.take("b"))
 		b.refuse(b.take("c"))
 		b.open("b", "c")
@@ -220,9 +221,9 @@ func TestReadAsksOwnersWithOpenBreakersLast(t *testing.T) {
 
 // An owner with an open breaker is asked only once more, so that the request ends.
 func TestOwnerWithOpenBreakerIsAskedOnceMore(t *testing.T) {
-	for _, op := range []core.Op{core.OpGet, core.OpPut} {
+	for _, op := range []clientop.Op{clientop.OpGet, clientop.OpPut} {
 		b := newBench(t, "a", 3)
-		r := core.Request{Op: op, Key: newKey(b.key(true)), Deadline: b.now.Mono + 10*time.Second, Options: core.Options{R: 3, W: 3, WriteID: version.WriteID{1}}}
+		r := clientop.Request{Op: op, Key: newKey(b.key(true)), Deadline: b.now.Mono + 10*time.Second, Options: clientop.Options{R: 3, W: 3, WriteID: version.WriteID{1}}}
 		b.submit(r)
 		b.commit()
 		b.refuse(b.take("b"))
@@ -235,7 +236,7 @@ func TestOwnerWithOpenBreakerIsAskedOnceMore(t *testing.T) {
 				asked++
 			}
 			for slices.Contains(b.targets(), "c") {
-				b.answer(b.take("c"), map[core.Op]core.Message{core.OpGet: &core.ReadReply{}, core.OpPut: &core.Applied{}}[op])
+				b.answer(b.take("c"), map[clientop.Op]core.Message{clientop.OpGet: &core.ReadReply{}, clientop.OpPut: &core.Applied{}}[op])
 			}
 		}
 		if res := b.result(); res.Code != contract.CodeQuorum || asked != 2 {
@@ -366,7 +367,7 @@ func TestReadFromAllOwners(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.configure(func(c *Config) { c.ReadAll = true })
 	key := b.key(true)
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(key)})
 	if got := b.targets(); len(got) != 2 {
 		t.Fatalf("asked %v at once", got)
 	}
@@ -376,7 +377,7 @@ func TestReadFromAllOwners(t *testing.T) {
 	}
 	b.sent = nil
 	b.open("c")
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(key)})
 	if got := b.targets(); !slices.Equal(got, []id.Node{"b"}) {
 		t.Errorf("asked %v; the breaker of c is open", got)
 	}
@@ -385,7 +386,7 @@ func TestReadFromAllOwners(t *testing.T) {
 func TestHedgingOff(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.configure(func(c *Config) { c.ReadHedge = false })
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true))})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(b.key(true))})
 	b.pass(b.config.PeerTimeout - ms)
 	if got := b.targets(); len(got) != 1 {
 		t.Errorf("asked %v", got)
@@ -403,7 +404,7 @@ func TestSelectionOff(t *testing.T) {
 	owners := b.peers(put.Key.Name())
 	b.prefer(owners[2], owners[1], owners[0])
 	b.submit(put)
-	b.submit(core.Request{Op: core.OpGet, Key: put.Key})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: put.Key})
 	if got, want := b.targets(), []id.Node{owners[0], owners[0], owners[1]}; !slices.Equal(got, want) {
 		t.Errorf("asked %v; want %v, in the order of the preference list", got, want)
 	}
@@ -475,13 +476,13 @@ func TestUnknownLatenciesAreProbedMoreOften(t *testing.T) {
 func TestNoProbeWithoutAnUnaskedOwner(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.configure(func(c *Config) { c.ProbeShare, c.ReadAll = 1, true })
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true))})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(b.key(true))})
 	if len(b.sent) != 2 {
 		t.Errorf("asked %v; want no probe, because the read asks all owners", b.targets())
 	}
 	b.sent = nil
 	b.configure(func(c *Config) { c.Select, c.ReadAll = false, false })
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true))})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(b.key(true))})
 	if len(b.sent) != 1 {
 		t.Errorf("asked %v; want no probe without selection by latency", b.targets())
 	}
@@ -528,13 +529,13 @@ func TestPeersGetTheirRoundTripBesideTheTimeout(t *testing.T) {
 // A node that takes all others for dead asks them once, and refuses its client soon.
 func TestIsolatedNodeRefusesSoon(t *testing.T) {
 	for _, nodes := range []int{3, 6} {
-		for _, quorum := range []core.Quorum{core.QuorumSloppy, core.QuorumStrict} {
-			for _, op := range []core.Op{core.OpGet, core.OpPut, core.OpDelete, core.OpUpdate} {
+		for _, quorum := range []clientop.Quorum{clientop.QuorumSloppy, clientop.QuorumStrict} {
+			for _, op := range []clientop.Op{clientop.OpGet, clientop.OpPut, clientop.OpDelete, clientop.OpUpdate} {
 				b := newBench(t, "a", nodes)
 				b.believe(core.Dead, "b", "c", "d", "e", "f")
 				r := b.put(nodes == 3)
-				r.Op, r.Options.Quorum, r.Options.Overwrite = op, quorum, op != core.OpGet
-				if op == core.OpUpdate {
+				r.Op, r.Options.Quorum, r.Options.Overwrite = op, quorum, op != clientop.OpGet
+				if op == clientop.OpUpdate {
 					r.Value, r.Update = nil, increment(1)
 				}
 				b.submit(r)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -86,7 +87,7 @@ type peer struct {
 	forward try
 
 	// span is the span of the open question. It is nil if there is none, or if the request is not traced.
-	span *core.Trace
+	span *clientop.Trace
 	// spanName is the name of that span.
 	spanName string
 }

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
@@ -49,7 +50,7 @@ func (c *Coordinator) clockCode(now core.Now) contract.Code {
 }
 
 // writeClockCode returns why this node must not begin a write that needs its clock, or CodeOK.
-func (c *Coordinator) writeClockCode(now core.Now, q *core.Request) contract.Code {
+func (c *Coordinator) writeClockCode(now core.Now, q *clientop.Request) contract.Code {
 	onlySetsTTL := q.Options.Expires != 0 && q.Restore == nil && !q.Options.ByClock
 	if onlySetsTTL && c.view.Clock.TieAt(now).AllowsTTL(time.Duration(q.Options.Expires)-now.Wall) {
 		return contract.CodeOK
@@ -92,17 +93,17 @@ func (c *Coordinator) readClockCode(now core.Now, found version.Siblings, byCloc
 }
 
 // unlessWrongClock returns a result that shows some rows, or the error of readClockCode for one of them.
-func (c *Coordinator) unlessWrongClock(now core.Now, rows []core.Item, result core.Result) core.Result {
+func (c *Coordinator) unlessWrongClock(now core.Now, rows []clientop.Item, result clientop.Result) clientop.Result {
 	for i := range rows {
 		if code := c.readClockCode(now, rows[i].Set, false); code != contract.CodeOK {
-			return core.NotExecuted(code)
+			return clientop.NotExecuted(code)
 		}
 	}
 	return result
 }
 
 // awaitClock lets a request wait until the clock is compared, which takes one exchange of gossip.
-func (c *Coordinator) awaitClock(now core.Now, q *core.Request, out *core.Out) {
+func (c *Coordinator) awaitClock(now core.Now, q *clientop.Request, out *core.Out) {
 	if len(c.clock.uncompared.waiting) >= maxUncompared {
 		c.refuseRequest(q, contract.CodeNotReady, out)
 		return

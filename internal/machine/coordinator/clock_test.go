@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -41,7 +42,7 @@ func TestUncomparedClock(t *testing.T) {
 			b.submit(b.expiring())
 			if c.then(b); c.want == contract.CodeOK {
 				b.take("b")
-			} else if r := b.result(); r.Code != c.want || r.Outcome != core.NotWritten {
+			} else if r := b.result(); r.Code != c.want || r.Outcome != clientop.NotWritten {
 				t.Errorf("%+v", r)
 			}
 		})
@@ -85,7 +86,7 @@ func TestWrongClockDecidesNothing(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.clockView(core.ClockWrong)
 	r := b.put(true)
-	r.Op, r.Value, r.Options.ByClock = core.OpDelete, nil, true
+	r.Op, r.Value, r.Options.ByClock = clientop.OpDelete, nil, true
 	b.submit(r)
 	if r := b.result(); r.Code != contract.CodeWrongClock {
 		t.Errorf("a delete because a time has passed: %+v", r)
@@ -93,7 +94,7 @@ func TestWrongClockDecidesNothing(t *testing.T) {
 	for expires, want := range map[time.Duration]contract.Code{0: contract.CodeOK, b.now.Wall - time.Minute: contract.CodeWrongClock} {
 		b := newBench(t, "a", 3)
 		b.clockView(core.ClockWrong)
-		b.get(b.key(true), core.Options{ByClock: true})
+		b.get(b.key(true), clientop.Options{ByClock: true})
 		b.answerReads(expires)
 		if r := b.result(); r.Code != want {
 			t.Errorf("a get of a key that ends at %v: %+v", expires, r)
@@ -118,7 +119,7 @@ func TestForwardedChangeWithTTLHasALife(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.clockView(core.ClockRight)
 	m := b.forwardOf()
-	m.Op, m.Value, m.Update = core.OpUpdate, nil, increment(1)
+	m.Op, m.Value, m.Update = clientop.OpUpdate, nil, increment(1)
 	m.Options.Overwrite, m.Options.Expires = true, int64(b.now.Wall+time.Minute)
 	b.forward(m, 1)
 	b.answerReads(0)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -18,9 +19,9 @@ import (
 // increments has the increments that may be combined.
 type increments struct {
 	// waiting has those of the present drain. They begin at its end.
-	waiting []*core.Request
+	waiting []*clientop.Request
 	// parts has the requests of clients for each combined increment that has no result yet. It is never iterated.
-	parts map[*core.Request][]*core.Request
+	parts map[*clientop.Request][]*clientop.Request
 }
 
 func (x *increments) due() time.Duration {
@@ -32,18 +33,18 @@ func (x *increments) due() time.Duration {
 
 // mayCombine reports whether a request is a single increment without a write ID, a time by which it must begin, a trace
 // or the option Previous.
-func mayCombine(q *core.Request) bool {
-	if q.Op != core.OpUpdate || len(q.Update.Changes) != 1 || changeOf(q).Action != types.Add {
+func mayCombine(q *clientop.Request) bool {
+	if q.Op != clientop.OpUpdate || len(q.Update.Changes) != 1 || changeOf(q).Action != types.Add {
 		return false
 	}
 	hasIDOrLimit := !q.Options.WriteID.IsZero() || q.BeginBy != 0
 	return !hasIDOrLimit && q.Trace == nil && !q.Options.Previous
 }
 
-func changeOf(q *core.Request) *types.Change { return &q.Update.Changes[0] }
+func changeOf(q *clientop.Request) *types.Change { return &q.Update.Changes[0] }
 
 // compareCounters orders increments by their key and field.
-func compareCounters(a, b *core.Request) int {
+func compareCounters(a, b *clientop.Request) int {
 	return cmp.Or(a.Key.Compare(b.Key), bytes.Compare(changeOf(a).Field, changeOf(b).Field))
 }
 
@@ -66,7 +67,7 @@ func (c *Coordinator) beginIncrements(now core.Now, out *core.Out) {
 }
 
 // countCombinable returns how many of the first increments can be combined, which is at least 1.
-func (c *Coordinator) countCombinable(all []*core.Request, out *core.Out) int {
+func (c *Coordinator) countCombinable(all []*clientop.Request, out *core.Out) int {
 	first := all[0]
 	if len(all) == 1 || !isAlike(first, all[1]) {
 		return 1
@@ -93,7 +94,7 @@ func (c *Coordinator) countCombinable(all []*core.Request, out *core.Out) int {
 }
 
 // isAlike reports whether two increments differ only in their size.
-func isAlike(a, b *core.Request) bool {
+func isAlike(a, b *clientop.Request) bool {
 	sameCounter := compareCounters(a, b) == 0 && a.Update.Type == b.Update.Type
 	// Opposite signs can hide an overflow. At the highest value, 1 and −1 would succeed together, and one client would
 	// get a number that has wrapped around.
@@ -103,12 +104,12 @@ func isAlike(a, b *core.Request) bool {
 }
 
 // combine returns the request that executes some increments, or nil if all their clients have given up.
-func (c *Coordinator) combine(alike []*core.Request, out *core.Out) *core.Request {
+func (c *Coordinator) combine(alike []*clientop.Request, out *core.Out) *clientop.Request {
 	if len(alike) == 1 {
 		return alike[0]
 	}
 	whole, change := *alike[0], types.Change{Action: types.Add, Field: changeOf(alike[0]).Field}
-	parts := make([]*core.Request, 0, len(alike))
+	parts := make([]*clientop.Request, 0, len(alike))
 	for _, q := range alike {
 		if hasGivenUp(q, out) {
 			continue
@@ -129,7 +130,7 @@ func (c *Coordinator) combine(alike []*core.Request, out *core.Out) *core.Reques
 
 // retryOtherConnections returns the parts of a refused increment that belong to the connection in whose turn it has waited. The others
 // begin again, because the limiter refuses the busiest connections first.
-func (c *Coordinator) retryOtherConnections(refused core.Connection, parts []*core.Request) (own []*core.Request) {
+func (c *Coordinator) retryOtherConnections(refused clientop.Connection, parts []*clientop.Request) (own []*clientop.Request) {
 	for _, part := range parts {
 		if part.Connection == refused {
 			own = append(own, part)
@@ -142,22 +143,22 @@ func (c *Coordinator) retryOtherConnections(refused core.Connection, parts []*co
 
 // answerClient answers the client of a request, or all clients of a combined increment. If the sum does not fit into the counter,
 // some of its parts may, so they run alone.
-func (c *Coordinator) answerClient(q *core.Request, result core.Result, out *core.Out) {
+func (c *Coordinator) answerClient(q *clientop.Request, result clientop.Result, out *core.Out) {
 	parts, isCombined := c.increments.parts[q]
 	if !isCombined {
 		c.countAnswer(q.Op, result.Code)
-		out.Replies = append(out.Replies, core.Reply{Request: q, Result: result})
+		out.Replies = append(out.Replies, clientop.Reply{Request: q, Result: result})
 		return
 	}
 	delete(c.increments.parts, q)
-	if result.Code == contract.CodeNotNumber && result.Outcome == core.NotWritten {
+	if result.Code == contract.CodeNotNumber && result.Outcome == clientop.NotWritten {
 		for _, part := range parts {
 			part.Options.WriteID = c.drawWriteID()
 		}
 		c.increments.waiting = append(c.increments.waiting, parts...)
 		return
 	}
-	if result.Code == contract.CodeOverloaded && result.Outcome == core.NotWritten {
+	if result.Code == contract.CodeOverloaded && result.Outcome == clientop.NotWritten {
 		parts = c.retryOtherConnections(q.Connection, parts)
 	}
 	for _, part := range slices.Backward(parts) { // the last one gets the number after the whole sum

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -20,14 +21,14 @@ func newCounterBench(t *testing.T) *bench {
 }
 
 // unnamed returns an increment without a write ID, as a client of Redis sends it.
-func (b *bench) unnamed(n int64) core.Request {
-	return core.Request{Op: core.OpUpdate, Key: newKey(b.key(true)), Update: increment(n)}
+func (b *bench) unnamed(n int64) clientop.Request {
+	return clientop.Request{Op: clientop.OpUpdate, Key: newKey(b.key(true)), Update: increment(n)}
 }
 
 // drain submits some requests in one drain.
-func (b *bench) drain(requests ...core.Request) {
+func (b *bench) drain(requests ...clientop.Request) {
 	for i, r := range requests {
-		r.Req = core.ReqID(i)
+		r.Req = clientop.ID(i)
 		b.submit(r)
 	}
 	b.pass(0)
@@ -49,7 +50,7 @@ func (b *bench) serveAll() (writes int) {
 
 // numbers returns the number or the error of each reply, in the order of the requests.
 func (b *bench) numbers() string {
-	slices.SortFunc(b.replies, func(x, y core.Reply) int { return int(x.Request.Req) - int(y.Request.Req) })
+	slices.SortFunc(b.replies, func(x, y clientop.Reply) int { return int(x.Request.Req) - int(y.Request.Req) })
 	var all []any
 	for _, r := range b.replies {
 		if r.Result.Code == contract.CodeOK {
@@ -69,18 +70,18 @@ func (goneClient) Begins() bool { return false }
 
 func TestIncrementsOfOneDrainAreCombined(t *testing.T) {
 	for name, c := range map[string]struct {
-		change  func(last *core.Request)
+		change  func(last *clientop.Request)
 		writes  int
 		numbers string
 	}{
-		"alike":          {func(*core.Request) {}, 1, "[1 3 7]"},
-		"write ID":       {func(r *core.Request) { r.Options.WriteID = version.WriteID{1} }, 2, "[5 7 4]"},
-		"other quorum":   {func(r *core.Request) { r.Options.W = 3 }, 2, "[1 3 7]"},
-		"other timeout":  {func(r *core.Request) { r.Deadline = 2 * time.Second }, 2, "[1 3 7]"},
-		"other key":      {func(r *core.Request) { r.Key = newKey("other") }, 2, "[1 3 4]"},
-		"decrement":      {func(r *core.Request) { r.Update = increment(-4) }, 2, "[1 3 -1]"},
-		"client is gone": {func(r *core.Request) { r.Client = goneClient{} }, 1, "[1 3 timeout]"},
-		"other type": {func(r *core.Request) {
+		"alike":          {func(*clientop.Request) {}, 1, "[1 3 7]"},
+		"write ID":       {func(r *clientop.Request) { r.Options.WriteID = version.WriteID{1} }, 2, "[5 7 4]"},
+		"other quorum":   {func(r *clientop.Request) { r.Options.W = 3 }, 2, "[1 3 7]"},
+		"other timeout":  {func(r *clientop.Request) { r.Deadline = 2 * time.Second }, 2, "[1 3 7]"},
+		"other key":      {func(r *clientop.Request) { r.Key = newKey("other") }, 2, "[1 3 4]"},
+		"decrement":      {func(r *clientop.Request) { r.Update = increment(-4) }, 2, "[1 3 -1]"},
+		"client is gone": {func(r *clientop.Request) { r.Client = goneClient{} }, 1, "[1 3 timeout]"},
+		"other type": {func(r *clientop.Request) {
 			r.Update = &types.Update{Type: types.Map, Changes: r.Update.Changes}
 		}, 1, "[1 3 wrong_type]"},
 	} {
@@ -120,7 +121,7 @@ func TestCombinedIncrementsAreCountedEach(t *testing.T) {
 	b := newCounterBench(t)
 	b.drain(b.unnamed(1), b.unnamed(1), b.unnamed(1))
 	b.serveAll()
-	if n := b.counters().Requests[core.OpUpdate][contract.CodeOK]; n != 3 {
+	if n := b.counters().Requests[clientop.OpUpdate][contract.CodeOK]; n != 3 {
 		t.Errorf("%d requests are counted; want 3", n)
 	}
 }
@@ -148,7 +149,7 @@ func TestIncrementsThatFitSucceedBesideAnOverflow(t *testing.T) {
 	b.replies = nil
 	b.drain(b.unnamed(1), b.unnamed(1), b.unnamed(math.MaxInt64))
 	b.serveAll()
-	ok := slices.DeleteFunc(slices.Clone(b.replies), func(r core.Reply) bool { return r.Result.Code == contract.CodeNotNumber })
+	ok := slices.DeleteFunc(slices.Clone(b.replies), func(r clientop.Reply) bool { return r.Result.Code == contract.CodeNotNumber })
 	if len(b.replies) != 3 || len(ok) != 1 || ok[0].Result.Number != math.MaxInt64 {
 		t.Errorf("the replies are %s; want the highest number and two errors", b.numbers())
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -12,7 +12,7 @@ import (
 
 // A write may find that it has nothing to do, because an earlier attempt has reached one node before it failed. Its client
 // relies on the answer all the same. So a write ends after its read only if the state that it has found is confirmed: the answers
-// show that W owners store it. Otherwise the write goes on, or its server sends a core.Confirmation.
+// show that W owners store it. Otherwise the write goes on, or its server sends a clientop.Confirmation.
 
 // isConfirmed reports whether the owners that store a set would be a write quorum in each live layout. answerOf returns the
 // durable answer of an owner, which is empty if there is none. Fallbacks do not count, because their hints may be for the
@@ -61,11 +61,11 @@ func (r *request) readConfirms(set version.Siblings) bool {
 // ownerPage is the answer of an owner to a list.
 type ownerPage struct {
 	owner id.Node
-	page  *core.Page
+	page  *clientop.Page
 }
 
 // notePage keeps the answer of a peer that is an owner, if the result must say what is not confirmed.
-func (l *listing) notePage(p *peer, page *core.Page) {
+func (l *listing) notePage(p *peer, page *clientop.Page) {
 	if l.r.Options.ForWrite && p.For == "" {
 		l.pages = append(l.pages, ownerPage{p.Node, page})
 	}
@@ -73,12 +73,12 @@ func (l *listing) notePage(p *peer, page *core.Page) {
 
 // unconfirmed returns the items of the merged page that are not confirmed. A list asks no other datacentre, so it confirms
 // nothing for a write that needs a quorum in each.
-func (l *listing) unconfirmed() (items []core.Item) {
+func (l *listing) unconfirmed() (items []clientop.Item) {
 	r := l.r
 	switch {
 	case !r.Options.ForWrite || l.merged == nil:
 		return nil
-	case r.c.quorumKind(r.Options.Quorum) == core.QuorumEach:
+	case r.c.quorumKind(r.Options.Quorum) == clientop.QuorumEach:
 		return l.merged.Items
 	case r.ownsRead() && r.own.State == quorum.Done:
 		l.pages = append(l.pages, ownerPage{r.own.Node, l.own})

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -28,7 +29,7 @@ func deleteRetried(t *testing.T) string {
 	for _, sets := range [][2]version.Siblings{{after, before}, {before, after}} {
 		b := newBench(t, "a", 3)
 		b.keep(sets[0])
-		if b.deleteIfExists(core.NoRepeat, sets[1]) == 0 {
+		if b.deleteIfExists(clientop.NoRepeat, sets[1]) == 0 {
 			return "the client is told that the key is missing, and one node has the tombstone"
 		}
 	}
@@ -36,11 +37,11 @@ func deleteRetried(t *testing.T) string {
 }
 
 // getForWrite returns the result of a get with ForWrite. This node has a tombstone, and all peers that are asked answer with a set.
-func (b *bench) getForWrite(o core.Options, answer version.Siblings) core.Result {
+func (b *bench) getForWrite(o clientop.Options, answer version.Siblings) clientop.Result {
 	_, after := valueAndTombstone()
 	b.keep(after)
 	o.ForWrite = true
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true)), Options: o})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(b.key(true)), Options: o})
 	for len(b.replies) == 0 {
 		b.answer(b.take(b.sent[0].To), &core.ReadReply{Set: answer})
 	}
@@ -50,7 +51,7 @@ func (b *bench) getForWrite(o core.Options, answer version.Siblings) core.Result
 // readUnconfirmed is the scenario read-unconfirmed: a GETDEL finds a tombstone that only this node has.
 func readUnconfirmed(t *testing.T) string {
 	b := newBench(t, "a", 3)
-	if before, _ := valueAndTombstone(); !b.getForWrite(core.Options{}, before).Unconfirmed {
+	if before, _ := valueAndTombstone(); !b.getForWrite(clientop.Options{}, before).Unconfirmed {
 		return "the result does not say that one node has the tombstone"
 	}
 	return ""
@@ -59,14 +60,14 @@ func readUnconfirmed(t *testing.T) string {
 func TestWhenAReadIsConfirmed(t *testing.T) {
 	before, after := valueAndTombstone()
 	for name, c := range map[string]struct {
-		options     core.Options
+		options     clientop.Options
 		answer      version.Siblings
 		unconfirmed bool
 	}{
-		"two equal answers":  {core.Options{}, after, false},
-		"fewer reads than W": {core.Options{R: 1}, after, true},
-		"a larger W":         {core.Options{W: 3}, after, true},
-		"one copy is W":      {core.Options{W: 1}, before, false},
+		"two equal answers":  {clientop.Options{}, after, false},
+		"fewer reads than W": {clientop.Options{R: 1}, after, true},
+		"a larger W":         {clientop.Options{W: 3}, after, true},
+		"one copy is W":      {clientop.Options{W: 1}, before, false},
 	} {
 		b := newBench(t, "a", 3)
 		if got := b.getForWrite(c.options, c.answer); got.Code != contract.CodeNotFound || got.Unconfirmed != c.unconfirmed {
@@ -79,7 +80,7 @@ func TestWhenAReadIsConfirmed(t *testing.T) {
 func TestReadIsUnconfirmedWithoutTheNextOwners(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.view(layout(t, 3), layout(t, 26))
-	if _, after := valueAndTombstone(); !b.getForWrite(core.Options{}, after).Unconfirmed {
+	if _, after := valueAndTombstone(); !b.getForWrite(clientop.Options{}, after).Unconfirmed {
 		t.Error("the read counts as confirmed")
 	}
 }
@@ -89,7 +90,7 @@ func listUnconfirmed(t *testing.T) string {
 	b := newBench(t, "a", 3)
 	p, keys := b.keysOf(b.key(true), 3)
 	b.hold(keys[0], keys[1])
-	b.list(p, kvstore.Key{}, core.Options{R: 1, ForWrite: true}, core.ListOptions{}) // it reads W owners all the same
+	b.list(p, kvstore.Key{}, clientop.Options{R: 1, ForWrite: true}, clientop.ListOptions{}) // it reads W owners all the same
 	b.answer(b.take(b.sent[0].To), listed(true, keys[1], keys[2]))
 	if got := b.result().UnconfirmedItems; len(got) != 2 || !got[0].Key.Equal(keys[0]) || !got[1].Key.Equal(keys[2]) {
 		return fmt.Sprintf("the unconfirmed items are %v; want the first and the last one", got)
@@ -103,14 +104,14 @@ func TestConfirmationReplicatesWhatWasFound(t *testing.T) {
 	before, after := valueAndTombstone()
 	b.keep(after)
 	b.full["b"], b.full["c"] = core.Never, core.Never
-	b.submit(*core.Confirmation(newKey(b.key(true)), after.Clock))
+	b.submit(*clientop.Confirmation(newKey(b.key(true)), after.Clock))
 	b.answer(b.take(b.sent[0].To), &core.ReadReply{Set: before})
 	b.silent()
 	e := b.take("c")
 	if m := e.Msg.(*core.Apply); !m.Set.Equal(after) {
 		t.Errorf("the owner gets %v; want %v", m.Set, after)
 	}
-	if b.answer(e, &core.Applied{}); b.result().Outcome != core.Written {
+	if b.answer(e, &core.Applied{}); b.result().Outcome != clientop.Written {
 		t.Error("the confirmation fails")
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -39,7 +40,7 @@ type bench struct {
 	out     core.Out
 	sent    []core.Envelope // taken from out, oldest first
 	held    []core.Envelope // that wait for the next batch
-	replies []core.Reply
+	replies []clientop.Reply
 	reports []core.PeerReport
 	traced  []core.Span
 	ids     byte
@@ -117,7 +118,7 @@ func (b *bench) collect() {
 	b.out.Writes = append(b.out.Writes, writes...)
 }
 
-func (b *bench) submit(r core.Request) {
+func (b *bench) submit(r clientop.Request) {
 	b.t.Helper()
 	if r.Deadline == 0 {
 		r.Deadline = b.now.Mono + 2*time.Second
@@ -193,7 +194,7 @@ func (b *bench) pass(d time.Duration) {
 }
 
 // result returns the only reply.
-func (b *bench) result() core.Result {
+func (b *bench) result() clientop.Result {
 	b.t.Helper()
 	if len(b.replies) != 1 {
 		b.t.Fatalf("%d replies, want 1", len(b.replies))
@@ -211,9 +212,9 @@ func (b *bench) silent() {
 	}
 }
 
-func (b *bench) put(owned bool) core.Request {
+func (b *bench) put(owned bool) clientop.Request {
 	b.ids++
-	return core.Request{Op: core.OpPut, Key: newKey(b.key(owned)), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{b.ids}}}
+	return clientop.Request{Op: clientop.OpPut, Key: newKey(b.key(owned)), Value: []byte("v"), Options: clientop.Options{WriteID: version.WriteID{b.ids}}}
 }
 
 func TestPutWithoutPeersIsNeverASuccess(t *testing.T) {
@@ -226,7 +227,7 @@ func TestPutWithoutPeersIsNeverASuccess(t *testing.T) {
 		b.pass(600 * ms)
 	}
 	r := b.result()
-	if r.Code != contract.CodeQuorum || r.Outcome != core.Unknown || r.Acknowledged != 1 || r.Required != 2 {
+	if r.Code != contract.CodeQuorum || r.Outcome != clientop.Unknown || r.Acknowledged != 1 || r.Required != 2 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -244,7 +245,7 @@ func TestSilentPeersAreTriedAgainUntilTheDeadline(t *testing.T) {
 		t.Errorf("retried with the deadline %v, want the request's %v", second.Deadline, r.Deadline)
 	}
 	b.pass(50 * ms)
-	if got := b.result(); got.Code != contract.CodeTimeout || got.Outcome != core.Unknown || got.Acknowledged != 1 {
+	if got := b.result(); got.Code != contract.CodeTimeout || got.Outcome != clientop.Unknown || got.Acknowledged != 1 {
 		t.Errorf("%+v", got)
 	}
 	if b.Active() != 0 {
@@ -257,7 +258,7 @@ func TestExplicitQuorumAboveTheOwnersIsNotWritten(t *testing.T) {
 	r := b.put(true)
 	r.Options.W = 3
 	b.submit(r)
-	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != core.NotWritten || got.Required != 3 {
+	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != clientop.NotWritten || got.Required != 3 {
 		t.Errorf("%+v", got)
 	}
 	if len(b.out.Writes) != 0 || len(b.sent) != 0 {
@@ -274,7 +275,7 @@ func TestGetWaitsForTheBatchOfItsKeyAlone(t *testing.T) {
 	next := b.put(true)
 	next.Key = newKey(first.Key.String() + "+")
 	b.submit(next)
-	b.submit(core.Request{Op: core.OpGet, Key: first.Key, Options: core.Options{R: 1}})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: first.Key, Options: clientop.Options{R: 1}})
 	b.silent()
 	b.replica.Durable(batch)
 	b.Durable(b.now, batch, &b.out)
@@ -293,7 +294,7 @@ func TestGetAsksTheFastestOwnerFirst(t *testing.T) {
 		{ID: "c", Start: 1, Status: core.Alive, P95: 2 * ms, P99: 2 * ms},
 	}
 	b.SetView(b.now, &v, &b.out)
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(key)})
 	b.take("c")
 	b.pass(2 * ms)
 	b.take("b")
@@ -308,7 +309,7 @@ func TestConflictingAnswerDoesNotCount(t *testing.T) {
 	set, _ := b.replica.Read(put.Key, &b.out)
 	forged := version.Siblings{Clock: set.Clock, Versions: slices.Clone(set.Versions)}
 	forged.Versions[0].Data = []byte("forged")
-	b.submit(core.Request{Op: core.OpGet, Key: put.Key})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: put.Key})
 	wrong := b.take(b.sent[0].To)
 	b.answer(wrong, &core.ReadReply{Set: forged})
 	b.silent()
@@ -375,7 +376,7 @@ func TestWritesMeetWInEachLiveLayout(t *testing.T) {
 		b.answer(b.take(owner), &core.Applied{})
 		acked++
 	}
-	if got := b.result(); got.Outcome != core.Written {
+	if got := b.result(); got.Outcome != clientop.Written {
 		t.Errorf("%+v", got)
 	}
 }
@@ -403,7 +404,7 @@ func TestStaleRefusalWaitsForTheNextView(t *testing.T) {
 		t.Errorf("asked again with the stamp %v", again.Stamp)
 	}
 	b.answer(again, &core.Applied{})
-	if got := b.result(); got.Outcome != core.Written {
+	if got := b.result(); got.Outcome != clientop.Written {
 		t.Errorf("%+v", got)
 	}
 }
@@ -412,7 +413,7 @@ func TestNotReadyWithoutALayout(t *testing.T) {
 	b := newBench(t, "a", 3)
 	key := b.key(true)
 	c := New(b.config, b.shard, b.replica)
-	c.Submit(b.now, &core.Request{Op: core.OpGet, Key: newKey(key)}, &b.out)
+	c.Submit(b.now, &clientop.Request{Op: clientop.OpGet, Key: newKey(key)}, &b.out)
 	b.collect()
 	if r := b.result(); r.Code != contract.CodeNotReady {
 		t.Errorf("%+v", r)
@@ -425,12 +426,12 @@ func TestTooManyRequestsAreOverloaded(t *testing.T) {
 	key := b.key(true)
 	const most = admission.IdleRunning + admission.MaxWaiting
 	for range most {
-		b.Submit(b.now, &core.Request{Op: core.OpGet, Key: newKey(key), Arrived: b.now.Mono, Deadline: b.now.Mono + time.Second}, &b.out)
+		b.Submit(b.now, &clientop.Request{Op: clientop.OpGet, Key: newKey(key), Arrived: b.now.Mono, Deadline: b.now.Mono + time.Second}, &b.out)
 	}
 	b.collect()
 	b.silent()
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
-	if r := b.result(); r.Code != contract.CodeOverloaded || r.Outcome != core.NotWritten {
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(key)})
+	if r := b.result(); r.Code != contract.CodeOverloaded || r.Outcome != clientop.NotWritten {
 		t.Errorf("%+v", r)
 	}
 	b.pass(time.Second)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -15,7 +16,7 @@ func (c *Coordinator) Count(to *core.Counters) {
 }
 
 // countAnswer counts a client's request that is answered.
-func (c *Coordinator) countAnswer(op core.Op, code contract.Code) {
+func (c *Coordinator) countAnswer(op clientop.Op, code contract.Code) {
 	c.counters.Requests[op][code]++
 	switch code {
 	case contract.CodeTooManySiblings:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -20,10 +21,10 @@ func (b *bench) counters() (c core.Counters) {
 }
 
 // wantCounts checks the numbers of all requests and quorums.
-func (b *bench) wantCounts(requests map[core.Op]map[contract.Code]uint64, quorums map[core.QuorumKind]map[core.QuorumResult]uint64) {
+func (b *bench) wantCounts(requests map[clientop.Op]map[contract.Code]uint64, quorums map[core.QuorumKind]map[core.QuorumResult]uint64) {
 	b.t.Helper()
 	c := b.counters()
-	for op := range core.Op(core.Ops) {
+	for op := range clientop.Op(clientop.Ops) {
 		for code := range contract.Code(contract.Codes) {
 			if got, want := c.Requests[op][code], requests[op][code]; got != want {
 				b.t.Errorf("%d requests to %v ended with %v; want %d", got, op, code, want)
@@ -53,14 +54,14 @@ func TestRequestsAndQuorumsAreCountedOnce(t *testing.T) {
 	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
 	b.answer(b.take("c"), &core.Applied{}) // beyond W
-	b.get(put.Key.Name(), core.Options{})
+	b.get(put.Key.Name(), clientop.Options{})
 	b.answer(b.read(), &core.ReadReply{})
-	b.get([]byte("nothing"), core.Options{R: 1})
-	b.submit(core.Request{Op: core.OpDelete, Key: put.Key, Options: core.Options{W: 4}}) // above the owners
-	b.wantCounts(map[core.Op]map[contract.Code]uint64{
-		core.OpPut:    codes{contract.CodeOK: 1},
-		core.OpGet:    codes{contract.CodeOK: 1, contract.CodeNotFound: 1},
-		core.OpDelete: codes{contract.CodeQuorum: 1},
+	b.get([]byte("nothing"), clientop.Options{R: 1})
+	b.submit(clientop.Request{Op: clientop.OpDelete, Key: put.Key, Options: clientop.Options{W: 4}}) // above the owners
+	b.wantCounts(map[clientop.Op]map[contract.Code]uint64{
+		clientop.OpPut:    codes{contract.CodeOK: 1},
+		clientop.OpGet:    codes{contract.CodeOK: 1, contract.CodeNotFound: 1},
+		clientop.OpDelete: codes{contract.CodeQuorum: 1},
 	}, map[core.QuorumKind]map[core.QuorumResult]uint64{
 		core.QuorumWrite: {core.QuorumMet: 1},
 		core.QuorumRead:  {core.QuorumMet: 2},
@@ -69,7 +70,7 @@ func TestRequestsAndQuorumsAreCountedOnce(t *testing.T) {
 
 func TestQuorumsThatAreNotMet(t *testing.T) {
 	b := newBench(t, "a", 3)
-	strict := core.Options{Quorum: core.QuorumStrict, R: 3}
+	strict := clientop.Options{Quorum: clientop.QuorumStrict, R: 3}
 	b.get(b.key(true), strict)
 	for range 2 {
 		b.answer(b.read(), &core.Refused{Why: core.RefusedInvalid})
@@ -79,14 +80,14 @@ func TestQuorumsThatAreNotMet(t *testing.T) {
 	}
 	// No owner answers before the deadline, which is earlier than the peers' timeout.
 	soon := b.now.Mono + b.config.PeerTimeout/2
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true)), Options: strict, Deadline: soon})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(b.key(true)), Options: strict, Deadline: soon})
 	put := b.put(true)
-	put.Options.Quorum, put.Deadline = core.QuorumStrict, soon
+	put.Options.Quorum, put.Deadline = clientop.QuorumStrict, soon
 	b.submit(put)
 	b.pass(b.config.PeerTimeout)
-	b.wantCounts(map[core.Op]map[contract.Code]uint64{
-		core.OpGet: codes{contract.CodeQuorum: 1, contract.CodeTimeout: 1},
-		core.OpPut: codes{contract.CodeTimeout: 1},
+	b.wantCounts(map[clientop.Op]map[contract.Code]uint64{
+		clientop.OpGet: codes{contract.CodeQuorum: 1, contract.CodeTimeout: 1},
+		clientop.OpPut: codes{contract.CodeTimeout: 1},
 	}, map[core.QuorumKind]map[core.QuorumResult]uint64{
 		core.QuorumRead:  {core.QuorumLost: 1, core.QuorumExpired: 1},
 		core.QuorumWrite: results{core.QuorumExpired: 1},
@@ -98,8 +99,8 @@ func TestQuorumsThatAreNotMet(t *testing.T) {
 func TestForwardsAreCountedOnBothSides(t *testing.T) {
 	b := newBench(t, "f", 6)
 	b.submit(b.put(false))
-	b.answer(b.take(b.sent[0].To), &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written}})
-	b.wantCounts(map[core.Op]map[contract.Code]uint64{core.OpPut: {contract.CodeOK: 1}}, nil)
+	b.answer(b.take(b.sent[0].To), &core.Forwarded{Result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written}})
+	b.wantCounts(map[clientop.Op]map[contract.Code]uint64{clientop.OpPut: {contract.CodeOK: 1}}, nil)
 	if c := b.counters(); c.Forwarded != 1 || c.Executed != 0 {
 		t.Errorf("%d forwarded, %d executed", c.Forwarded, c.Executed)
 	}
@@ -119,14 +120,14 @@ func TestDivergenceAndHedgesAreCounted(t *testing.T) {
 	one, other := versionOf("x", 1, version.Clock{}, false), versionOf("y", 2, version.Clock{}, false)
 	gone := versionOf("z", 3, version.Clock{}, true)
 	for _, answers := range [][2]version.Siblings{{one, one}, {one, gone}, {one, other}} {
-		b.get(b.key(false), core.Options{})
+		b.get(b.key(false), clientop.Options{})
 		b.answer(b.read(), &core.ReadReply{Set: answers[0]})
 		b.answer(b.read(), &core.ReadReply{Set: answers[1]})
 	}
 	if c := b.counters(); c.Divergent != 1 || c.Hedges != 0 {
 		t.Errorf("%d reads diverged, %d hedges; want 1 and 0", c.Divergent, c.Hedges)
 	}
-	b.get(b.key(false), core.Options{})
+	b.get(b.key(false), clientop.Options{})
 	b.pass(unknownP95)
 	if c := b.counters(); c.Hedges != 1 {
 		t.Errorf("%d hedges; want 1", c.Hedges)
@@ -161,7 +162,7 @@ func TestFailedRepairsAreCounted(t *testing.T) {
 		"silence":  func(b *bench, _ core.Envelope) { b.pass(b.config.PeerTimeout) },
 	} {
 		b := newBench(t, "d", 6).repairing(1 << 20)
-		b.get(b.key(false), core.Options{})
+		b.get(b.key(false), clientop.Options{})
 		b.answer(b.read(), &core.ReadReply{Set: set})
 		behind := b.read()
 		b.answer(behind, &core.ReadReply{})
@@ -191,16 +192,16 @@ func TestLimitsAreCounted(t *testing.T) {
 	want(core.LimitSiblings, 1)
 	b = newBench(t, "a", 3)
 	for range maxRequests + 2 {
-		b.admit(b.now, &core.Request{Op: core.OpGet, Key: newKey(b.key(true)), Arrived: b.now.Mono, Deadline: b.now.Mono + time.Second}, &b.out)
+		b.admit(b.now, &clientop.Request{Op: clientop.OpGet, Key: newKey(b.key(true)), Arrived: b.now.Mono, Deadline: b.now.Mono + time.Second}, &b.out)
 	}
 	want(core.LimitRequests, 2)
 	for range admission.MaxWaiting + 3 {
-		b.Submit(b.now, &core.Request{Op: core.OpGet, Key: newKey("k"), Arrived: b.now.Mono, Deadline: b.now.Mono + time.Second}, &b.out)
+		b.Submit(b.now, &clientop.Request{Op: clientop.OpGet, Key: newKey("k"), Arrived: b.now.Mono, Deadline: b.now.Mono + time.Second}, &b.out)
 	}
 	want(core.LimitUnderWay, 3)
 	b = newBench(t, "d", 6).repairing(1)
 	for range 2 {
-		b.get(b.key(false), core.Options{})
+		b.get(b.key(false), clientop.Options{})
 		b.answer(b.read(), &core.ReadReply{Set: versionOf("x", 1, version.Clock{}, false)})
 		b.answer(b.read(), &core.ReadReply{})
 		b.sent = nil // the repair stays open
@@ -238,7 +239,7 @@ func TestLimitsAreCounted(t *testing.T) {
 // countOne does the counting of one request.
 func countOne(c *Coordinator) {
 	c.countQuorum(core.QuorumWrite, quorum.Won, quorum.Tally{})
-	c.countAnswer(core.OpPut, contract.CodeOK)
+	c.countAnswer(clientop.OpPut, contract.CodeOK)
 }
 
 func TestCountingAllocatesNothing(t *testing.T) {

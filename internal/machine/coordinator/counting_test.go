@@ -3,17 +3,17 @@ package coordinator
 import (
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // increment returns a request that adds 1 to a counter that this node owns.
-func (b *bench) increment() core.Request {
+func (b *bench) increment() clientop.Request {
 	r := b.put(true)
-	r.Op, r.Value, r.Update = core.OpUpdate, nil, increment(1)
+	r.Op, r.Value, r.Update = clientop.OpUpdate, nil, increment(1)
 	return r
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -17,35 +18,35 @@ const (
 	// exact standbys, whose floors would otherwise pass the cursor.
 	compareSoon, compareAgain = 1, 60
 	// compareDelay is for how many seconds a comparison waits for a step without events, which it would delay.
-	compareDelay = int64(core.WatchInterval/time.Second) + 1
+	compareDelay = int64(clientop.WatchInterval/time.Second) + 1
 )
 
 // nextCursor computes the cursor after one step of a watch.
 type nextCursor struct {
-	watch  *core.Watch
-	before core.Cursor
+	watch  *clientop.Watch
+	before clientop.Cursor
 	answer *core.Followed // of the source
 	others int            // the number of owners beside the source
 
-	source core.Source
+	source clientop.Source
 	// standbys may have more differences than fit, until finish.
-	standbys []core.Source
-	interim  core.Cursor // as in core.Events
+	standbys []clientop.Source
+	interim  clientop.Cursor // as in clientop.Events
 
 	compared   bool // this step has compared the standbys
 	unfinished bool // a comparison has made progress, and has more to do
 }
 
 // sourceIn returns the entry of an owner, or nil.
-func sourceIn(all []core.Source, n id.Node) *core.Source {
-	if i := slices.IndexFunc(all, func(s core.Source) bool { return s.Node == n }); i >= 0 {
+func sourceIn(all []clientop.Source, n id.Node) *clientop.Source {
+	if i := slices.IndexFunc(all, func(s clientop.Source) bool { return s.Node == n }); i >= 0 {
 		return &all[i]
 	}
 	return nil
 }
 
 // readySource returns the entry of an owner at which a cursor can continue, or nil.
-func readySource(c *core.Cursor, n id.Node) *core.Source {
+func readySource(c *clientop.Cursor, n id.Node) *clientop.Source {
 	s := sourceIn(c.Sources, n)
 	if s == nil {
 		return nil
@@ -58,7 +59,7 @@ func readySource(c *core.Cursor, n id.Node) *core.Source {
 	return s
 }
 
-func countSources(all []core.Source, is func(*core.Source) bool) (n int) {
+func countSources(all []clientop.Source, is func(*clientop.Source) bool) (n int) {
 	for i := range all {
 		if is(&all[i]) {
 			n++
@@ -68,7 +69,7 @@ func countSources(all []core.Source, is func(*core.Source) bool) (n int) {
 }
 
 // overflows reports whether a standby has more differences than a cursor can name.
-func overflows(s *core.Source) bool {
+func overflows(s *clientop.Source) bool {
 	size := 0
 	for _, key := range s.Differs {
 		size += 1 + len(key)
@@ -85,7 +86,7 @@ func union(lists ...[]string) []string {
 
 // resumed returns the cursor for a watcher that may have got rows after c. Any source may have sent it an older state of a row that
 // differs there, so each source must send these rows again.
-func resumed(c core.Cursor) core.Cursor {
+func resumed(c clientop.Cursor) clientop.Cursor {
 	var differs []string
 	for i := range c.Sources {
 		if s := &c.Sources[i]; s.IsReady() {
@@ -102,11 +103,11 @@ func resumed(c core.Cursor) core.Cursor {
 }
 
 // newNextCursor applies the answer of a source to a cursor. A list has no standbys.
-func newNextCursor(w *core.Watch, before core.Cursor, source id.Node, m *core.Followed, owners []id.Node) *nextCursor {
-	c := &nextCursor{watch: w, before: before, answer: m, others: len(owners) - 1, source: core.Source{Node: source, Arrival: m.Through}}
+func newNextCursor(w *clientop.Watch, before clientop.Cursor, source id.Node, m *core.Followed, owners []id.Node) *nextCursor {
+	c := &nextCursor{watch: w, before: before, answer: m, others: len(owners) - 1, source: clientop.Source{Node: source, Arrival: m.Through}}
 	old := sourceIn(before.Sources, source)
 	if m.Listing || old == nil {
-		c.before = core.Cursor{}
+		c.before = clientop.Cursor{}
 		return c
 	}
 	var sent []string
@@ -135,7 +136,7 @@ func newNextCursor(w *core.Watch, before core.Cursor, source id.Node, m *core.Fo
 		// A cursor must name the rows before the watcher gets them. If the connection broke between the rows and the next
 		// cursor, the watcher could resume at another owner, which would never correct them. In the interim cursor the
 		// source stays where it was, so it sends all rows again.
-		c.interim = core.Cursor{Sources: c.sourcesAfter(*old), CompareAt: before.CompareAt}
+		c.interim = clientop.Cursor{Sources: c.sourcesAfter(*old), CompareAt: before.CompareAt}
 	}
 	return c
 }
@@ -143,28 +144,28 @@ func newNextCursor(w *core.Watch, before core.Cursor, source id.Node, m *core.Fo
 // changesStandby reports whether the rows of the answer make the cursor before the step wrong about a standby. If they do not, there
 // is no interim cursor, so a watcher that leaves at each cursor makes progress too.
 func (c *nextCursor) changesStandby() bool {
-	return slices.ContainsFunc(c.before.Sources, func(before core.Source) bool {
+	return slices.ContainsFunc(c.before.Sources, func(before clientop.Source) bool {
 		after := sourceIn(c.standbys, before.Node)
 		return before.Node != c.source.Node && !before.Lags && (after == nil || len(after.Differs) > len(before.Differs))
 	})
 }
 
 // sourcesAfter returns the sources of a cursor that follows one of them. A standby with too many differences lags.
-func (c *nextCursor) sourcesAfter(followed core.Source) []core.Source {
-	standbys := slices.SortedFunc(slices.Values(c.standbys), func(a, b core.Source) int { return cmp.Compare(a.Node, b.Node) })
+func (c *nextCursor) sourcesAfter(followed clientop.Source) []clientop.Source {
+	standbys := slices.SortedFunc(slices.Values(c.standbys), func(a, b clientop.Source) int { return cmp.Compare(a.Node, b.Node) })
 	for i := range standbys {
 		if s := &standbys[i]; beginsToLag(s) {
 			s.Differs = sourceIn(c.before.Sources, s.Node).Differs
 			s.Lags, s.Since = true, sourceIn(c.before.Sources, followed.Node).Arrival
 		}
 	}
-	return append([]core.Source{followed}, standbys...)
+	return append([]clientop.Source{followed}, standbys...)
 }
 
-func beginsToLag(s *core.Source) bool { return overflows(s) && !s.Lags }
+func beginsToLag(s *clientop.Source) bool { return overflows(s) && !s.Lags }
 
 // areAll reports whether each other owner is a standby with a property.
-func (c *nextCursor) areAll(is func(*core.Source) bool) bool {
+func (c *nextCursor) areAll(is func(*clientop.Source) bool) bool {
 	return countSources(c.standbys, is) == c.others
 }
 
@@ -177,9 +178,9 @@ func (c *nextCursor) beginComparing(now core.Now) bool {
 	case c.watch.OnlyCurrent && !m.Current:
 		// The watcher does not keep the cursor of this step. A standby could become ready and send it older states of
 		// rows that its own cursor does not name, and nobody would correct them after it resumes.
-	case countSources(c.standbys, overflows) > 0, c.watch.Idle && !c.areAll((*core.Source).IsExact):
+	case countSources(c.standbys, overflows) > 0, c.watch.Idle && !c.areAll((*clientop.Source).IsExact):
 		c.compared = true
-	case len(m.Items) == 0 || !c.areAll((*core.Source).IsReady):
+	case len(m.Items) == 0 || !c.areAll((*clientop.Source).IsReady):
 		c.compared = late >= 0
 	default:
 		c.compared = late >= compareDelay
@@ -196,23 +197,23 @@ func (c *nextCursor) boundary(now core.Now, seconds int64) int64 {
 
 // drop removes a standby.
 func (c *nextCursor) drop(n id.Node) {
-	c.standbys = slices.DeleteFunc(c.standbys, func(s core.Source) bool { return s.Node == n })
+	c.standbys = slices.DeleteFunc(c.standbys, func(s clientop.Source) bool { return s.Node == n })
 }
 
 // keep adds or replaces a standby.
-func (c *nextCursor) keep(s core.Source) {
+func (c *nextCursor) keep(s clientop.Source) {
 	c.drop(s.Node)
 	c.standbys = append(c.standbys, s)
 }
 
 // finish adds the cursors to the events.
-func (c *nextCursor) finish(now core.Now, e *core.Events) {
+func (c *nextCursor) finish(now core.Now, e *clientop.Events) {
 	if countSources(c.standbys, beginsToLag) > 0 {
 		c.unfinished = true // the writes were probably on their way
 	}
-	e.Cursor = core.Cursor{Sources: c.sourcesAfter(c.source), Listed: c.answer.Listed, CompareAt: c.compareAt(now)}
+	e.Cursor = clientop.Cursor{Sources: c.sourcesAfter(c.source), Listed: c.answer.Listed, CompareAt: c.compareAt(now)}
 	e.Interim, e.Comparing = c.interim, c.unfinished
-	e.Improved = slices.ContainsFunc(e.Cursor.Sources, func(s core.Source) bool { return s.IsReady() && readySource(&c.before, s.Node) == nil })
+	e.Improved = slices.ContainsFunc(e.Cursor.Sources, func(s clientop.Source) bool { return s.IsReady() && readySource(&c.before, s.Node) == nil })
 }
 
 // compareAt returns when the standbys are compared next.
@@ -221,7 +222,7 @@ func (c *nextCursor) compareAt(now core.Now) int64 {
 		return 0
 	}
 	at := c.boundary(now, compareSoon)
-	if c.areAll((*core.Source).IsExact) {
+	if c.areAll((*clientop.Source).IsExact) {
 		at = c.boundary(now, compareAgain)
 	}
 	if c.compared {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -51,7 +52,7 @@ type execution struct {
 	refused uint32
 	// begun is set if an attempt has begun and was not refused. ended is set once it has its result.
 	begun, ended bool
-	result       core.Result
+	result       clientop.Result
 	// attempt is the number of the attempt that has begun.
 	attempt uint32
 	// beginBy is the BeginBy of that attempt. It is the same in all attempts for one request of a client.
@@ -62,9 +63,9 @@ type execution struct {
 
 // isRetriedBy reports whether the execution has failed, and m is for a later request of the client.
 func (x *execution) isRetriedBy(m *core.Forward) bool {
-	failed := x.ended && x.result.Outcome != core.Written
+	failed := x.ended && x.result.Outcome != clientop.Written
 	later := x.precedes(m) && m.Attempt > x.refused
-	return failed && later && m.Options.Repeat != core.NoRepeat
+	return failed && later && m.Options.Repeat != clientop.NoRepeat
 }
 
 // precedes reports whether m is for a later request of the client than the attempt that has begun.
@@ -127,7 +128,7 @@ func (e *executions) remember(k executionKey, until time.Duration) *execution {
 }
 
 // finish remembers the result of a write. It returns the retry that has arrived meanwhile, or nil.
-func (e *executions) finish(k executionKey, r core.Result) (retry *core.Envelope) {
+func (e *executions) finish(k executionKey, r clientop.Result) (retry *core.Envelope) {
 	if r.Found != nil && r.Found.Size() > maxRememberedBytes {
 		r.Found = nil
 	}
@@ -217,14 +218,14 @@ func (c *Coordinator) execute(now core.Now, e *core.Envelope, key executionKey, 
 	partition := l.At(m.Key.Position())
 	standsIn := !l.Owns(c.shard.Self, partition)
 	switch {
-	case standsIn && (!m.Fallback || c.quorumKind(m.Options.Quorum) != core.QuorumSloppy), !c.holds(partition):
+	case standsIn && (!m.Fallback || c.quorumKind(m.Options.Quorum) != clientop.QuorumSloppy), !c.holds(partition):
 		return core.RefusedNotOwner
 	case standsIn && !c.local.HasSpace():
 		return core.RefusedStorageFull
 	case standsIn && !c.mayHint(m.Key, m.Size()):
 		return core.RefusedHintsFull
 	}
-	r := c.prepare(now, &core.Request{
+	r := c.prepare(now, &clientop.Request{
 		Op: m.Op, Key: m.Key, Value: m.Value, Update: m.Update, Restore: m.Restore, Context: m.Context, Options: m.Options,
 		Arrived: now.Mono, Deadline: now.Mono + m.Timeout, BeginBy: m.BeginBy, Trace: e.Trace,
 	})
@@ -240,7 +241,7 @@ func (c *Coordinator) execute(now core.Now, e *core.Envelope, key executionKey, 
 }
 
 // answerForward answers the node that has forwarded the write.
-func (r *request) answerForward(now core.Now, result core.Result, out *core.Out) {
+func (r *request) answerForward(now core.Now, result clientop.Result, out *core.Out) {
 	c, key, m := r.c, r.execution, r.from.Msg.(*core.Forward)
 	c.arrivals.running--
 	if why := r.refusalOf(now, result); why != 0 {
@@ -254,13 +255,13 @@ func (r *request) answerForward(now core.Now, result core.Result, out *core.Out)
 	}
 	switch retry := c.executed.finish(key, result); {
 	case retry == nil:
-	case result.Outcome == core.Written:
+	case result.Outcome == clientop.Written:
 		out.Sends = append(out.Sends, c.reply(now, retry, &core.Forwarded{Result: result, Clock: now.Mono}))
 	default:
 		// The retry must not share this failure, whose cause may be over. It is handled as if it arrived now.
 		c.arrivals.postponed = append(c.arrivals.postponed, retry)
 	}
-	if r.own.State == quorum.Failed && result.Code == contract.CodeStorageFull && result.Outcome == core.NotWritten {
+	if r.own.State == quorum.Failed && result.Code == contract.CodeStorageFull && result.Outcome == clientop.NotWritten {
 		c.refuse(now, r.from, core.RefusedStorageFull, out) // this node is full, whatever W is
 		return
 	}
@@ -268,10 +269,10 @@ func (r *request) answerForward(now core.Now, result core.Result, out *core.Out)
 }
 
 // refusalOf says why the sender of a forwarded write should try again, here or elsewhere. It returns 0 if the result stands.
-func (r *request) refusalOf(now core.Now, result core.Result) core.Refusal {
+func (r *request) refusalOf(now core.Now, result clientop.Result) core.Refusal {
 	switch {
-	case result.Outcome != core.NotWritten:
-	case result.Code == contract.CodeTimeout && r.IsLate(now):
+	case result.Outcome != clientop.NotWritten:
+	case result.Code == contract.CodeTimeout && r.IsLate(now.Mono, now.Resumed):
 		return core.RefusedLate
 	case result.Code == contract.CodeQuorum && !r.ownsRead() && !r.standsIn: // reads have moved to other owners
 		return core.RefusedNotOwner

@@ -5,13 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // expiring returns a put that expires in a minute.
-func (b *bench) expiring() core.Request {
+func (b *bench) expiring() clientop.Request {
 	r := b.put(true)
 	r.Options.Expires = int64(b.now.Wall + time.Minute)
 	return r
@@ -26,8 +27,8 @@ func TestGetAfterTheExpiry(t *testing.T) {
 	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
 	b.result()
-	get := func() core.Result {
-		b.submit(core.Request{Op: core.OpGet, Key: put.Key, Options: core.Options{R: 1}})
+	get := func() clientop.Result {
+		b.submit(clientop.Request{Op: clientop.OpGet, Key: put.Key, Options: clientop.Options{R: 1}})
 		return b.result()
 	}
 	if r := get(); r.Code != contract.CodeOK || r.Set.Live()[0].Expires != put.Options.Expires {
@@ -45,15 +46,15 @@ func TestRestoreWritesAllSiblings(t *testing.T) {
 	b.clockView(core.ClockRight)
 	var saved version.Siblings
 	for i := range 3 {
-		a := core.NotMinted()
+		a := clientop.NotMinted()
 		saved, _ = saved.Put(version.Clock{}, a, version.Write{ID: version.WriteID{byte(i + 1)}, Data: fmt.Append(nil, i), Timestamp: int64(i), Expires: int64(i) * int64(time.Hour)})
 	}
 	r := b.put(true)
-	restore, err := core.NewRestore(saved)
+	restore, err := clientop.NewRestore(saved)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Op, r.Value, r.Restore = core.OpRestore, nil, restore
+	r.Op, r.Value, r.Restore = clientop.OpRestore, nil, restore
 	again := r
 	b.submit(r)
 	b.commit()

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -42,7 +43,7 @@ func (b *bench) preference(key []byte) (owners, fallbacks []id.Node) {
 }
 
 // hintOwners returns the owners for which this node has a hint or a marker of a key.
-func (b *bench) hintOwners(key []byte) []core.HintOwner {
+func (b *bench) hintOwners(key []byte) []clientop.HintOwner {
 	b.t.Helper()
 	l := b.Coordinator.view.ReadLayout()
 	first, last := l.Range(l.Partition(key))
@@ -71,7 +72,7 @@ func TestDeadOwnerIsReplacedAtOnce(t *testing.T) {
 	b.answer(hint, &core.Hinted{})
 	b.silent()
 	b.commit()
-	if got := b.result(); got.Outcome != core.Written || got.Acknowledged != 2 || got.Fallbacks != 1 {
+	if got := b.result(); got.Outcome != clientop.Written || got.Acknowledged != 2 || got.Fallbacks != 1 {
 		t.Errorf("%+v", got)
 	}
 	b.answer(b.take(owners[1]), &core.Applied{})
@@ -89,7 +90,7 @@ func TestSuspectedOwnerAndAFallbackAreAsked(t *testing.T) {
 	b.take(owners[0])
 	b.answer(b.take(fallbacks[0]), &core.Hinted{})
 	b.commit()
-	if got := b.result(); got.Outcome != core.Written || got.Fallbacks != 1 {
+	if got := b.result(); got.Outcome != clientop.Written || got.Fallbacks != 1 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -106,7 +107,7 @@ func TestFailingOwnersAreReplacedOneByOne(t *testing.T) {
 	second := b.take(fallbacks[1])
 	b.refuse(second)
 	b.answer(b.take(fallbacks[2]), &core.Hinted{})
-	if got := b.result(); got.Outcome != core.Written || got.Fallbacks != 1 || got.Acknowledged != 2 {
+	if got := b.result(); got.Outcome != clientop.Written || got.Fallbacks != 1 || got.Acknowledged != 2 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -127,7 +128,7 @@ func TestFallbackVotesForItsOwnerOnly(t *testing.T) {
 	b.refuse(other)
 	b.silent()
 	b.answer(b.take(fallbacks[1]), &core.Hinted{})
-	if got := b.result(); got.Outcome != core.Written || got.Acknowledged != 3 || got.Fallbacks != 1 {
+	if got := b.result(); got.Outcome != clientop.Written || got.Acknowledged != 3 || got.Fallbacks != 1 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -167,7 +168,7 @@ func TestSlowOwnerIsNotReplacedBeforeItsTimeout(t *testing.T) {
 func TestStrictWriteCountsOwnersOnlyAndStoresMarkers(t *testing.T) {
 	b := newBench(t, "a", 6)
 	r := b.put(true)
-	r.Options.Quorum, r.Options.W = core.QuorumStrict, 3
+	r.Options.Quorum, r.Options.W = clientop.QuorumStrict, 3
 	owners, fallbacks := b.preference(r.Key.Name())
 	b.believe(core.Dead, owners[0])
 	b.submit(r)
@@ -190,7 +191,7 @@ func TestStrictWriteCountsOwnersOnlyAndStoresMarkers(t *testing.T) {
 func TestConfiguredStrictIsTheDefault(t *testing.T) {
 	b := newBench(t, "a", 6)
 	b.config.Strict = true
-	for quorum, want := range map[core.Quorum]int{core.QuorumDefault: 0, core.QuorumSloppy: 1} {
+	for quorum, want := range map[clientop.Quorum]int{clientop.QuorumDefault: 0, clientop.QuorumSloppy: 1} {
 		r := b.put(true)
 		r.Options.Quorum = quorum
 		owners, fallbacks := b.preference(r.Key.Name())
@@ -216,7 +217,7 @@ func TestOwnerThatMissedAWriteAfterWIsMarked(t *testing.T) {
 	b.submit(r)
 	b.commit()
 	b.answer(b.take(owners[0]), &core.Applied{})
-	if got := b.result(); got.Outcome != core.Written || got.Fallbacks != 0 {
+	if got := b.result(); got.Outcome != clientop.Written || got.Fallbacks != 0 {
 		t.Errorf("%+v", got)
 	}
 	b.take(owners[1])
@@ -242,7 +243,7 @@ func TestReadsAskFallbacksForOwnersThatAreNotAlive(t *testing.T) {
 	key := b.key(true)
 	owners, fallbacks := b.preference(key)
 	b.believe(core.Dead, owners...)
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(key)})
 	e := b.take(fallbacks[0])
 	if m := e.Msg.(*core.Read); !m.Hints {
 		t.Errorf("the read does not ask the fallback for its hints: %+v", m)
@@ -257,7 +258,7 @@ func TestReadsAskFallbacksForOwnersThatAreNotAlive(t *testing.T) {
 		t.Errorf("asked %v as well", b.targets())
 	}
 
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(key), Options: core.Options{Quorum: core.QuorumStrict}})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(key), Options: clientop.Options{Quorum: clientop.QuorumStrict}})
 	if to := b.targets(); len(to) != 1 || !slices.Contains(owners, to[0]) {
 		t.Errorf("a strict read asks %v", to)
 	}
@@ -267,7 +268,7 @@ func TestReadsHedgeToOwnersOnly(t *testing.T) {
 	b := newBench(t, "a", 6)
 	key := b.key(true)
 	owners, fallbacks := b.preference(key)
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(key)})
 	b.pass(200 * ms)
 	if len(b.sent) != len(owners) {
 		t.Errorf("asked %v of the owners %v", b.targets(), owners)
@@ -299,7 +300,7 @@ func TestFallbackMintsWhenNoOwnerCanBeReached(t *testing.T) {
 	b.commit()
 	b.pass(300 * ms)
 	b.answer(b.take(fallbacks[0]), &core.Hinted{})
-	if got := b.result(); got.Outcome != core.Written || got.Acknowledged != 2 || got.Fallbacks != 2 {
+	if got := b.result(); got.Outcome != clientop.Written || got.Acknowledged != 2 || got.Fallbacks != 2 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -334,7 +335,7 @@ func TestUnansweredForwardLeavesTheOutcomeUnknown(t *testing.T) {
 	b.pass(300 * ms)
 	b.commit()
 	b.pass(2 * time.Second)
-	if got := b.result(); got.Outcome != core.Unknown {
+	if got := b.result(); got.Outcome != clientop.Unknown {
 		t.Errorf("%+v", got)
 	}
 }
@@ -359,8 +360,8 @@ func TestOverwriteIsForwardedToTheFirstFallback(t *testing.T) {
 	if m := e.Msg.(*core.Forward); !m.Fallback {
 		t.Errorf("%+v", m)
 	}
-	b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written, Acknowledged: 2, Fallbacks: 2, Required: 2}})
-	if got := b.result(); got.Outcome != core.Written || got.Fallbacks != 2 {
+	b.answer(e, &core.Forwarded{Result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Acknowledged: 2, Fallbacks: 2, Required: 2}})
+	if got := b.result(); got.Outcome != clientop.Written || got.Fallbacks != 2 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -391,7 +392,7 @@ func TestWriteGoesToTheFallbackThatHasSpace(t *testing.T) {
 	for _, n := range list[:3] {
 		b.refuse(b.take(n))
 	}
-	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != core.NotWritten {
+	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != clientop.NotWritten {
 		t.Errorf("%+v", got)
 	}
 }
@@ -400,7 +401,7 @@ func TestForwardToAFallback(t *testing.T) {
 	b := newBench(t, "f", 6)
 	m := b.forwardOf()
 	m.Key = newKey(b.key(false))
-	m.Options.Quorum = core.QuorumSloppy
+	m.Options.Quorum = clientop.QuorumSloppy
 	refused := func() core.Refusal {
 		t.Helper()
 		if r, ok := b.take("e").Msg.(*core.Refused); ok {
@@ -413,12 +414,12 @@ func TestForwardToAFallback(t *testing.T) {
 		t.Errorf("a forward to this node as an owner: %v", why)
 	}
 	m.Fallback = true
-	m.Options.Quorum = core.QuorumStrict
+	m.Options.Quorum = clientop.QuorumStrict
 	b.forward(m, 2)
 	if why := refused(); why != core.RefusedNotOwner {
 		t.Errorf("a strict forward to a fallback: %v", why)
 	}
-	m.Options.Quorum = core.QuorumSloppy
+	m.Options.Quorum = clientop.QuorumSloppy
 	m.Value = make([]byte, benchHints)
 	b.forward(m, 3)
 	if why := refused(); why != core.RefusedHintsFull {
@@ -451,7 +452,7 @@ func askAsOwnerAndFallback(t *testing.T) (b *bench, apply, hint core.Envelope) {
 		}
 	}
 	b.believe(core.Dead, "b", "c")
-	b.submit(core.Request{Op: core.OpPut, Key: newKey(key), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{1}}})
+	b.submit(clientop.Request{Op: clientop.OpPut, Key: newKey(key), Value: []byte("v"), Options: clientop.Options{WriteID: version.WriteID{1}}})
 	b.commit()
 	apply, hint = b.take("d"), b.take("d")
 	if _, ok := apply.Msg.(*core.Apply); !ok {
@@ -476,7 +477,7 @@ func TestOneNodeIsAskedAsOwnerAndAsFallback(t *testing.T) {
 	b.answer(apply, &core.Applied{})
 	b.silent() // W=2 is met in the new layout alone
 	b.answer(hint, &core.Hinted{})
-	if got := b.result(); got.Outcome != core.Written {
+	if got := b.result(); got.Outcome != clientop.Written {
 		t.Errorf("%+v", got)
 	}
 }
@@ -486,7 +487,7 @@ func TestRetriesOfAReadDelayNoFallback(t *testing.T) {
 	b := newBench(t, "a", 6)
 	key := b.key(true)
 	_, fallbacks := b.preference(key)
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(key)})
 	for waited := 0 * ms; !slices.Contains(b.targets(), fallbacks[2]); waited += 10 * ms {
 		if waited > 4*b.config.PeerTimeout {
 			t.Fatalf("after %v the read has asked %v, and not %v", waited, b.targets(), fallbacks[2])
@@ -502,7 +503,7 @@ func TestReadAsksAnOwnerThatReturns(t *testing.T) {
 	key := b.key(true)
 	owners, fallbacks := b.preference(key)
 	b.believe(core.Suspected, owners...)
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(key)})
 	b.believe(core.Alive, owners...)
 	b.answer(b.take(fallbacks[0]), &core.ReadReply{})
 	if to := b.targets(); len(to) != 1 || !slices.Contains(owners, to[0]) {

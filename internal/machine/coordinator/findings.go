@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
@@ -125,8 +126,8 @@ func (c *Coordinator) readLocal(key kvstore.Key, hint bool, out *core.Out) (set 
 func (r *request) lacksSeen() bool {
 	// Some writes answer with what they find. If they did not look for it as a get does, a client that has counted to 5
 	// could get 1 from its next increment.
-	writeNeedsContent := r.Op == core.OpUpdate || r.Options.Previous
-	if r.Op != core.OpGet && !writeNeedsContent {
+	writeNeedsContent := r.Op == clientop.OpUpdate || r.Options.Previous
+	if r.Op != clientop.OpGet && !writeNeedsContent {
 		return false
 	}
 
@@ -146,7 +147,7 @@ func (r *request) readAgain() outcome {
 	if r.replied { // it was only to repair
 		return then(finish)
 	}
-	if r.Op != core.OpGet && r.from != nil && !r.ownsRead() && !r.standsIn {
+	if r.Op != clientop.OpGet && r.from != nil && !r.ownsRead() && !r.standsIn {
 		// Nothing has been written, and a forwarded write is not forwarded again.
 		return finishWith(r.withoutVotes(contract.CodeQuorum))
 	}
@@ -168,13 +169,13 @@ func (r *request) conclude(now core.Now, t quorum.Tally, out *core.Out) outcome 
 			return finishWith(result)
 		}
 	}
-	if r.Op != core.OpGet {
+	if r.Op != clientop.OpGet {
 		return r.writeAfterRead(quorum.Won)
 	}
 
 	// A blocking read is answered when R owners have its result. Otherwise it could return a value that only one owner
 	// has, and the next read could ask the others and miss it.
-	repairsFirst := r.Options.Repair == core.RepairBlocking
+	repairsFirst := r.Options.Repair == clientop.RepairBlocking
 	if !r.replied && !repairsFirst {
 		r.answer(now, r.resultOfGet(now, t), out)
 	}
@@ -186,14 +187,14 @@ func (r *request) conclude(now core.Now, t quorum.Tally, out *core.Out) outcome 
 }
 
 // skipIfMissing returns the result of a write with Options.IfExists that must not go on.
-func (r *request) skipIfMissing(now core.Now, t quorum.Tally) (result core.Result, skipped bool) {
+func (r *request) skipIfMissing(now core.Now, t quorum.Tally) (result clientop.Result, skipped bool) {
 	// The whole quorum decides. This node's own replica may have missed the value, and a delete would then leave it in
 	// place.
 	found := r.found.merged
 	if code := r.c.readClockCode(now, found, true); code != contract.CodeOK {
-		return core.NotExecuted(code), true
+		return clientop.NotExecuted(code), true
 	}
-	if r.repeat() != core.NoRepeat {
+	if r.repeat() != clientop.NoRepeat {
 		// A node that was not read may have executed the first try. The client must not be told that nothing was written.
 		return result, false
 	}
@@ -204,7 +205,7 @@ func (r *request) skipIfMissing(now core.Now, t quorum.Tally) (result core.Resul
 		// Fewer than W owners are known to have the tombstone. If they lost it, the value would come back.
 		return result, false
 	}
-	result = t.Result(contract.CodeNotFound, core.NotWritten)
+	result = t.Result(contract.CodeNotFound, clientop.NotWritten)
 	result.Context = r.found.merged.Clock
 	return result, true
 }
@@ -224,10 +225,10 @@ func (r *request) writeAfterRead(ended quorum.Verdict) outcome {
 }
 
 // resultOfGet returns what a get has found. Values that have expired read as deleted.
-func (r *request) resultOfGet(now core.Now, t quorum.Tally) core.Result {
+func (r *request) resultOfGet(now core.Now, t quorum.Tally) clientop.Result {
 	merged := r.found.merged
 	if code := r.c.readClockCode(now, merged, r.Options.ByClock); code != contract.CodeOK {
-		return core.NotExecuted(code)
+		return clientop.NotExecuted(code)
 	}
 	result := t.Result(contract.CodeOK, 0)
 	result.Set, result.Context = merged, merged.Clock

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -24,7 +25,7 @@ type following struct {
 	layout ring.Name
 	owners []id.Node
 	// before is the watcher's cursor, without the standbys that cannot be used.
-	before core.Cursor
+	before clientop.Cursor
 
 	left     []id.Node // the owners that were not asked or compared, the best one first
 	asked    id.Node   // the latest one
@@ -60,7 +61,7 @@ func (t *following) begin(_ core.Now, _ *core.Out) outcome {
 }
 
 // OwnQuestion returns what this node is asked for a watch, or nil if another owner is asked first.
-func (c *Coordinator) OwnQuestion(w *core.Watch) *core.Follow {
+func (c *Coordinator) OwnQuestion(w *clientop.Watch) *core.Follow {
 	at := c.view.ReadLayout()
 	first := slices.MinFunc(at.Owners(at.At(w.Collection.Position())), c.sourceOrder(&w.Cursor))
 	if first != c.view.Self {
@@ -70,13 +71,13 @@ func (c *Coordinator) OwnQuestion(w *core.Watch) *core.Follow {
 }
 
 // sourceOrder returns the order in which the owners are asked for changes.
-func (c *Coordinator) sourceOrder(cursor *core.Cursor) func(a, b id.Node) int {
+func (c *Coordinator) sourceOrder(cursor *clientop.Cursor) func(a, b id.Node) int {
 	return func(a, b id.Node) int { return cmp.Compare(c.rankSource(cursor, a), c.rankSource(cursor, b)) }
 }
 
 // rankSource is lowest for the owner to ask first. A new source resets the watcher, so the cursor counts more than a suspicion.
 // The standby with the fewest differences has probably missed the fewest writes.
-func (c *Coordinator) rankSource(cursor *core.Cursor, n id.Node) int {
+func (c *Coordinator) rankSource(cursor *clientop.Cursor, n id.Node) int {
 	const most = maxDiffersBytes // more than the rows that differ
 	switch s, status := readySource(cursor, n), c.status(n); {
 	case status == core.Dead:
@@ -96,7 +97,7 @@ func (c *Coordinator) rankSource(cursor *core.Cursor, n id.Node) int {
 }
 
 // changesFrom returns the question for the changes that an owner has for a watcher.
-func changesFrom(w *core.Watch, cursor *core.Cursor, n id.Node) *core.Follow {
+func changesFrom(w *clientop.Watch, cursor *clientop.Cursor, n id.Node) *core.Follow {
 	m := &core.Follow{Collection: w.Collection, Prefix: w.Prefix}
 	if s := readySource(cursor, n); s != nil {
 		m.Continues, m.After, m.Reached, m.Keys, m.Listed = true, s.Arrival, s.Reached, s.Differs, cursor.Listed
@@ -108,7 +109,7 @@ func (t *following) message(core.Now, *peer) (core.Message, int) {
 	if t.question.Compares() {
 		return t.question, 0
 	}
-	return t.question, core.MaxListBytes
+	return t.question, clientop.MaxListBytes
 }
 
 // ask asks an owner, which may be this node. Comparisons are not repeated, because events wait for them.
@@ -138,7 +139,7 @@ func (t *following) answered(now core.Now, p *peer, m core.Message, out *core.Ou
 		return then(wait)
 	}
 	rows := kvstore.RowRange{Collection: t.r.Watch.Collection}
-	if p.State = quorum.Failed; !slices.ContainsFunc(reply.Items, func(it core.Item) bool { return !rows.Has(it.Key) }) {
+	if p.State = quorum.Failed; !slices.ContainsFunc(reply.Items, func(it clientop.Item) bool { return !rows.Has(it.Key) }) {
 		p.State, t.latest = quorum.Done, reply
 		t.r.c.caller.Answered(now.Mono, &p.call, 0, out) // a get is faster
 	}
@@ -250,16 +251,16 @@ func (t *following) compare(now core.Now, out *core.Out) outcome {
 // end answers the client with the events of the source, or with a code if there is none.
 func (t *following) end(now core.Now, code contract.Code) outcome {
 	if t.answer == nil || t.lacksQuorumPage() {
-		return finishWith(core.Result{Code: code, Required: 1})
+		return finishWith(clientop.Result{Code: code, Required: 1})
 	}
 	if t.next == nil {
 		t.acceptAnswer()
 	}
-	m, result := t.answer, core.Result{Code: contract.CodeOK, Acknowledged: 1, Required: 1}
+	m, result := t.answer, clientop.Result{Code: contract.CodeOK, Acknowledged: 1, Required: 1}
 	if q := t.r.quorumPage; q != nil {
 		result.Acknowledged, result.Required = q.result.Acknowledged, q.result.Required
 	}
-	result.Events = &core.Events{Reset: m.Reset, Listing: m.Listing, Items: m.Items, Current: m.Current, Owners: m.Owners, CutOff: t.isCutOff(m)}
+	result.Events = &clientop.Events{Reset: m.Reset, Listing: m.Listing, Items: m.Items, Current: m.Current, Owners: m.Owners, CutOff: t.isCutOff(m)}
 	t.next.finish(now, result.Events)
 	return finishWith(t.r.c.unlessWrongClock(now, m.Items, result))
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -33,7 +34,7 @@ type forwarding struct {
 	// layout names the layout whose owners are asked.
 	layout ring.Name
 	// held is the answer of an owner, which is held back while another one may still begin the write. It is nil if there is none.
-	held *core.Result
+	held *clientop.Result
 }
 
 // forwards is what a request remembers of its forwards, also when this node executes the write after all.
@@ -153,7 +154,7 @@ func (f *forwarding) message(now core.Now, p *peer) (core.Message, int) {
 	to := f.executorFor(now, p)
 	p.forward.attempt, p.forward.asksClock = c.attempts, to == nil
 	if to == nil {
-		return &core.Forward{Start: p.forward.start, Attempt: c.attempts, Op: core.OpPut, Key: r.Key, Options: core.Options{WriteID: options.WriteID}}, 0
+		return &core.Forward{Start: p.forward.start, Attempt: c.attempts, Op: clientop.OpPut, Key: r.Key, Options: clientop.Options{WriteID: options.WriteID}}, 0
 	}
 	to.sent++
 	c.counters.Forwarded++
@@ -242,11 +243,11 @@ func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.O
 	f.readClock(now, p, reply.Clock)
 	result := reply.Result
 	p.State = quorum.Failed
-	if result.Code == contract.CodeTimeout && result.Outcome == core.Unknown && now.Mono < r.Deadline && !f.counts() {
+	if result.Code == contract.CodeTimeout && result.Outcome == clientop.Unknown && now.Mono < r.Deadline && !f.counts() {
 		f.giveMoreTime(min(now.Mono-p.sent, r.c.config.PeerTimeout)) // the next owners would run out of time too
 		return then(settle)
 	}
-	if result.Outcome == core.NotWritten {
+	if result.Outcome == clientop.NotWritten {
 		r.forwards.notExecuted(p.Node)
 		if full, long := result.Code == contract.CodeStorageFull, result.Code == contract.CodeClockTooLong; full || long {
 			r.refusals.full, r.refusals.longClock = r.refusals.full || full, r.refusals.longClock || long
@@ -258,7 +259,7 @@ func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.O
 	}
 	p.State = quorum.Done
 	switch {
-	case f.held != nil && f.held.Outcome == core.Written:
+	case f.held != nil && f.held.Outcome == clientop.Written:
 	case f.mayBegin():
 		held := result
 		f.held = &held
@@ -308,7 +309,7 @@ func (f *forwarding) settle(now core.Now, out *core.Out) outcome {
 		// The overloaded owner still executes other writes of the key. If the next owner tested this condition meanwhile,
 		// two clients could both win.
 		return f.fail()
-	case r.IsLate(now):
+	case r.IsLate(now.Mono, now.Resumed):
 		return f.expire(now, out)
 	case r.c.view.ReadLayout().Name() != f.layout:
 		return then(restart)

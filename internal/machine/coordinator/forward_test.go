@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -29,7 +30,7 @@ func (b *bench) forwardStale(m core.Forward, attempt uint32, stale bool) {
 func (b *bench) forwardOf() core.Forward {
 	return core.Forward{
 		Start: 1, BeginBy: b.now.Mono + 300*ms, Timeout: time.Second,
-		Op: core.OpPut, Key: newKey(b.key(true)), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{7}},
+		Op: clientop.OpPut, Key: newKey(b.key(true)), Value: []byte("v"), Options: clientop.Options{WriteID: version.WriteID{7}},
 	}
 }
 
@@ -45,8 +46,8 @@ func TestNonOwnerForwardsToAnOwner(t *testing.T) {
 	if m.Options.WriteID != r.Options.WriteID || m.Start != 1 || e.Deadline != b.now.Mono+300*ms {
 		t.Errorf("forwarded %+v, deadline %v", m, e.Deadline)
 	}
-	b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written, Acknowledged: 2, Required: 2}})
-	if got := b.result(); got.Outcome != core.Written {
+	b.answer(e, &core.Forwarded{Result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Acknowledged: 2, Required: 2}})
+	if got := b.result(); got.Outcome != clientop.Written {
 		t.Errorf("%+v", got)
 	}
 }
@@ -54,7 +55,7 @@ func TestNonOwnerForwardsToAnOwner(t *testing.T) {
 func TestForwardMovesOnAtOnceWhenItWasNotSent(t *testing.T) {
 	b := newBench(t, "f", 6)
 	r := b.put(false)
-	r.Options.Quorum = core.QuorumStrict // otherwise this node would act as a fallback
+	r.Options.Quorum = clientop.QuorumStrict // otherwise this node would act as a fallback
 	b.submit(r)
 	asked := map[id.Node]bool{}
 	for range 3 {
@@ -65,7 +66,7 @@ func TestForwardMovesOnAtOnceWhenItWasNotSent(t *testing.T) {
 		asked[e.To] = true
 		b.refuse(e)
 	}
-	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != core.NotWritten || got.Required != 2 {
+	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != clientop.NotWritten || got.Required != 2 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -77,18 +78,18 @@ func TestForwardUnansweredIsUnknown(t *testing.T) {
 	b.pass(300 * ms)
 	second := b.take(b.sent[0].To)
 	want := first.Msg.(*core.Forward).Options
-	want.Repeat = core.RepeatUnanswered
+	want.Repeat = clientop.RepeatUnanswered
 	if second.To == first.To || second.Msg.(*core.Forward).Options != want {
 		t.Errorf("the second forward goes to %s with %+v", second.To, second.Msg)
 	}
-	b.answer(second, &core.Forwarded{Result: core.Result{Code: contract.CodeQuorum, Outcome: core.NotWritten, Required: 2}})
-	if got := b.result(); got.Outcome != core.Unknown {
+	b.answer(second, &core.Forwarded{Result: clientop.Result{Code: contract.CodeQuorum, Outcome: clientop.NotWritten, Required: 2}})
+	if got := b.result(); got.Outcome != clientop.Unknown {
 		t.Errorf("%+v; want unknown, because the first owner may have executed the write", got)
 	}
 	r := b.put(false)
 	r.Options.W = 4
 	b.submit(r) // in the same slot
-	if got := b.result(); got.Outcome != core.NotWritten {
+	if got := b.result(); got.Outcome != clientop.NotWritten {
 		t.Errorf("%+v; want not written, because the next write was not sent", got)
 	}
 }
@@ -98,15 +99,15 @@ func TestForwardUnansweredIsUnknown(t *testing.T) {
 func TestForwardRefusedAsTooOldIsUnknown(t *testing.T) {
 	for _, c := range []struct {
 		why  core.Refusal
-		want core.Outcome
+		want clientop.Outcome
 	}{
-		{core.RefusedStart, core.Unknown},
-		{core.RefusedExpired, core.Unknown},
-		{core.RefusedInvalid, core.NotWritten},
+		{core.RefusedStart, clientop.Unknown},
+		{core.RefusedExpired, clientop.Unknown},
+		{core.RefusedInvalid, clientop.NotWritten},
 	} {
 		b := newBench(t, "f", 6)
 		r := b.put(false)
-		r.Options.Quorum = core.QuorumStrict
+		r.Options.Quorum = clientop.QuorumStrict
 		b.submit(r)
 		for range 3 {
 			b.answer(b.take(b.sent[0].To), &core.Refused{Why: c.why})
@@ -122,25 +123,25 @@ func TestForwardRefusedAsTooOldIsUnknown(t *testing.T) {
 func TestOverloadedIsNotWritten(t *testing.T) {
 	overloaded := []core.Message{
 		&core.Refused{Why: core.RefusedOverloaded},
-		&core.Forwarded{Result: core.Result{Code: contract.CodeOverloaded, Outcome: core.NotWritten}},
+		&core.Forwarded{Result: clientop.Result{Code: contract.CodeOverloaded, Outcome: clientop.NotWritten}},
 	}
 	for _, last := range overloaded {
 		for _, first := range []core.Refusal{core.RefusedInvalid, core.RefusedStart} {
 			b := newBench(t, "f", 6)
 			r := b.put(false)
-			r.Options.Quorum = core.QuorumStrict
+			r.Options.Quorum = clientop.QuorumStrict
 			b.submit(r)
 			b.answer(b.take(b.sent[0].To), &core.Refused{Why: first})
 			b.answer(b.take(b.sent[0].To), &core.Refused{Why: core.RefusedOverloaded})
 			b.answer(b.take(b.sent[0].To), last)
-			want := core.Result{Code: contract.CodeOverloaded, Outcome: core.NotWritten}
+			want := clientop.Result{Code: contract.CodeOverloaded, Outcome: clientop.NotWritten}
 			if first == core.RefusedStart {
-				want = core.Result{Code: contract.CodeQuorum, Outcome: core.Unknown}
+				want = clientop.Result{Code: contract.CodeQuorum, Outcome: clientop.Unknown}
 			}
-			if got := b.result(); got.Code != want.Code || got.Outcome != want.Outcome || want.Outcome == core.Unknown && got.Required != 2 {
+			if got := b.result(); got.Code != want.Code || got.Outcome != want.Outcome || want.Outcome == clientop.Unknown && got.Required != 2 {
 				t.Errorf("%v, then %+v: %+v; want %v, %v", first, last, got, want.Code, want.Outcome)
 			}
-			if n := b.counters().Requests[core.OpPut][want.Code]; n != 1 {
+			if n := b.counters().Requests[clientop.OpPut][want.Code]; n != 1 {
 				t.Errorf("%d requests are counted as %v", n, want.Code)
 			}
 		}
@@ -152,7 +153,7 @@ func TestOverloadedIsNotWritten(t *testing.T) {
 func TestForwardRefusedByALaterStartGoesToAnotherOwner(t *testing.T) {
 	b := newBench(t, "f", 6)
 	r := b.put(false)
-	r.Options.Quorum = core.QuorumStrict
+	r.Options.Quorum = clientop.QuorumStrict
 	b.submit(r)
 	first := b.take(b.sent[0].To)
 	b.answer(first, &core.Refused{Why: core.RefusedStart})
@@ -166,7 +167,7 @@ func TestForwardRefusedByALaterStartGoesToAnotherOwner(t *testing.T) {
 	}
 	b.answer(second, &core.Refused{Why: core.RefusedStart})
 	b.answer(b.take(b.sent[0].To), &core.Refused{Why: core.RefusedStart})
-	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != core.Unknown {
+	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != clientop.Unknown {
 		t.Errorf("refused by the next start of every owner: %+v", got)
 	}
 }
@@ -176,10 +177,10 @@ func TestLateAnswerToAForwardCounts(t *testing.T) {
 	b.submit(b.put(false))
 	first := b.take(b.sent[0].To)
 	b.pass(400 * ms)
-	b.answer(first, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written}})
+	b.answer(first, &core.Forwarded{Result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written}})
 	b.silent() // the second owner may still begin the write
 	b.pass(200 * ms)
-	if got := b.result(); got.Outcome != core.Written {
+	if got := b.result(); got.Outcome != clientop.Written {
 		t.Errorf("%+v", got)
 	}
 }
@@ -222,11 +223,11 @@ func TestForwardIsExecutedOnce(t *testing.T) {
 		t.Fatalf("minted %d times", n)
 	}
 	b.answer(apply, &core.Applied{})
-	if r := b.take("e").Msg.(*core.Forwarded).Result; r.Outcome != core.Written {
+	if r := b.take("e").Msg.(*core.Forwarded).Result; r.Outcome != clientop.Written {
 		t.Errorf("%+v", r)
 	}
 	b.forward(m, 2) // a later copy gets the same answer
-	if r := b.take("e").Msg.(*core.Forwarded).Result; r.Outcome != core.Written {
+	if r := b.take("e").Msg.(*core.Forwarded).Result; r.Outcome != clientop.Written {
 		t.Errorf("%+v", r)
 	}
 	if set, _ := b.replica.Read(m.Key, &b.out); len(set.Versions) != 1 {
@@ -307,13 +308,13 @@ func TestForwardIsRememberedUntilItsLatestLimit(t *testing.T) {
 func TestFailedForwardIsNotExecutedAgain(t *testing.T) {
 	b := newBench(t, "a", 3)
 	m := b.forwardOf()
-	m.Options.Quorum = core.QuorumStrict
+	m.Options.Quorum = clientop.QuorumStrict
 	b.forward(m, 1)
 	b.commit()
 	b.pass(m.Timeout)
 	b.sent = slices.DeleteFunc(b.sent, func(e core.Envelope) bool { return e.To != "e" })
 	for attempt := range uint32(3) {
-		if r := b.take("e").Msg.(*core.Forwarded).Result; r.Outcome != core.Unknown || len(b.sent) > 0 {
+		if r := b.take("e").Msg.(*core.Forwarded).Result; r.Outcome != clientop.Unknown || len(b.sent) > 0 {
 			t.Fatalf("answered %+v, and sent to %v", r, b.targets())
 		}
 		b.forward(m, attempt)
@@ -331,7 +332,7 @@ func TestRetryOfAFailedForwardIsExecuted(t *testing.T) {
 	b.commit()
 	b.pass(first.Timeout)
 	retry := b.forwardOf()
-	retry.Options.Repeat = core.RepeatNamed
+	retry.Options.Repeat = clientop.RepeatNamed
 	for range 2 {
 		b.forward(retry, 2)
 		b.forward(retry, 2)
@@ -349,7 +350,7 @@ func TestRetryWithAnEarlierLimitIsExecuted(t *testing.T) {
 	b := newBench(t, "a", 3)
 	first := b.forwardOf()
 	first.Timeout = 100 * ms
-	first.Options.Repeat = core.RepeatNamed
+	first.Options.Repeat = clientop.RepeatNamed
 	b.forward(first, 2)
 	b.commit()
 	b.pass(first.Timeout)
@@ -389,8 +390,8 @@ func TestForwardsAreForgottenAfterTheirLimit(t *testing.T) {
 // refusedByAll forwards a strict write. The first owner refuses it as stale, and the others
 // refuse it with this reason, until the first one is asked again. It returns this owner, and a
 // function that delivers a copy of its refusal.
-func (b *bench) refusedByAll(r core.Request, why core.Refusal) (owner id.Node, copied func()) {
-	r.Options.Quorum = core.QuorumStrict
+func (b *bench) refusedByAll(r clientop.Request, why core.Refusal) (owner id.Node, copied func()) {
+	r.Options.Quorum = clientop.QuorumStrict
 	owners, _ := b.preference(r.Key.Name())
 	b.submit(r)
 	first := b.take(owners[0])
@@ -415,7 +416,7 @@ func TestCopyOfARefusalLeavesTheOutcomeUnknown(t *testing.T) {
 	b.take(owner) // the owner executes this attempt, and its answer is lost
 	copied()
 	b.pass(staleRetry)
-	if got := b.result(); got.Outcome != core.Unknown {
+	if got := b.result(); got.Outcome != clientop.Unknown {
 		t.Errorf("%+v", got)
 	}
 }
@@ -425,7 +426,7 @@ func TestUnsentForwardWasNotExecuted(t *testing.T) {
 	b := newBench(t, "f", 6)
 	owner, _ := b.refusedByAll(b.put(false), core.RefusedInvalid)
 	b.refuse(b.take(owner))
-	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != core.NotWritten {
+	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != clientop.NotWritten {
 		t.Errorf("%+v", got)
 	}
 }
@@ -460,7 +461,7 @@ func TestStaleForwardWaitsForTheOwnerThatIsAsked(t *testing.T) {
 func TestForwardOfARepeatedWriteIsNoCopy(t *testing.T) {
 	b := newBench(t, "f", 6)
 	r := b.put(false)
-	r.Options.Quorum = core.QuorumStrict
+	r.Options.Quorum = clientop.QuorumStrict
 	var refused uint32
 	for range 2 {
 		b.submit(r)
@@ -473,7 +474,7 @@ func TestForwardOfARepeatedWriteIsNoCopy(t *testing.T) {
 			refused = m.Attempt
 			b.answer(e, &core.Refused{Why: core.RefusedOverloaded})
 		}
-		if got := b.result(); got.Code != contract.CodeOverloaded || got.Outcome != core.NotWritten {
+		if got := b.result(); got.Code != contract.CodeOverloaded || got.Outcome != clientop.NotWritten {
 			t.Errorf("%+v", got)
 		}
 	}
@@ -521,11 +522,11 @@ func TestRetryOfARunningForwardIsAnswered(t *testing.T) {
 	b.commit()
 	b.pass(10 * ms)
 	retry := b.forwardOf()
-	retry.Attempt, retry.Options.Repeat = 2, core.RepeatNamed
+	retry.Attempt, retry.Options.Repeat = 2, clientop.RepeatNamed
 	b.Forward(b.now, &core.Envelope{From: "e", To: "a", Req: 43, Deadline: b.now.Mono + 300*ms, Msg: &retry}, false, &b.out)
 	b.answer(b.take("b"), &core.Applied{})
 	for range 2 {
-		if e := b.take("e"); e.Req == 43 && e.Msg.(*core.Forwarded).Result.Outcome == core.Written {
+		if e := b.take("e"); e.Req == 43 && e.Msg.(*core.Forwarded).Result.Outcome == clientop.Written {
 			return
 		}
 	}
@@ -541,7 +542,7 @@ func TestRetryOfAFailingForwardIsExecuted(t *testing.T) {
 	b.commit()
 	b.pass(90 * ms)
 	retry := b.forwardOf()
-	retry.Options.Repeat = core.RepeatNamed
+	retry.Options.Repeat = clientop.RepeatNamed
 	b.forward(retry, 2)
 	if n := b.counters().Executed; n != 1 {
 		t.Fatalf("while the first attempt runs, %d attempts are executed", n)
@@ -557,11 +558,11 @@ func TestRetryOfAFailingForwardIsExecuted(t *testing.T) {
 func TestRetryOfARunningForwardIsRefusedWithIt(t *testing.T) {
 	b := newBench(t, "a", 3)
 	first := b.forwardOf()
-	first.BeginBy, first.Op, first.Value, first.Options.Overwrite = b.now.Mono+20*ms, core.OpDelete, nil, true
+	first.BeginBy, first.Op, first.Value, first.Options.Overwrite = b.now.Mono+20*ms, clientop.OpDelete, nil, true
 	b.forward(first, 1)
 	read := b.take(b.sent[0].To)
 	retry := first
-	retry.BeginBy, retry.Options.Repeat = b.now.Mono+300*ms, core.RepeatNamed
+	retry.BeginBy, retry.Options.Repeat = b.now.Mono+300*ms, clientop.RepeatNamed
 	b.forward(retry, 2)
 	b.pass(30 * ms)
 	b.answer(read, &core.ReadReply{})

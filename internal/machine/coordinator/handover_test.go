@@ -3,6 +3,7 @@ package coordinator
 import (
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -48,8 +49,8 @@ func TestLongClockIsForwardedToAnOwnerWithAnEntry(t *testing.T) {
 		if m := e.Msg.(*core.Forward); !m.Context.Equal(set.Clock) || m.Options.WriteID != r.Options.WriteID || m.Options.Overwrite != overwrite {
 			t.Errorf("forwarded %+v with %d clock entries; want the whole stored clock", m.Options, m.Context.Len())
 		}
-		b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written}})
-		if got := b.result(); got.Outcome != core.Written || b.Active() != 0 || len(b.out.Writes) > 0 {
+		b.answer(e, &core.Forwarded{Result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written}})
+		if got := b.result(); got.Outcome != clientop.Written || b.Active() != 0 || len(b.out.Writes) > 0 {
 			t.Errorf("%+v, %d slots open, %d records written here", got, b.Active(), len(b.out.Writes))
 		}
 	}
@@ -80,7 +81,7 @@ func TestNodeWritesItselfIfTheForwardFails(t *testing.T) {
 		},
 		"no room": func(b *bench, e core.Envelope) { b.refuseFull(e) },
 		"a clock that is too long": func(b *bench, e core.Envelope) {
-			b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeClockTooLong, Outcome: core.NotWritten}})
+			b.answer(e, &core.Forwarded{Result: clientop.Result{Code: contract.CodeClockTooLong, Outcome: clientop.NotWritten}})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -97,7 +98,7 @@ func TestNodeWritesItselfIfTheForwardFails(t *testing.T) {
 			}
 			b.answer(e, &core.Applied{})
 			b.commit()
-			if got := b.result(); got.Outcome != core.Written {
+			if got := b.result(); got.Outcome != clientop.Written {
 				t.Errorf("%+v", got)
 			}
 		})
@@ -126,20 +127,20 @@ func TestWritesThatAreNotForwarded(t *testing.T) {
 // If an owner refuses a write because of a long clock, another owner may accept it. If none
 // does, no fallback mints the write, because this would add one more entry.
 func TestForwardRefusedForALongClockGoesToAnotherOwner(t *testing.T) {
-	refused := &core.Forwarded{Result: core.Result{Code: contract.CodeClockTooLong, Outcome: core.NotWritten}}
+	refused := &core.Forwarded{Result: clientop.Result{Code: contract.CodeClockTooLong, Outcome: clientop.NotWritten}}
 	b := newBench(t, "f", 6)
 	b.submit(b.put(false))
 	b.answer(b.take(b.sent[0].To), refused)
-	b.answer(b.take(b.sent[0].To), &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written}})
-	if got := b.result(); got.Outcome != core.Written {
+	b.answer(b.take(b.sent[0].To), &core.Forwarded{Result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written}})
+	if got := b.result(); got.Outcome != clientop.Written {
 		t.Errorf("%+v", got)
 	}
 	for _, silent := range []bool{false, true} {
 		b.submit(b.put(false))
-		want := core.Result{Code: contract.CodeClockTooLong, Outcome: core.NotWritten}
+		want := clientop.Result{Code: contract.CodeClockTooLong, Outcome: clientop.NotWritten}
 		if silent {
 			b.answer(b.take(b.sent[0].To), &core.Refused{Why: core.RefusedStart}) // the owner may have executed the write
-			want = core.Result{Code: contract.CodeQuorum, Outcome: core.Unknown}
+			want = clientop.Result{Code: contract.CodeQuorum, Outcome: clientop.Unknown}
 		}
 		for len(b.sent) > 0 {
 			b.answer(b.take(b.sent[0].To), refused)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -37,8 +38,8 @@ func (r *request) needsOnlyFields() bool {
 	switch {
 	case r.found.partial.off:
 		return false
-	case r.Op == core.OpGet:
-		return r.Names != nil && r.Options.Repair != core.RepairBlocking && !r.Options.ForWrite
+	case r.Op == clientop.OpGet:
+		return r.Names != nil && r.Options.Repair != clientop.RepairBlocking && !r.Options.ForWrite
 	}
 	return r.Update.FitsExcerpt() && !r.Options.Previous && !r.standsIn
 }
@@ -52,7 +53,7 @@ func (r *request) readOwnFields(out *core.Out) (set version.Siblings, batch uint
 		return set, batch
 	}
 	p.bytes = index.Size()
-	if r.Op == core.OpGet {
+	if r.Op == clientop.OpGet {
 		r.noteExcerpt()
 		return index.Excerpt(r.Names), batch
 	}
@@ -64,7 +65,7 @@ func (r *request) readOwnFields(out *core.Out) (set version.Siblings, batch uint
 func (r *request) askForFields(m *core.Read, p *peer) {
 	switch indexed := r.found.partial.indexed; {
 	case m.Hints, p.needsWhole, !r.needsOnlyFields():
-	case r.Op == core.OpGet && (indexed || !r.ownsRead()):
+	case r.Op == clientop.OpGet && (indexed || !r.ownsRead()):
 		m.Names = r.Names
 	case indexed:
 		m.Since = new(r.found.partial.stored)
@@ -118,8 +119,8 @@ func (r *request) repairBeside(now core.Now, out *core.Out) {
 	}
 	c.repairs.excerptsAt = now.Mono + repairExcerptsEach
 	if beside := c.newRequest(); beside != nil {
-		options := core.Options{R: r.Options.R, Quorum: core.QuorumStrict, Typed: true}
-		beside.Request = &core.Request{Op: core.OpGet, Key: r.Key, Options: options, Deadline: now.Mono + repairExcerptsEach}
+		options := clientop.Options{R: r.Options.R, Quorum: clientop.QuorumStrict, Typed: true}
+		beside.Request = &clientop.Request{Op: clientop.OpGet, Key: r.Key, Options: options, Deadline: now.Mono + repairExcerptsEach}
 		beside.runInBackground(now, newReading(beside, core.Never), r.partition, out)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -39,10 +40,10 @@ func TestStandstillRefusesOnlyWritesThatMayHaveWaited(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.now.Resumed = b.now.Mono
 	get, limited := b.put(true), b.put(true)
-	get.Op, limited.BeginBy = core.OpGet, b.now.Mono+ms
+	get.Op, limited.BeginBy = clientop.OpGet, b.now.Mono+ms
 	b.submit(get)
 	b.submit(limited)
-	b.now.Mono += core.BacklogTime
+	b.now.Mono += clientop.BacklogTime
 	b.submit(b.put(true))
 	b.silent()
 	if got := b.values(get.Key); got != "[v v]" {
@@ -53,11 +54,11 @@ func TestStandstillRefusesOnlyWritesThatMayHaveWaited(t *testing.T) {
 func TestRepeatNeedsOnlyWNodes(t *testing.T) {
 	b := newBench(t, "a", 3)
 	r := b.put(true)
-	r.Options.Repeat, r.Options.W, r.Options.Quorum, r.BeginBy = core.RepeatNamed, 1, core.QuorumStrict, b.now.Mono+200*ms
+	r.Options.Repeat, r.Options.W, r.Options.Quorum, r.BeginBy = clientop.RepeatNamed, 1, clientop.QuorumStrict, b.now.Mono+200*ms
 	b.submit(r)
 	b.pass(100 * ms)
 	b.commit()
-	if got := b.result(); got.Outcome != core.Written {
+	if got := b.result(); got.Outcome != clientop.Written {
 		t.Errorf("%+v", got)
 	}
 }
@@ -108,7 +109,7 @@ func TestNextOwnerIsAskedWhenTheFirstMayNoLongerBegin(t *testing.T) {
 func TestClockIsAskedAgainWhenItIsOldOrOfAnotherStart(t *testing.T) {
 	b := forwardsWithClocks(t)
 	done := func(e core.Envelope) {
-		b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written}, Clock: b.peerClock()})
+		b.answer(e, &core.Forwarded{Result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written}, Clock: b.peerClock()})
 		b.result()
 	}
 	b.submit(b.put(false))
@@ -137,19 +138,19 @@ func TestClockIsAskedAgainWhenItIsOldOrOfAnotherStart(t *testing.T) {
 func TestLateForwardIsSentAgain(t *testing.T) {
 	b := newBench(t, "f", 6)
 	r := b.put(false)
-	r.Op, r.Value, r.Update = core.OpUpdate, nil, increment(1)
+	r.Op, r.Value, r.Update = clientop.OpUpdate, nil, increment(1)
 	b.submit(r)
 	e := b.take(b.sent[0].To)
 	b.pass(400 * ms)
 	jumped := b.peerClock() + time.Minute // its wall clock was set ahead
 	refusal := &core.Refused{Why: core.RefusedLate, Attempt: e.Msg.(*core.Forward).Attempt, Clock: jumped}
 	b.answer(e, refusal)
-	if m := b.take(e.To).Msg.(*core.Forward); m.BeginBy < jumped+time.Second || m.Options.Repeat != core.NoRepeat {
+	if m := b.take(e.To).Msg.(*core.Forward); m.BeginBy < jumped+time.Second || m.Options.Repeat != clientop.NoRepeat {
 		t.Errorf("%+v", m)
 	}
 	b.answer(e, refusal) // a copy says nothing about the second try
 	b.pass(2 * time.Second)
-	if got := b.result(); got.Outcome != core.Unknown || len(b.sent) > 0 {
+	if got := b.result(); got.Outcome != clientop.Unknown || len(b.sent) > 0 {
 		t.Errorf("%+v; sent to %v", got, b.targets())
 	}
 }
@@ -162,7 +163,7 @@ func TestNextOwnerGetsMoreTimeAfterATimeout(t *testing.T) {
 	first := b.take(b.sent[0].To)
 	had := first.Msg.(*core.Forward).BeginBy - b.peerClock()
 	b.pass(250 * ms)
-	b.answer(first, &core.Forwarded{Result: core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}, Clock: b.peerClock()})
+	b.answer(first, &core.Forwarded{Result: clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown}, Clock: b.peerClock()})
 	if has := b.take(b.sent[0].To).Msg.(*core.Forward).BeginBy - b.peerClock(); has < had+200*ms {
 		t.Errorf("the first owner had %v, and the next one has %v", had, has)
 	}
@@ -171,7 +172,7 @@ func TestNextOwnerGetsMoreTimeAfterATimeout(t *testing.T) {
 // With a quorum in each datacentre, these round trips cross the link. Already the first owner gets the time for them.
 func TestForwardGetsTimeForTheOtherDatacentre(t *testing.T) {
 	const trip = 200 * ms
-	timeWith := func(q core.Quorum) time.Duration {
+	timeWith := func(q clientop.Quorum) time.Duration {
 		b := newBench(t, "f", 6)
 		v := *b.Coordinator.view
 		v.OtherDatacentres = []core.Datacentre{core.NewDatacentre("us", v.Layouts)}
@@ -182,7 +183,7 @@ func TestForwardGetsTimeForTheOtherDatacentre(t *testing.T) {
 		b.submit(r)
 		return b.take(b.sent[0].To).Msg.(*core.Forward).BeginBy - b.peerClock()
 	}
-	if local, each := timeWith(core.QuorumStrict), timeWith(core.QuorumEach); (each - local).Round(10*ms) != 2*trip {
+	if local, each := timeWith(clientop.QuorumStrict), timeWith(clientop.QuorumEach); (each - local).Round(10*ms) != 2*trip {
 		t.Errorf("the owner has %v for its own datacentre, and %v for each one", local, each)
 	}
 }
@@ -212,7 +213,7 @@ func TestForwardGetsOnlyWhatIsLeftOfItsTime(t *testing.T) {
 		t.Errorf("the owner has %v", m.BeginBy-b.peerClock())
 	}
 	b.pass(300 * ms)
-	if got := b.result(); got.Code != contract.CodeTimeout || got.Outcome != core.Unknown || len(b.sent) > 0 {
+	if got := b.result(); got.Code != contract.CodeTimeout || got.Outcome != clientop.Unknown || len(b.sent) > 0 {
 		t.Errorf("%+v; sent to %v", got, b.targets())
 	}
 }
@@ -223,7 +224,7 @@ func TestClockInAnAnswerAfterAPauseIsNotUsed(t *testing.T) {
 	b := newBench(t, "f", 6)
 	b.submit(b.put(false))
 	owner := b.sent[0].To
-	answer := &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written}, Clock: b.peerClock()}
+	answer := &core.Forwarded{Result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written}, Clock: b.peerClock()}
 	b.asksClocks = true
 	b.now.Mono += 20 * time.Second
 	b.answer(b.take(owner), answer)

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -30,8 +31,8 @@ func TestLeavingNodeStoresNoHints(t *testing.T) {
 	if m, ok := e.Msg.(*core.Forward); !ok || !m.Fallback {
 		t.Fatalf("the fallback gets %+v", e.Msg)
 	}
-	b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written}})
-	if got := b.result(); got.Outcome != core.Written {
+	b.answer(e, &core.Forwarded{Result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written}})
+	if got := b.result(); got.Outcome != clientop.Written {
 		t.Errorf("%+v", got)
 	}
 	if kept := b.hintOwners(r.Key.Name()); kept != nil {
@@ -52,7 +53,7 @@ func TestWriteFailsWithoutFallbacks(t *testing.T) {
 	for range owners { // they are asked last, because they may be alive
 		b.refuse(b.take(b.sent[0].To))
 	}
-	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != core.NotWritten {
+	if got := b.result(); got.Code != contract.CodeQuorum || got.Outcome != clientop.NotWritten {
 		t.Errorf("%+v", got)
 	}
 	if kept := b.hintOwners(r.Key.Name()); kept != nil {
@@ -66,7 +67,7 @@ func TestLeavingNodeRefusesToBeAFallback(t *testing.T) {
 	b := newBench(t, "f", 6)
 	b.leave()
 	m := b.forwardOf()
-	m.Key, m.Fallback, m.Options.Quorum = newKey(b.key(false)), true, core.QuorumSloppy
+	m.Key, m.Fallback, m.Options.Quorum = newKey(b.key(false)), true, clientop.QuorumSloppy
 	b.forward(m, 1)
 	if r, ok := b.take("e").Msg.(*core.Refused); !ok || r.Why != core.RefusedHintsFull {
 		t.Errorf("the answer is %+v", r)
@@ -81,9 +82,9 @@ func TestLeavingNodeRefusesToBeAFallback(t *testing.T) {
 func TestDeleteEndsWhenTheNodeLeaves(t *testing.T) {
 	b := newBench(t, "f", 6)
 	r := b.put(false)
-	r.Op, r.Options.Overwrite = core.OpDelete, true
+	r.Op, r.Options.Overwrite = clientop.OpDelete, true
 	m := b.forwardOf()
-	m.Key, m.Op, m.Fallback, m.Options.Quorum, m.Options.Overwrite = r.Key, core.OpDelete, true, core.QuorumSloppy, true
+	m.Key, m.Op, m.Fallback, m.Options.Quorum, m.Options.Overwrite = r.Key, clientop.OpDelete, true, clientop.QuorumSloppy, true
 	owners, _ := b.preference(r.Key.Name())
 	b.forward(m, 1)
 	b.leave()
@@ -95,7 +96,7 @@ func TestDeleteEndsWhenTheNodeLeaves(t *testing.T) {
 		}
 	}
 	answer, ok := b.take("e").Msg.(*core.Forwarded)
-	if !ok || answer.Result.Outcome != core.NotWritten {
+	if !ok || answer.Result.Outcome != clientop.NotWritten {
 		t.Errorf("the answer is %+v", answer)
 	}
 	if kept := b.hintOwners(r.Key.Name()); kept != nil {
@@ -112,7 +113,7 @@ func TestLeavingNodeStoresNoMarkers(t *testing.T) {
 	b.submit(r)
 	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
-	if got := b.result(); got.Outcome != core.Written {
+	if got := b.result(); got.Outcome != clientop.Written {
 		t.Fatalf("%+v", got)
 	}
 	l, err := ring.Form(benchPartitions, 3, []ring.Member{{ID: "b", Weight: 1}, {ID: "c", Weight: 1}, {ID: "d", Weight: 1}})

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
@@ -19,14 +20,14 @@ type listing struct {
 	defaults
 	r       *request
 	slot    *bulkSlot // nil for a range
-	options core.ListOptions
+	options clientop.ListOptions
 	// layout names the layout by which votes are counted.
 	layout ring.Name
 	// own is this node's answer, or nil. It is merged once it is durable, and ownMerged is set then.
-	own       *core.Page
+	own       *clientop.Page
 	ownMerged bool
 	// merged is the merge of all answers so far, or nil.
-	merged *core.Page
+	merged *clientop.Page
 	// pages has the answers of other owners; see notePage.
 	pages []ownerPage
 
@@ -49,7 +50,7 @@ func (l *listing) begin(now core.Now, out *core.Out) outcome {
 	r.own.State, r.fallbacks = quorum.Idle, fallbacks{}
 	r.calls.release(out)
 	if r.Options.R > at.OwnerCount() {
-		return l.end(now, core.Result{Code: contract.CodeQuorum, Required: r.Options.R}, out)
+		return l.end(now, clientop.Result{Code: contract.CodeQuorum, Required: r.Options.R}, out)
 	}
 	r.calls.addOwners(r.partition, at)
 	c.rank(r.calls.peers)
@@ -72,7 +73,7 @@ func (l *listing) question(hints bool) *core.List {
 }
 
 // fits reports whether a page answers the question.
-func (l *listing) fits(p *core.Page) bool {
+func (l *listing) fits(p *clientop.Page) bool {
 	if l.options.Rows != nil {
 		return p.Begins(l.options.Rows)
 	}
@@ -149,7 +150,7 @@ func (l *listing) mergeOwn() bool {
 }
 
 // merge adds an answer. It reports whether the answer is consistent with the others.
-func (l *listing) merge(p *core.Page) bool {
+func (l *listing) merge(p *clientop.Page) bool {
 	if l.merged == nil {
 		l.merged = p
 		return true
@@ -200,7 +201,7 @@ func (l *listing) relayout(now core.Now, out *core.Out) outcome {
 }
 
 // end answers the client.
-func (l *listing) end(now core.Now, result core.Result, out *core.Out) outcome {
+func (l *listing) end(now core.Now, result clientop.Result, out *core.Out) outcome {
 	if result.Code == contract.CodeOK {
 		result.Page, result.UnconfirmedItems = l.merged, l.unconfirmed()
 	}
@@ -218,7 +219,7 @@ func (l *listing) end(now core.Now, result core.Result, out *core.Out) outcome {
 	return l.r.endBulk(now, l.slot, result, l.cost(result.Page), out)
 }
 
-func (l *listing) countSkipped(now core.Now, p *core.Page) {
+func (l *listing) countSkipped(now core.Now, p *clientop.Page) {
 	for i := range p.Items {
 		if !expiry.Exists(p.Items[i].Set, int64(now.Wall)) {
 			l.r.c.counters.SkippedRows++
@@ -228,7 +229,7 @@ func (l *listing) countSkipped(now core.Now, p *core.Page) {
 
 // cost returns the cost of a page, in bytes. Keys without the prefix cost as much as others: unless the
 // page is the last one, as many keys were read as its limit allows.
-func (l *listing) cost(p *core.Page) int {
+func (l *listing) cost(p *clientop.Page) int {
 	switch {
 	case p == nil:
 		return admission.MessageCost

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -20,11 +21,11 @@ import (
 )
 
 // list lists the partition of a key.
-func (b *bench) list(p ring.Partition, after kvstore.Key, o core.Options, l core.ListOptions) {
+func (b *bench) list(p ring.Partition, after kvstore.Key, o clientop.Options, l clientop.ListOptions) {
 	b.t.Helper()
 	first, last := b.Coordinator.view.ReadLayout().Range(p)
-	b.SubmitBulk(&core.Request{
-		Op: core.OpList, Range: &core.Range{First: first, Last: last, After: after}, List: &l, Options: o,
+	b.SubmitBulk(&clientop.Request{
+		Op: clientop.OpList, Range: &clientop.Range{First: first, Last: last, After: after}, List: &l, Options: o,
 		Arrived: b.now.Mono, Deadline: b.now.Mono + 2*time.Second,
 	}, &b.out)
 	b.collect()
@@ -61,15 +62,15 @@ func (b *bench) hold(keys ...kvstore.Key) {
 
 // listed returns an answer with these keys. It covers the keys through the last one, or all if done.
 func listed(done bool, keys ...kvstore.Key) *core.Listed {
-	page := core.Page{Done: done, Through: keys[len(keys)-1]}
+	page := clientop.Page{Done: done, Through: keys[len(keys)-1]}
 	for _, key := range keys {
-		page.Items = append(page.Items, core.Item{Key: key, Set: value(key.String()).Shape()})
+		page.Items = append(page.Items, clientop.Item{Key: key, Set: value(key.String()).Shape()})
 	}
 	return &core.Listed{Page: page}
 }
 
 // wantPage checks the only reply, which is a page with these keys.
-func (b *bench) wantPage(done bool, through kvstore.Key, want ...kvstore.Key) core.Result {
+func (b *bench) wantPage(done bool, through kvstore.Key, want ...kvstore.Key) clientop.Result {
 	b.t.Helper()
 	r := b.result()
 	if r.Code != contract.CodeOK {
@@ -90,7 +91,7 @@ func TestListMergesWhatBothAnswersCover(t *testing.T) {
 	b := newBench(t, "a", 3)
 	p, k := b.keysOf(b.key(true), 7)
 	b.hold(k[0], k[2], k[3], k[5])
-	b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{Limit: kvstore.Limit{Keys: 3}}) // this node covers k[3]
+	b.list(p, kvstore.Key{}, clientop.Options{}, clientop.ListOptions{Limit: kvstore.Limit{Keys: 3}}) // this node covers k[3]
 	e := b.take(b.sent[0].To)
 	if m := e.Msg.(*core.List); m.Limit.Keys != 3 || m.Hints || e.Partition != p {
 		t.Fatalf("asked for %+v", m)
@@ -99,10 +100,10 @@ func TestListMergesWhatBothAnswersCover(t *testing.T) {
 	b.answer(e, listed(false, k[0], k[1], k[4])) // it misses k[2] and k[3], and k[4] is beyond
 	b.wantPage(false, k[3], k[0], k[1], k[2], k[3])
 
-	b.list(p, k[3], core.Options{}, core.ListOptions{})
+	b.list(p, k[3], clientop.Options{}, clientop.ListOptions{})
 	b.answer(b.take(b.sent[0].To), listed(false, k[4])) // k[5] comes with the next page
 	b.wantPage(false, k[4], k[4])
-	b.list(p, k[4], core.Options{}, core.ListOptions{})
+	b.list(p, k[4], clientop.Options{}, clientop.ListOptions{})
 	b.answer(b.take(b.sent[0].To), listed(true, k[6]))
 	if r := b.wantPage(true, kvstore.Key{}, k[5], k[6]); len(r.Page.Items[0].Set.Versions[0].Data) > 0 {
 		t.Error("the page has values")
@@ -120,7 +121,7 @@ func TestListShowsHintsForADeadOwner(t *testing.T) {
 	b.believe(core.Dead, owners...)
 	p, k := b.keysOf(like, 2)
 	b.hold(k[0])
-	b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{Prefix: []byte("k")})
+	b.list(p, kvstore.Key{}, clientop.Options{}, clientop.ListOptions{Prefix: []byte("k")})
 	e := b.take(fallbacks[0])
 	if m := e.Msg.(*core.List); !m.Hints || string(m.Prefix) != "k" {
 		t.Fatalf("the fallback is asked for %+v", m)
@@ -133,13 +134,13 @@ func TestListShowsHintsForADeadOwner(t *testing.T) {
 
 // An owner that is not filled does not make up the quorum of a list, unless it is sloppy and no other owner is left.
 func TestListNeedsFilledOwners(t *testing.T) {
-	for _, quorum := range []core.Quorum{core.QuorumStrict, core.QuorumSloppy} {
+	for _, quorum := range []clientop.Quorum{clientop.QuorumStrict, clientop.QuorumSloppy} {
 		for _, answers := range []bool{true, false} {
 			b := newBench(t, "a", 3)
 			p, k := b.keysOf(b.key(true), 2)
 			b.hold(k[0])
-			b.list(p, kvstore.Key{}, core.Options{Quorum: quorum}, core.ListOptions{})
-			b.answer(b.take(b.sent[0].To), &core.Listed{Unfilled: true, Page: core.Page{Done: true}})
+			b.list(p, kvstore.Key{}, clientop.Options{Quorum: quorum}, clientop.ListOptions{})
+			b.answer(b.take(b.sent[0].To), &core.Listed{Unfilled: true, Page: clientop.Page{Done: true}})
 			third := b.take(b.sent[0].To)
 			if answers {
 				b.answer(third, listed(true, k[1]))
@@ -150,7 +151,7 @@ func TestListNeedsFilledOwners(t *testing.T) {
 			}
 			b.answer(third, &core.Refused{Why: core.RefusedInvalid})
 			r := b.result()
-			if strict := quorum == core.QuorumStrict; strict && r.Code != contract.CodeQuorum || !strict && (r.Code != contract.CodeOK || r.Unfilled != 1) {
+			if strict := quorum == clientop.QuorumStrict; strict && r.Code != contract.CodeQuorum || !strict && (r.Code != contract.CodeOK || r.Unfilled != 1) {
 				t.Errorf("%v, with one filled owner: %+v", quorum, r)
 			}
 		}
@@ -167,7 +168,7 @@ func TestListShowsOwnHints(t *testing.T) {
 		b.replica.Hint(b.now, &core.Hint{Key: key, Set: value("hinted"), Owner: owners[0]}, false, &b.out)
 	}
 	b.believe(core.Dead, owners[:2]...)
-	b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{})
+	b.list(p, kvstore.Key{}, clientop.Options{}, clientop.ListOptions{})
 	b.answer(b.take(owners[2]), listed(true, k[2]))
 	b.silent() // the hints are not durable yet
 	b.commit()
@@ -183,7 +184,7 @@ func TestListOfEqualOwners(t *testing.T) {
 	for b.replica.BuildTrees(kvstore.Limit{Keys: 100, Bytes: 1 << 20}, &b.out) > 0 {
 		continue
 	}
-	b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{Limit: kvstore.Limit{Keys: 2}})
+	b.list(p, kvstore.Key{}, clientop.Options{}, clientop.ListOptions{Limit: kvstore.Limit{Keys: 2}})
 	e := b.take(b.sent[0].To)
 	if root, _ := b.replica.Content(p); e.Msg.(*core.List).Root != root || root == (core.TreeHash{}) {
 		t.Fatalf("asked for %+v; the root is %v", e.Msg, root)
@@ -191,7 +192,7 @@ func TestListOfEqualOwners(t *testing.T) {
 	b.answer(e, &core.Listed{Same: true})
 	b.wantPage(false, k[1], k[:2]...)
 
-	b.list(p, k[1], core.Options{}, core.ListOptions{})
+	b.list(p, k[1], clientop.Options{}, clientop.ListOptions{})
 	e = b.take(b.sent[0].To)
 	b.hold(k[3])
 	b.answer(e, &core.Listed{Same: true})
@@ -208,7 +209,7 @@ func TestListOfEqualOwners(t *testing.T) {
 	for b.replica.BuildTrees(kvstore.Limit{Keys: 100, Bytes: 1 << 20}, &b.out) > 0 {
 		continue
 	}
-	b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{})
+	b.list(p, kvstore.Key{}, clientop.Options{}, clientop.ListOptions{})
 	e = b.take(b.sent[0].To)
 	b.replica.Damaged(core.Damage{More: true}, &b.out) // the list may lack a key that the tree still has
 	b.answer(e, &core.Listed{Same: true})
@@ -221,7 +222,7 @@ func TestListWithoutAQuorumFails(t *testing.T) {
 	b := newBench(t, "a", 3)
 	p, k := b.keysOf(b.key(true), 1)
 	b.hold(k...)
-	b.list(p, kvstore.Key{}, core.Options{Quorum: core.QuorumStrict}, core.ListOptions{})
+	b.list(p, kvstore.Key{}, clientop.Options{Quorum: clientop.QuorumStrict}, clientop.ListOptions{})
 	for b.pass(0); len(b.replies) == 0; b.pass(600 * ms) {
 		for len(b.sent) > 0 {
 			b.refuse(b.take(b.sent[0].To))
@@ -230,11 +231,11 @@ func TestListWithoutAQuorumFails(t *testing.T) {
 	if r := b.result(); r.Code != contract.CodeQuorum || r.Page != nil || r.Acknowledged != 1 || r.Required != 2 {
 		t.Errorf("%+v", r)
 	}
-	b.list(p, kvstore.Key{}, core.Options{R: 4}, core.ListOptions{})
+	b.list(p, kvstore.Key{}, clientop.Options{R: 4}, clientop.ListOptions{})
 	if r := b.result(); r.Code != contract.CodeQuorum || r.Required != 4 {
 		t.Errorf("with R=4: %+v", r)
 	}
-	b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{})
+	b.list(p, kvstore.Key{}, clientop.Options{}, clientop.ListOptions{})
 	b.pass(2 * time.Second)
 	if r := b.result(); r.Code != contract.CodeTimeout || r.Acknowledged != 1 {
 		t.Errorf("without an answer: %+v", r)
@@ -252,10 +253,10 @@ func TestInvalidAnswerToAListDoesNotCount(t *testing.T) {
 	for what, m := range map[string]*core.Listed{
 		"unsorted":          listed(true, k[2], k[1]),
 		"another partition": listed(true, other[0]),
-		"no progress":       {Page: core.Page{Through: k[0]}},
+		"no progress":       {Page: clientop.Page{Through: k[0]}},
 		"old keys":          listed(true, k[0], k[1]),
 	} {
-		b.list(p, k[0], core.Options{}, core.ListOptions{})
+		b.list(p, k[0], clientop.Options{}, clientop.ListOptions{})
 		b.answer(b.take(b.sent[0].To), m)
 		if len(b.replies) > 0 {
 			t.Fatalf("%s: %+v", what, b.replies[0].Result)
@@ -269,7 +270,7 @@ func TestInvalidAnswerToAListDoesNotCount(t *testing.T) {
 func TestListStartsOverWithANewLayout(t *testing.T) {
 	b := newBench(t, "a", 3)
 	p, k := b.keysOf(b.key(true), 2)
-	b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{})
+	b.list(p, kvstore.Key{}, clientop.Options{}, clientop.ListOptions{})
 	before := b.take(b.sent[0].To)
 	old := b.Coordinator.view.ReadLayout()
 	next, err := old.Plan(2, layout(t, 6).Members(), 3)
@@ -296,7 +297,7 @@ func TestListStartsOverWithANewLayout(t *testing.T) {
 func TestListNeedsALayout(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.Coordinator.view = &core.View{Self: "a"}
-	b.SubmitBulk(&core.Request{Op: core.OpList}, &b.out)
+	b.SubmitBulk(&clientop.Request{Op: clientop.OpList}, &b.out)
 	b.collect()
 	if r := b.result(); r.Code != contract.CodeNotReady {
 		t.Errorf("without a layout: %+v", r)
@@ -311,7 +312,7 @@ func TestListWaitsForASlot(t *testing.T) {
 	b.bulk = bulk{pool: pool}
 	p, k := b.keysOf(b.key(true), 1)
 	for range 3 {
-		b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{})
+		b.list(p, kvstore.Key{}, clientop.Options{}, clientop.ListOptions{})
 	}
 	if len(b.sent) != 1 || pool.InUse() != 1 {
 		t.Fatalf("asked %v with one slot", b.targets())
@@ -334,7 +335,7 @@ func TestListWaitsForASlot(t *testing.T) {
 	b.replies = nil
 	b.pass(100 * ms)
 	for range maxWaitingBulk + 2 {
-		b.list(p, kvstore.Key{}, core.Options{}, core.ListOptions{})
+		b.list(p, kvstore.Key{}, clientop.Options{}, clientop.ListOptions{})
 	}
 	if r := b.result(); r.Code != contract.CodeOverloaded {
 		t.Errorf("above the limit: %+v", r)
@@ -379,7 +380,7 @@ func TestListsHaveEachKeyOnce(t *testing.T) {
 	for range 20 {
 		var found []kvstore.Key
 		for after, done := (kvstore.Key{}), false; !done; {
-			b.list(p, after, core.Options{}, core.ListOptions{Limit: kvstore.Limit{Keys: 1 + rng.IntN(40)}})
+			b.list(p, after, clientop.Options{}, clientop.ListOptions{Limit: kvstore.Limit{Keys: 1 + rng.IntN(40)}})
 			e := b.take(b.sent[0].To)
 			first, last := b.Coordinator.view.ReadLayout().Range(p)
 			page, _ := peers[e.To].List(first, last, e.Msg.(*core.List), &out)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -29,7 +30,7 @@ type comparison struct {
 func (w *writing) mayMiss() bool {
 	// Other owners may have a value that this node has missed. Unless the put asks them, that value stays as a sibling,
 	// and readers may get it instead of the new one.
-	overwrites := w.r.Op == core.OpPut && w.r.Options.Overwrite
+	overwrites := w.r.Op == clientop.OpPut && w.r.Options.Overwrite
 	return overwrites && w.read != quorum.Won
 }
 
@@ -37,7 +38,7 @@ func (w *writing) mayMiss() bool {
 func (w *writing) openComparison(res core.LocalResult) {
 	// The first coordinator of a repeated write may have stopped before the second version. Unless the repeat completes
 	// that work, the overwrite is acknowledged while the old value stays.
-	completes := res.Repeated && w.r.Op == core.OpPut && w.r.Options.Overwrite && !w.r.mustRead()
+	completes := res.Repeated && w.r.Op == clientop.OpPut && w.r.Options.Overwrite && !w.r.mustRead()
 	w.compared = comparison{open: w.mayMiss() || completes, known: res.Set}
 	w.compared.followed = res.Repeated && w.isFollowedIn(res.Set)
 	if w.compared.open {
@@ -75,7 +76,7 @@ func (w *writing) isFollowedIn(set version.Siblings) bool {
 	own, ok := set.Find(w.r.Options.WriteID)
 	return ok && slices.ContainsFunc(set.Versions, func(v version.Version) bool {
 		newer := v.Timestamp > own.Timestamp
-		afterAnswer := newer && w.repeated && w.r.repeat() != core.RepeatUnanswered
+		afterAnswer := newer && w.repeated && w.r.repeat() != clientop.RepeatUnanswered
 		switch {
 		case v.Kind == version.Expiry: // those of earlier lives stay beside each put
 			return v.Life == own.LifeOf()
@@ -109,7 +110,7 @@ func (w *writing) endComparison(now core.Now, out *core.Out) (o outcome, void bo
 		// Another write has replaced the first version. A second version would undo that later write.
 		return o, false
 	}
-	if r.IsLate(now) {
+	if r.IsLate(now.Mono, now.Resumed) {
 		// The client may have retried elsewhere and written a newer value since, which a second version would replace.
 		return w.expire(now, out), true
 	}
@@ -118,7 +119,7 @@ func (w *writing) endComparison(now core.Now, out *core.Out) (o outcome, void bo
 		Write: version.Write{ID: id, Timestamp: first.Timestamp, Expires: r.Options.Expires, Data: value},
 	}, out)
 	if res.Code != contract.CodeOK {
-		r.answer(now, core.Result{Code: res.Code, Outcome: core.Unknown}, out)
+		r.answer(now, clientop.Result{Code: res.Code, Outcome: clientop.Unknown}, out)
 		return w.end(now, out), true
 	}
 	r.renew()

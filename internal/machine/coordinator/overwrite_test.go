@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
@@ -12,7 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-func (b *bench) overwrite() core.Request {
+func (b *bench) overwrite() clientop.Request {
 	r := b.put(true)
 	r.Options.Overwrite = true
 	return r
@@ -35,7 +36,7 @@ func (b *bench) applyAt(e core.Envelope, had version.Siblings) version.Siblings 
 }
 
 // settleAt lets the owner b answer until the client has its result, and returns that owner's set.
-func (b *bench) settleAt(had version.Siblings) (version.Siblings, core.Result) {
+func (b *bench) settleAt(had version.Siblings) (version.Siblings, clientop.Result) {
 	b.t.Helper()
 	for b.commit(); len(b.replies) == 0; b.commit() {
 		had = b.applyAt(b.take("b"), had)
@@ -50,7 +51,7 @@ func TestOverwriteThatMissesNothingHasOneRoundTrip(t *testing.T) {
 	b.submit(r)
 	b.commit()
 	b.applyAt(b.take("b"), setOf("old"))
-	if got := b.result(); got.Outcome != core.Written || len(b.sent) != 1 {
+	if got := b.result(); got.Outcome != clientop.Written || len(b.sent) != 1 {
 		t.Errorf("%+v; open are %v", got, b.targets())
 	}
 }
@@ -58,14 +59,14 @@ func TestOverwriteThatMissesNothingHasOneRoundTrip(t *testing.T) {
 // C has minted an overwrite beside an older value, and has stopped before the second version.
 func TestRepeatCompletesAnOverwrite(t *testing.T) {
 	for _, c := range []struct {
-		repeat core.Repeat
+		repeat clientop.Repeat
 		other  int64 // the timestamp of the other value; that of the overwrite is 2
 		want   string
 	}{
-		{core.RepeatUnanswered, 1, "[v]"},
-		{core.RepeatUnanswered, 3, "[v]"}, // a clock was ahead
-		{core.RepeatNamed, 1, "[v]"},
-		{core.RepeatNamed, 3, "[other v]"}, // it may have been written after the overwrite was acknowledged
+		{clientop.RepeatUnanswered, 1, "[v]"},
+		{clientop.RepeatUnanswered, 3, "[v]"}, // a clock was ahead
+		{clientop.RepeatNamed, 1, "[v]"},
+		{clientop.RepeatNamed, 3, "[other v]"}, // it may have been written after the overwrite was acknowledged
 	} {
 		b := newBench(t, "a", 3)
 		r := b.overwrite()
@@ -74,7 +75,7 @@ func TestRepeatCompletesAnOverwrite(t *testing.T) {
 		set = mintedBy('c', set, version.Clock{}, version.Write{ID: r.Options.WriteID, Timestamp: 2, Data: r.Value})
 		b.submit(r)
 		b.answer(b.take("b"), &core.ReadReply{Set: set})
-		if _, got := b.settleAt(set); got.Outcome != core.Written || b.values(r.Key) != c.want {
+		if _, got := b.settleAt(set); got.Outcome != clientop.Written || b.values(r.Key) != c.want {
 			t.Errorf("%+v: %+v; the key has %s", c, got, b.values(r.Key))
 		}
 	}
@@ -89,7 +90,7 @@ func TestRepeatTellsByLivesWhatHasFollowed(t *testing.T) {
 	}{{false, 3, "100"}, {true, 1, "105"}} {
 		b := newBench(t, "a", 3)
 		r := b.overwrite()
-		r.Value, r.Options.Repeat = []byte("100"), core.RepeatUnanswered
+		r.Value, r.Options.Repeat = []byte("100"), clientop.RepeatUnanswered
 		add := func(set version.Siblings, by id.Node) version.Siblings {
 			actor := version.Actor{Node: by, Epoch: version.Epoch{Start: 1, Seq: 1}}
 			res, _ := increment(5).Apply(set, types.Stamp{Actor: actor, Wall: c.at})
@@ -175,14 +176,14 @@ func TestOverwriteWaitsForROwnersWhileTheyMayAnswer(t *testing.T) {
 		} else {
 			b.pass(300 * ms)
 		}
-		if got := b.result(); got.Outcome != core.Written || reached != got.Context.Dominates(setOf("old").Clock) {
+		if got := b.result(); got.Outcome != clientop.Written || reached != got.Context.Dominates(setOf("old").Clock) {
 			t.Errorf("owners are reached: %t: %+v", reached, got)
 		}
 	}
 }
 
-func (b *bench) getOwned() core.Request {
-	return core.Request{Op: core.OpGet, Key: newKey(b.key(true))}
+func (b *bench) getOwned() clientop.Request {
+	return clientop.Request{Op: clientop.OpGet, Key: newKey(b.key(true))}
 }
 
 func (b *bench) mintedAtC(set version.Siblings, context version.Clock) version.Siblings {
@@ -219,7 +220,7 @@ func TestGetWaitsForTheSecondVersionAfterASearch(t *testing.T) {
 	b := newBench(t, "a", 3)
 	key, old := b.key(true), setOf("old")
 	both := b.mintedAtC(old, version.Clock{})
-	b.getSeen(key, old, core.Options{})
+	b.getSeen(key, old, clientop.Options{})
 	for range 4 { // the other owners, and then their hints
 		b.answer(b.take(b.sent[0].To), &core.ReadReply{})
 	}
@@ -255,7 +256,7 @@ func TestGetWaitsForASuspectedNodeThatAnswers(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.believe(core.Suspected, "b", "c")
 	both, r := b.mintedAtC(setOf("old"), version.Clock{}), b.getOwned()
-	r.Options.R, r.Options.Quorum = 3, core.QuorumStrict
+	r.Options.R, r.Options.Quorum = 3, clientop.QuorumStrict
 	b.submit(r)
 	b.answer(b.take("b"), &core.ReadReply{Set: both})
 	b.answer(b.take("c"), &core.ReadReply{Set: both, Comparing: true})

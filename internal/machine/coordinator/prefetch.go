@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -9,7 +10,7 @@ import (
 func (c *Coordinator) prefetchBulk() core.Prefetch {
 	q, l := c.bulk.waiting[0], c.view.ReadLayout()
 	p := l.At(q.Position())
-	if q.Op != core.OpList || !l.Owns(c.shard.Self, p) {
+	if q.Op != clientop.OpList || !l.Owns(c.shard.Self, p) {
 		return nil
 	}
 	return c.local.PrefetchList(p, &core.List{After: q.Range.After, ListOptions: *q.List})
@@ -17,7 +18,7 @@ func (c *Coordinator) prefetchBulk() core.Prefetch {
 
 // PrefetchesItself reports whether a request asks the other owners while this node reads its disk. A get of some fields does not,
 // because only this node's replica shows whether the map is too large to ask for all of it.
-func PrefetchesItself(q *core.Request) bool { return q.Op == core.OpGet && len(q.Names) == 0 }
+func PrefetchesItself(q *clientop.Request) bool { return q.Op == clientop.OpGet && len(q.Names) == 0 }
 
 // prefetchOwn begins to prefetch this node's replica if that is worthwhile, and reports whether it did.
 func (t *reading) prefetchOwn(out *core.Out) bool {

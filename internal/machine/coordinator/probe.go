@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -25,7 +26,7 @@ type probing struct {
 	defaults
 	r *request
 	// get stands in for the request of a client.
-	get   core.Request
+	get   clientop.Request
 	owner id.Node
 }
 
@@ -55,7 +56,7 @@ func (c *Coordinator) probeBeside(now core.Now, r *request, out *core.Out) {
 	if beside == nil {
 		return
 	}
-	get := core.Request{Op: core.OpGet, Key: r.Key, Deadline: now.Mono + 2*c.timeoutOf(node)} // it ends by its timeout
+	get := clientop.Request{Op: clientop.OpGet, Key: r.Key, Deadline: now.Mono + 2*c.timeoutOf(node)} // it ends by its timeout
 	if r.needsOnlyFields() {
 		get.Names = types.NoNames()
 	}

@@ -6,31 +6,32 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // newLimiter returns the limiter for the requests of this node's clients. Forwarded writes neither wait nor count, because the
 // limiter of their sender has admitted them. If they counted, they could keep this node's clients waiting for ever.
-func newLimiter(c Config) *admission.RequestLimiter[*core.Request] {
-	return admission.NewRequestLimiter[*core.Request](admission.MinRunning, cmp.Or(c.MaxRunning, maxRequests), c.Running)
+func newLimiter(c Config) *admission.RequestLimiter[*clientop.Request] {
+	return admission.NewRequestLimiter[*clientop.Request](admission.MinRunning, cmp.Or(c.MaxRunning, maxRequests), c.Running)
 }
 
 // queue has requests of clients that wait for something else than the limiter, in the order of their arrival. Nothing of
 // them is done, and only their clients know of them. Each waits for at most half of its time.
 type queue struct {
-	waiting []*core.Request
+	waiting []*clientop.Request
 	// lateAt is the earliest Mono at which one of the requests may be late.
 	lateAt time.Duration
 }
 
-func (q *queue) add(r *core.Request) {
+func (q *queue) add(r *clientop.Request) {
 	q.lateAt = min(q.due(), lateAt(r))
 	q.waiting = append(q.waiting, r)
 }
 
 // lateAt returns the Mono at which a request has waited for more than half of its time.
-func lateAt(r *core.Request) time.Duration { return r.Arrived + (r.Deadline-r.Arrived)/2 + 1 }
+func lateAt(r *clientop.Request) time.Duration { return r.Arrived + (r.Deadline-r.Arrived)/2 + 1 }
 
 // due returns when a request may be late.
 func (q *queue) due() time.Duration {
@@ -41,9 +42,9 @@ func (q *queue) due() time.Duration {
 }
 
 // Submit takes a client's request: it begins, waits or is refused.
-func (c *Coordinator) Submit(now core.Now, q *core.Request, out *core.Out) {
+func (c *Coordinator) Submit(now core.Now, q *clientop.Request, out *core.Out) {
 	switch {
-	case q.Op == core.OpWatch:
+	case q.Op == clientop.OpWatch:
 		c.submitStep(now, q, out)
 	case mayCombine(q):
 		c.increments.waiting = append(c.increments.waiting, q)
@@ -54,7 +55,7 @@ func (c *Coordinator) Submit(now core.Now, q *core.Request, out *core.Out) {
 
 // submit starts a request, or lets it wait for the limiter. The clock is checked before the wait too, because the expiry of a
 // write was computed when it arrived.
-func (c *Coordinator) submit(now core.Now, q *core.Request, out *core.Out) {
+func (c *Coordinator) submit(now core.Now, q *clientop.Request, out *core.Out) {
 	switch {
 	case c.limiter.MayBegin(now.Mono, q.Connection):
 		c.admit(now, q, out)
@@ -67,19 +68,19 @@ func (c *Coordinator) submit(now core.Now, q *core.Request, out *core.Out) {
 }
 
 // admit gives a client's request a slot and starts it, unless it is late by now or must wait for the cluster.
-func (c *Coordinator) admit(now core.Now, q *core.Request, out *core.Out) {
+func (c *Coordinator) admit(now core.Now, q *clientop.Request, out *core.Out) {
 	if !c.checkReady(now, q, out) || hasGivenUp(q, out) {
 		return
 	}
-	q.Timing.Charge(now.Mono, core.CauseQueue)
+	q.Timing.Charge(now.Mono, clientop.CauseQueue)
 	r := c.prepare(now, q)
 	if r == nil {
 		c.refuseRequest(q, contract.CodeOverloaded, out)
 		return
 	}
-	if r.limited = q.Op != core.OpWatch; r.limited {
+	if r.limited = q.Op != clientop.OpWatch; r.limited {
 		traffic := c.limiter.Began(now.Mono, q.Connection)
-		if !q.Background && q.Op != core.OpRestore {
+		if !q.Background && q.Op != clientop.OpRestore {
 			r.traffic = traffic
 		}
 	}
@@ -87,7 +88,7 @@ func (c *Coordinator) admit(now core.Now, q *core.Request, out *core.Out) {
 }
 
 // checkReady reports whether a request could begin. If not, it refuses the request, or lets it wait for the cluster.
-func (c *Coordinator) checkReady(now core.Now, q *core.Request, out *core.Out) bool {
+func (c *Coordinator) checkReady(now core.Now, q *clientop.Request, out *core.Out) bool {
 	may := c.mayBegin(now, q)
 	switch {
 	case c.view.ReadLayout() == nil, c.isOfOtherCluster(q):
@@ -106,23 +107,23 @@ func (c *Coordinator) checkReady(now core.Now, q *core.Request, out *core.Out) b
 
 // hasGivenUp asks the client of a request that is about to begin whether it still waits. If not, a reply lets its receiver
 // forget the request. A client is asked only once.
-func hasGivenUp(q *core.Request, out *core.Out) bool {
+func hasGivenUp(q *clientop.Request, out *core.Out) bool {
 	if q.Client == nil || q.Client.Begins() {
 		q.Client = nil
 		return false
 	}
-	out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.NotExecuted(contract.CodeTimeout)})
+	out.Replies = append(out.Replies, clientop.Reply{Request: q, Result: clientop.NotExecuted(contract.CodeTimeout)})
 	return true
 }
 
 // isOfOtherCluster reports whether a row got its position before this node joined a cluster with other partitions.
-func (c *Coordinator) isOfOtherCluster(q *core.Request) bool {
+func (c *Coordinator) isOfOtherCluster(q *clientop.Request) bool {
 	of := q.Collection()
 	return !of.IsZero() && of.Partitions() != c.view.ReadLayout().Partitions()
 }
 
 // mayBegin returns why a write that needs a right clock cannot begin, or CodeOK.
-func (c *Coordinator) mayBegin(now core.Now, q *core.Request) contract.Code {
+func (c *Coordinator) mayBegin(now core.Now, q *clientop.Request) contract.Code {
 	if q.NeedsClock() {
 		return c.writeClockCode(now, q)
 	}
@@ -145,12 +146,12 @@ func (c *Coordinator) admitQueued(now core.Now, out *core.Out) {
 
 // refuseLate refuses the requests that have waited for too long.
 func (c *Coordinator) refuseLate(now core.Now, out *core.Out) {
-	c.limiter.RefuseLate(now.Mono, func(q *core.Request, code contract.Code) { c.refuseExpired(q, code, out) })
-	c.clock.uncompared.refuseLate(now, func(q *core.Request) { c.refuseRequest(q, contract.CodeNotReady, out) })
+	c.limiter.RefuseLate(now.Mono, func(q *clientop.Request, code contract.Code) { c.refuseExpired(q, code, out) })
+	c.clock.uncompared.refuseLate(now, func(q *clientop.Request) { c.refuseRequest(q, contract.CodeNotReady, out) })
 }
 
 // refuseLate removes the requests that have waited for too long, and returns their number.
-func (q *queue) refuseLate(now core.Now, refuse func(*core.Request)) (n uint64) {
+func (q *queue) refuseLate(now core.Now, refuse func(*clientop.Request)) (n uint64) {
 	if q.due() > now.Mono {
 		return 0
 	}
@@ -169,19 +170,19 @@ func (q *queue) refuseLate(now core.Now, refuse func(*core.Request)) (n uint64) 
 }
 
 // refuseRequest answers a client's request that is not begun.
-func (c *Coordinator) refuseRequest(q *core.Request, code contract.Code, out *core.Out) {
-	c.answerClient(q, core.NotExecuted(code), out)
+func (c *Coordinator) refuseRequest(q *clientop.Request, code contract.Code, out *core.Out) {
+	c.answerClient(q, clientop.NotExecuted(code), out)
 }
 
 // refuseExpired is refuseRequest for a request that has waited for too long.
-func (c *Coordinator) refuseExpired(q *core.Request, code contract.Code, out *core.Out) {
+func (c *Coordinator) refuseExpired(q *clientop.Request, code contract.Code, out *core.Out) {
 	c.counters.ExpiredRequests++
 	c.refuseRequest(q, code, out)
 }
 
 // allWaiting returns the lists of the requests that have not begun.
-func (c *Coordinator) allWaiting() [5][]*core.Request {
-	return [...][]*core.Request{c.limiter.AllWaiting(), c.clock.uncompared.waiting, c.bulk.waiting, c.steps.waiting, c.increments.waiting}
+func (c *Coordinator) allWaiting() [5][]*clientop.Request {
+	return [...][]*clientop.Request{c.limiter.AllWaiting(), c.clock.uncompared.waiting, c.bulk.waiting, c.steps.waiting, c.increments.waiting}
 }
 
 // Abandon answers all clients that wait, since the node stops.
@@ -193,7 +194,7 @@ func (c *Coordinator) Abandon(out *core.Out) {
 	}
 	for _, r := range c.slots {
 		if r.isRunning() && !r.replied && r.from == nil {
-			c.answerClient(r.Request, core.Result{Code: contract.CodeStopped, Outcome: core.Unknown}, out)
+			c.answerClient(r.Request, clientop.Result{Code: contract.CodeStopped, Outcome: clientop.Unknown}, out)
 		}
 	}
 }

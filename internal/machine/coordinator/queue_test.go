@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -20,8 +21,8 @@ func newQueueBench(t *testing.T, n int) *bench {
 
 // submitPut submits put number n with this timeout. All nodes own its key.
 func (b *bench) submitPut(n int, timeout time.Duration) {
-	b.submit(core.Request{
-		Req: core.ReqID(n), Op: core.OpPut, Key: newKey(fmt.Appendf(nil, "key-%d", n)), Value: []byte("v"),
+	b.submit(clientop.Request{
+		Req: clientop.ID(n), Op: clientop.OpPut, Key: newKey(fmt.Appendf(nil, "key-%d", n)), Value: []byte("v"),
 		Deadline: b.now.Mono + timeout,
 	})
 }
@@ -50,12 +51,12 @@ func (b *bench) finish(n int) {
 	b.t.Fatalf("put %d has not started", n)
 }
 
-func (b *bench) wantReplies(want map[core.ReqID]contract.Code) {
+func (b *bench) wantReplies(want map[clientop.ID]contract.Code) {
 	b.t.Helper()
-	got := map[core.ReqID]contract.Code{}
+	got := map[clientop.ID]contract.Code{}
 	for _, r := range b.replies {
 		got[r.Request.Req] = r.Result.Code
-		if r.Result.Code != contract.CodeOK && r.Result.Outcome != core.NotWritten {
+		if r.Result.Code != contract.CodeOK && r.Result.Outcome != clientop.NotWritten {
 			b.t.Errorf("put %d: %+v", r.Request.Req, r.Result)
 		}
 	}
@@ -72,22 +73,22 @@ func TestRequestsAboveTheLimitWait(t *testing.T) {
 	for n := 1; n <= 4; n++ {
 		b.submitPut(n, 2*time.Second)
 	}
-	b.wantReplies(map[core.ReqID]contract.Code{})
+	b.wantReplies(map[clientop.ID]contract.Code{})
 	if got := b.started(); got != " key-1 key-2" || b.Waiting() != 2 {
 		t.Fatalf("%s have started, %d wait", got, b.Waiting())
 	}
 	b.finish(2)
-	b.wantReplies(map[core.ReqID]contract.Code{2: contract.CodeOK})
+	b.wantReplies(map[clientop.ID]contract.Code{2: contract.CodeOK})
 	if got := b.started(); got != " key-1 key-2 key-3" || b.Waiting() != 1 {
 		t.Fatalf("%s have started, %d wait", got, b.Waiting())
 	}
 	b.submitPut(5, 2*time.Second) // behind the one that waits
 	b.finish(1)
 	b.finish(3)
-	b.wantReplies(map[core.ReqID]contract.Code{1: contract.CodeOK, 3: contract.CodeOK})
+	b.wantReplies(map[clientop.ID]contract.Code{1: contract.CodeOK, 3: contract.CodeOK})
 	b.finish(4)
 	b.finish(5)
-	b.wantReplies(map[core.ReqID]contract.Code{4: contract.CodeOK, 5: contract.CodeOK})
+	b.wantReplies(map[clientop.ID]contract.Code{4: contract.CodeOK, 5: contract.CodeOK})
 	if b.Waiting() != 0 || b.limiter.Running() != 0 {
 		t.Errorf("%d wait, %d run", b.Waiting(), b.limiter.Running())
 	}
@@ -100,7 +101,7 @@ func TestBurstWaits(t *testing.T) {
 	for n := range burst {
 		b.submitPut(n, 2*time.Second)
 	}
-	if b.wantReplies(map[core.ReqID]contract.Code{}); b.Active() != admission.IdleRunning || b.Waiting() != burst-admission.IdleRunning {
+	if b.wantReplies(map[clientop.ID]contract.Code{}); b.Active() != admission.IdleRunning || b.Waiting() != burst-admission.IdleRunning {
 		t.Errorf("%d run, %d wait", b.Active(), b.Waiting())
 	}
 }
@@ -115,7 +116,7 @@ func TestRequestWaitsWhileItCanBeAnswered(t *testing.T) {
 	for n := 1; n <= last; n++ {
 		b.pass(50 * ms)
 		b.finish(n)
-		b.wantReplies(map[core.ReqID]contract.Code{core.ReqID(n): contract.CodeOK})
+		b.wantReplies(map[clientop.ID]contract.Code{clientop.ID(n): contract.CodeOK})
 	}
 }
 
@@ -128,11 +129,11 @@ func TestLongWaitsAreRefused(t *testing.T) {
 	b.submitPut(3, time.Second)
 	b.submitPut(4, 200*ms)
 	b.pass(180 * ms)
-	b.wantReplies(map[core.ReqID]contract.Code{})
+	b.wantReplies(map[clientop.ID]contract.Code{})
 	b.pass(1 * ms)
-	b.wantReplies(map[core.ReqID]contract.Code{4: contract.CodeOverloaded})
+	b.wantReplies(map[clientop.ID]contract.Code{4: contract.CodeOverloaded})
 	b.pass(720 * ms)
-	b.wantReplies(map[core.ReqID]contract.Code{3: contract.CodeOverloaded})
+	b.wantReplies(map[clientop.ID]contract.Code{3: contract.CodeOverloaded})
 	var c core.Counters
 	if b.Count(&c); c.ExpiredRequests != 2 || b.Waiting() != 0 {
 		t.Errorf("%d late requests are counted, %d wait", c.ExpiredRequests, b.Waiting())
@@ -148,10 +149,10 @@ func TestLongWaitsAreRefused(t *testing.T) {
 func TestWaitEndsBeforeBeginBy(t *testing.T) {
 	b := newQueueBench(t, 1)
 	b.submitPut(1, 2*time.Second)
-	b.submit(core.Request{Req: 2, Op: core.OpPut, Key: newKey("key-2"), Value: []byte("v"), BeginBy: b.now.Mono + 100*ms})
+	b.submit(clientop.Request{Req: 2, Op: clientop.OpPut, Key: newKey("key-2"), Value: []byte("v"), BeginBy: b.now.Mono + 100*ms})
 	b.submitPut(3, 2*time.Second)
 	b.pass(99 * ms)
-	b.wantReplies(map[core.ReqID]contract.Code{2: contract.CodeTimeout})
+	b.wantReplies(map[clientop.ID]contract.Code{2: contract.CodeTimeout})
 	b.finish(1)
 	if got := b.started(); got != " key-1 key-3" {
 		t.Errorf("%s have started", got)
@@ -181,13 +182,13 @@ func TestAbandonedRequestIsNotStarted(t *testing.T) {
 	b.submitPut(1, 2*time.Second)
 	b.submitPut(2, 2*time.Second)
 	goes := new(client)
-	b.submit(core.Request{
-		Req: 3, Op: core.OpPut, Key: newKey("key-3"), Value: []byte("v"), Deadline: b.now.Mono + 2*time.Second, Client: goes,
+	b.submit(clientop.Request{
+		Req: 3, Op: clientop.OpPut, Key: newKey("key-3"), Value: []byte("v"), Deadline: b.now.Mono + 2*time.Second, Client: goes,
 	})
 	b.submitPut(4, 2*time.Second)
 	goes.gone = true
 	b.finish(1)
-	b.wantReplies(map[core.ReqID]contract.Code{1: contract.CodeOK, 3: contract.CodeTimeout})
+	b.wantReplies(map[clientop.ID]contract.Code{1: contract.CodeOK, 3: contract.CodeTimeout})
 	if got := b.started(); got != " key-1 key-2 key-4" {
 		t.Errorf("%s have started", got)
 	}
@@ -205,8 +206,8 @@ func TestForwardsDoNotWait(t *testing.T) {
 	b.Forward(b.now, &core.Envelope{
 		From: "b", To: "a", Cluster: 1, Req: 9, Deadline: b.now.Mono + time.Second, Stamp: b.Coordinator.view.Stamp(),
 		Msg: &core.Forward{
-			Start: 1, BeginBy: b.now.Mono + time.Second, Timeout: time.Second, Attempt: 1, Op: core.OpPut,
-			Key: newKey("key-3"), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{3}},
+			Start: 1, BeginBy: b.now.Mono + time.Second, Timeout: time.Second, Attempt: 1, Op: clientop.OpPut,
+			Key: newKey("key-3"), Value: []byte("v"), Options: clientop.Options{WriteID: version.WriteID{3}},
 		},
 	}, false, &b.out)
 	b.collect()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
@@ -11,8 +12,8 @@ import (
 // quorumPage is what a strict range has of the next rows in a watcher's list. The source merges it before it lists these rows.
 // If the watcher got the page itself, it would have states that its source does not know, and could later get older ones.
 type quorumPage struct {
-	behind []byte      // the sort key after which the page begins; empty: at the first row
-	result core.Result // has no Page until the range is read
+	behind []byte          // the sort key after which the page begins; empty: at the first row
+	result clientop.Result // has no Page until the range is read
 }
 
 // isStrict reports whether each page of a list needs a quorum.
@@ -43,7 +44,7 @@ func (r *request) watchTask() task {
 	if len(q.behind) > 0 {
 		rows = rows.Behind(q.behind)
 	}
-	return &listing{r: r, options: core.ListOptions{Rows: &rows, Data: true}.Bounded()}
+	return &listing{r: r, options: clientop.ListOptions{Rows: &rows, Data: true}.Bounded()}
 }
 
 // limit returns a part of a list without the rows behind the page.
@@ -54,6 +55,6 @@ func (q *quorumPage) limit(m *core.Followed) *core.Followed {
 	}
 	short := *m
 	short.Listed, short.Current = page.Through.SortKey(), false
-	short.Items = slices.DeleteFunc(slices.Clone(m.Items), func(it core.Item) bool { return bytes.Compare(it.Key.SortKey(), short.Listed) > 0 })
+	short.Items = slices.DeleteFunc(slices.Clone(m.Items), func(it clientop.Item) bool { return bytes.Compare(it.Key.SortKey(), short.Listed) > 0 })
 	return &short
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -45,7 +46,7 @@ func newReading(r *request, giveUpAt time.Duration) *reading {
 // newOptionalReading returns a read that helps a write, which must also be possible with only W nodes. So it asks all
 // owners at once, and leaves the write half of its time.
 func newOptionalReading(now core.Now, r *request) *reading {
-	invariant.Check(r.Op != core.OpGet, "a get needs its quorum")
+	invariant.Check(r.Op != clientop.OpGet, "a get needs its quorum")
 	return newReading(r, now.Mono+min(r.c.config.PeerTimeout, (r.Limit()-now.Mono)/2))
 }
 
@@ -74,7 +75,7 @@ func (t *reading) begin(now core.Now, out *core.Out) outcome {
 func (t *reading) message(_ core.Now, p *peer) (core.Message, int) {
 	r := t.r
 	m := &core.Read{Key: r.Key, Hints: p.For != ""}
-	if r.repeat() != core.NoRepeat {
+	if r.repeat() != clientop.NoRepeat {
 		m.Write = r.Options.WriteID
 	}
 	r.askForFields(m, p)
@@ -115,7 +116,7 @@ func (t *reading) settle(now core.Now, out *core.Out) outcome {
 		return t.askFurther(now, out)
 	case verdict == quorum.Lost:
 		r.c.countQuorum(core.QuorumRead, quorum.Lost, votes)
-		return finishWith(votes.Result(contract.CodeQuorum, core.NotWritten))
+		return finishWith(votes.Result(contract.CodeQuorum, clientop.NotWritten))
 	case t.mayAskOtherDatacentre() && t.otherDatacentre.awaits(now, r, votes, out):
 		return then(wait)
 	case r.lacksSeen():
@@ -174,7 +175,7 @@ func (t *reading) expire(core.Now, *core.Out) outcome {
 		code = contract.CodeStale
 	}
 	r.c.countQuorum(core.QuorumRead, quorum.Undecided, votes)
-	return finishWith(votes.Result(code, core.NotWritten))
+	return finishWith(votes.Result(code, clientop.NotWritten))
 }
 
 // relayout starts the read over if the owners may be others.

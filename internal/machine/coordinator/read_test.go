@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -40,7 +41,7 @@ func TestReadDoesNotShowItsOwnCopyBeforeItIsDurable(t *testing.T) {
 			Self: "a", Cluster: 1, Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone},
 			Peers: []core.Peer{{ID: "b", Status: core.Alive}, {ID: "c", Status: core.Alive}},
 		}, out)
-		c.Submit(core.Now{}, &core.Request{Req: 7, Op: core.OpGet, Key: newKey("k"), Deadline: time.Second}, out)
+		c.Submit(core.Now{}, &clientop.Request{Req: 7, Op: clientop.OpGet, Key: newKey("k"), Deadline: time.Second}, out)
 		if durable {
 			c.Durable(core.Now{}, 1, out)
 		}
@@ -62,7 +63,7 @@ func TestReadDoesNotShowItsOwnCopyBeforeItIsDurable(t *testing.T) {
 func TestReadEndsWithOwnHints(t *testing.T) {
 	b := newBench(t, "a", 4)
 	key := b.key(false)
-	b.get(key, core.Options{})
+	b.get(key, clientop.Options{})
 	asked := b.targets()
 	first, second := b.take(asked[0]), b.take(asked[1])
 	b.answer(first, &core.ReadReply{})
@@ -81,7 +82,7 @@ func TestReadOfALargeValueNeedsOneCopy(t *testing.T) {
 	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{ID: version.WriteID{1}, Data: make([]byte, digestBytes)})
 	b.replica.Apply(newKey(key), set, &b.out)
 	b.commit()
-	b.get(key, core.Options{})
+	b.get(key, clientop.Options{})
 	asked := b.take(b.targets()[0])
 	known := asked.Msg.(*core.Read).Known
 	if known != core.DigestOf(set) || known == 0 {
@@ -105,7 +106,7 @@ func TestAnswerWithoutASetCountsAfterOwnHints(t *testing.T) {
 	b.replica.Hint(b.now, &core.Hint{Key: newKey(key), Set: hinted, Owner: owners[1]}, false, &b.out)
 	b.commit()
 	b.believe(core.Dead, owners[1:]...)
-	b.get(key, core.Options{})
+	b.get(key, clientop.Options{})
 	asked := b.take(owners[0])
 	known := asked.Msg.(*core.Read).Known
 	if known != core.DigestOf(version.Siblings{}) {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -18,7 +19,7 @@ func newReducingBench(t *testing.T, self id.Node, nodes int) *bench {
 }
 
 // wantReduced checks that the only reply is a success with these votes of two.
-func (b *bench) wantReduced(acknowledged, byFallbacks int) core.Result {
+func (b *bench) wantReduced(acknowledged, byFallbacks int) clientop.Result {
 	b.t.Helper()
 	r := b.result()
 	if r.Code != contract.CodeOK && r.Code != contract.CodeNotFound || r.Acknowledged != acknowledged || r.Fallbacks != byFallbacks || r.Required != 2 {
@@ -34,7 +35,7 @@ func TestReducedWriteAsksNoDeadNode(t *testing.T) {
 	b.submit(r)
 	b.silent() // this node's own copy is not durable yet
 	b.commit()
-	if got := b.wantReduced(1, 0); got.Outcome != core.Written {
+	if got := b.wantReduced(1, 0); got.Outcome != clientop.Written {
 		t.Errorf("the outcome is %v", got.Outcome)
 	}
 	if len(b.sent) != 0 || b.Active() != 0 {
@@ -91,17 +92,17 @@ func TestForwardedWriteIsReduced(t *testing.T) {
 	b.believe(core.Dead, "b", "c")
 	b.forward(b.forwardOf(), 1)
 	b.commit()
-	if m, ok := b.take("e").Msg.(*core.Forwarded); !ok || m.Result.Outcome != core.Written || m.Result.Acknowledged != 1 || m.Result.Required != 2 {
+	if m, ok := b.take("e").Msg.(*core.Forwarded); !ok || m.Result.Outcome != clientop.Written || m.Result.Acknowledged != 1 || m.Result.Required != 2 {
 		t.Errorf("answered %+v", m)
 	}
 }
 
 // A client that chooses a quorum gets exactly this one.
 func TestChosenQuorumsAreNotReduced(t *testing.T) {
-	for name, o := range map[string]core.Options{
-		"w": {W: 2}, "r": {R: 2}, "strict": {Quorum: core.QuorumStrict}, "blocking repair": {Repair: core.RepairBlocking},
+	for name, o := range map[string]clientop.Options{
+		"w": {W: 2}, "r": {R: 2}, "strict": {Quorum: clientop.QuorumStrict}, "blocking repair": {Repair: clientop.RepairBlocking},
 	} {
-		for _, op := range []core.Op{core.OpPut, core.OpGet} {
+		for _, op := range []clientop.Op{clientop.OpPut, clientop.OpGet} {
 			b := newReducingBench(t, "a", 3)
 			b.believe(core.Dead, "b", "c")
 			r := b.put(true)
@@ -124,7 +125,7 @@ func TestMinimumIsNotMet(t *testing.T) {
 	b.commit()
 	b.silent()
 	b.answer(b.take("c"), &core.Applied{}) // it is asked all the same, and may be alive
-	if got := b.result(); got.Outcome != core.Written || got.Acknowledged != 2 {
+	if got := b.result(); got.Outcome != clientop.Written || got.Acknowledged != 2 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -144,7 +145,7 @@ func TestFullOwnersDoNotReduceAQuorum(t *testing.T) {
 func TestReducedReads(t *testing.T) {
 	b := newReducingBench(t, "a", 3)
 	key := b.key(true)
-	b.get(key, core.Options{})
+	b.get(key, clientop.Options{})
 	b.pass(299 * ms)
 	b.silent()
 	b.pass(ms) // the hedge was asked later, and may still answer
@@ -154,14 +155,14 @@ func TestReducedReads(t *testing.T) {
 
 	b.sent = nil
 	b.believe(core.Dead, "b", "c")
-	b.get(key, core.Options{})
+	b.get(key, clientop.Options{})
 	b.wantReduced(1, 0)
 	if len(b.sent) != 0 {
 		t.Errorf("asked %v, which are dead", b.targets())
 	}
 
 	b.believe(core.Suspected, "c")
-	b.get(key, core.Options{})
+	b.get(key, clientop.Options{})
 	b.silent()
 	b.answer(b.take("c"), &core.ReadReply{})
 	b.wantReduced(2, 0)
@@ -175,7 +176,7 @@ func TestReducedReadWithoutAnOwnCopy(t *testing.T) {
 	key := b.key(false)
 	owners, fallbacks := b.preference(key)
 	b.believe(core.Dead, append(owners[:2:2], fallbacks...)...)
-	b.get(key, core.Options{})
+	b.get(key, clientop.Options{})
 	b.answer(b.take(owners[2]), &core.ReadReply{Set: versionOf("b", 1, version.Clock{}, false)})
 	if got := b.wantReduced(2, 1); len(got.Set.Versions) != 1 { // this node has answered from its hints
 		t.Errorf("%+v", got.Set)
@@ -185,7 +186,7 @@ func TestReducedReadWithoutAnOwnCopy(t *testing.T) {
 func TestReducedOverwritingDelete(t *testing.T) {
 	b := newReducingBench(t, "a", 3)
 	b.believe(core.Dead, "b", "c")
-	b.submit(core.Request{Op: core.OpDelete, Key: newKey(b.key(true)), Options: core.Options{Overwrite: true, WriteID: version.WriteID{8}}})
+	b.submit(clientop.Request{Op: clientop.OpDelete, Key: newKey(b.key(true)), Options: clientop.Options{Overwrite: true, WriteID: version.WriteID{8}}})
 	b.commit()
 	b.wantReduced(1, 0)
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -21,7 +22,7 @@ type relaying struct {
 	defaults
 	r *request
 	// put stands in for the request of a client.
-	put core.Request
+	put clientop.Request
 	// datacentre is the name under which hints for the other datacentre are stored.
 	datacentre id.Node
 	replication
@@ -56,7 +57,7 @@ func (c *Coordinator) relayTo(now core.Now, from *request, written *replication,
 	}
 	r.calls.peers = append(r.calls.peers, owners...)
 	limit := min(time.Duration(len(owners)*relayTime)*r.calls.longestTimeout(), id.MaxMessageAge)
-	put := core.Request{Op: core.OpPut, Key: from.Key, Deadline: now.Mono + limit}
+	put := clientop.Request{Op: clientop.OpPut, Key: from.Key, Deadline: now.Mono + limit}
 	r.runInBackground(now, &relaying{r: r, put: put, datacentre: s.Owner, replication: *written, inHints: from.standsIn}, from.partition, out)
 }
 

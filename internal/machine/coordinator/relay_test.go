@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -66,7 +67,7 @@ func TestWriteGoesToTheOtherDatacentreOnce(t *testing.T) {
 	}
 	b.answer(again[0], &core.Relayed{})
 	b.commit()
-	if kept := b.hintOwners(r.Key.Name()); len(b.relays()) > 0 || slices.ContainsFunc(kept, func(o core.HintOwner) bool { return o.Node == core.DatacentreOwner("us") }) {
+	if kept := b.hintOwners(r.Key.Name()); len(b.relays()) > 0 || slices.ContainsFunc(kept, func(o clientop.HintOwner) bool { return o.Node == core.DatacentreOwner("us") }) {
 		t.Errorf("the other datacentre has the write, and there is still a marker for it: %v", kept)
 	}
 }
@@ -80,7 +81,7 @@ func TestUnreachableDatacentreGetsMarker(t *testing.T) {
 		b.refuse(sent[0])
 	}
 	kept := b.hintOwners(r.Key.Name())
-	if !slices.ContainsFunc(kept, func(o core.HintOwner) bool { return o.Node == core.DatacentreOwner("us") && o.Since != 0 }) {
+	if !slices.ContainsFunc(kept, func(o clientop.HintOwner) bool { return o.Node == core.DatacentreOwner("us") && o.Since != 0 }) {
 		t.Errorf("there is no marker for the other datacentre: %v", kept)
 	}
 }
@@ -106,7 +107,7 @@ func relayLost(t *testing.T) string {
 		t.Fatalf("the answers are %v", b.held)
 	}
 	// The answer is sent when the marker for C is durable.
-	if kept := b.hintOwners(key.Name()); !slices.ContainsFunc(kept, func(o core.HintOwner) bool { return o.Node == "c" }) {
+	if kept := b.hintOwners(key.Name()); !slices.ContainsFunc(kept, func(o clientop.HintOwner) bool { return o.Node == "c" }) {
 		return fmt.Sprintf("A does not know that it must send the write to C: %v", kept)
 	}
 	return ""
@@ -132,7 +133,7 @@ func eachLayout(t *testing.T) string {
 	}
 	changing := core.LayoutState{Live: []*ring.Layout{filled, next}, Phase: core.PhaseCopy}
 	r := b.put(true)
-	r.Options.Quorum = core.QuorumEach
+	r.Options.Quorum = clientop.QuorumEach
 	b.submit(r)
 	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
@@ -175,15 +176,15 @@ func foreignResult(t *testing.T) string {
 	}
 	b.SetView(b.now, v, &b.out)
 	r := b.put(false)
-	r.Op, r.Value, r.Update, r.Options.Quorum = core.OpUpdate, nil, increment(1), core.QuorumEach
+	r.Op, r.Value, r.Update, r.Options.Quorum = clientop.OpUpdate, nil, increment(1), clientop.QuorumEach
 	b.submit(r)
 	e := b.take(b.sent[0].To)
 	e.Stamp = core.Stamp{Layout: ring.Name{Number: 3}, Phase: core.PhaseCopy}
-	b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written}})
+	b.answer(e, &core.Forwarded{Result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written}})
 	if len(b.sent) > 0 {
 		return "the increment is executed, and sent to another owner"
 	}
-	if got := b.result(); got.Outcome != core.Written {
+	if got := b.result(); got.Outcome != clientop.Written {
 		t.Errorf("%+v", got)
 	}
 	return ""
@@ -201,7 +202,7 @@ func TestRelayScenario(t *testing.T) {
 // since, and have newer writes.
 func TestReadNeedsTheDatacentreThatCopies(t *testing.T) {
 	b := newDatacentreBench(t)
-	b.get(b.key(true), core.Options{Quorum: core.QuorumEach})
+	b.get(b.key(true), clientop.Options{Quorum: clientop.QuorumEach})
 	b.answer(b.take("b"), &core.ReadReply{})
 	b.answer(b.take("c"), &core.ReadReply{})
 	if len(b.replies) > 0 {

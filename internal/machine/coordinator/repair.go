@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -85,7 +86,7 @@ func (t *repairing) stop() {
 
 // begin takes over the calls of the read or search. A blocking read also keeps their policy, so it repeats no call after a search.
 func (t *repairing) begin(now core.Now, out *core.Out) outcome {
-	invariant.Check(t.r.Op == core.OpGet, "only a get repairs")
+	invariant.Check(t.r.Op == clientop.OpGet, "only a get repairs")
 	t.r.countVotesAs(quorum.Repair)
 	if t.r.replied {
 		return t.afterAnswer(now)
@@ -143,7 +144,7 @@ func (t *repairing) fits() bool {
 }
 
 // end ends the request, and counts the repairs that have failed.
-func (t *repairing) end(now core.Now, result core.Result) outcome {
+func (t *repairing) end(now core.Now, result clientop.Result) outcome {
 	r := t.r
 	late := r.Deadline <= now.Mono
 	for i := range r.calls.peers {
@@ -235,7 +236,7 @@ func (t *repairing) settle(now core.Now, out *core.Out) outcome {
 	if r.awaitsAnswer() {
 		return then(wait)
 	}
-	return t.end(now, core.Result{})
+	return t.end(now, clientop.Result{})
 }
 
 // sendSets sends each owner that is behind what the read has found.
@@ -297,7 +298,7 @@ func (t *repairing) settleBlocking(now core.Now, out *core.Out) outcome {
 		return t.end(now, r.resultOfGet(now, votes))
 	case quorum.Lost:
 		r.c.countQuorum(core.QuorumRepair, verdict, votes)
-		return t.end(now, votes.Result(contract.CodeQuorum, core.NotWritten))
+		return t.end(now, votes.Result(contract.CodeQuorum, clientop.NotWritten))
 	case quorum.Undecided:
 	}
 	next := r.calls.inState(quorum.Idle)
@@ -310,11 +311,11 @@ func (t *repairing) settleBlocking(now core.Now, out *core.Out) outcome {
 
 func (t *repairing) expire(now core.Now, _ *core.Out) outcome {
 	if t.r.replied {
-		return t.end(now, core.Result{})
+		return t.end(now, clientop.Result{})
 	}
 	votes := t.votes()
 	t.r.c.countQuorum(core.QuorumRepair, quorum.Undecided, votes)
-	return t.end(now, votes.Result(contract.CodeTimeout, core.NotWritten))
+	return t.end(now, votes.Result(contract.CodeTimeout, clientop.NotWritten))
 }
 
 // relayout ends repairs after the answer, since the owners may be others. A blocking read starts over.
@@ -323,7 +324,7 @@ func (t *repairing) relayout(now core.Now, _ *core.Out) outcome {
 	case !t.r.hasNewOwners():
 		return then(wait)
 	case t.r.replied:
-		return t.end(now, core.Result{})
+		return t.end(now, clientop.Result{})
 	}
 	return then(restart)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -35,9 +36,9 @@ func merged(t *testing.T, a, b version.Siblings) version.Siblings {
 	return set
 }
 
-func (b *bench) get(key []byte, o core.Options) {
+func (b *bench) get(key []byte, o clientop.Options) {
 	b.t.Helper()
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(key), Options: o})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(key), Options: o})
 }
 
 // read takes the next read that was sent to an owner.
@@ -78,7 +79,7 @@ func TestReadRepairsOwnersThatAreBehind(t *testing.T) {
 	first := versionOf("x", 1, version.Clock{}, false)
 	newer := versionOf("y", 2, first.Clock, true) // a delete that covers the first version
 	beside := versionOf("z", 3, version.Clock{}, false)
-	b.get(key, core.Options{R: 3})
+	b.get(key, clientop.Options{R: 3})
 	one, two, three := b.read(), b.read(), b.read()
 	b.answer(one, &core.ReadReply{Set: first})
 	b.answer(two, &core.ReadReply{Set: newer})
@@ -107,7 +108,7 @@ func TestReadRepairsOwnersThatAreBehind(t *testing.T) {
 func TestReadOfEqualOwnersRepairsNothing(t *testing.T) {
 	b := newBench(t, "d", 6).repairing(1 << 20)
 	set := versionOf("x", 1, version.Clock{}, false)
-	b.get(b.key(false), core.Options{})
+	b.get(b.key(false), clientop.Options{})
 	b.answer(b.read(), &core.ReadReply{Set: set})
 	b.answer(b.read(), &core.ReadReply{Set: set})
 	if b.result(); len(b.sent) != 0 || b.Active() != 0 {
@@ -120,7 +121,7 @@ func TestReadRepairsTheOwnCopy(t *testing.T) {
 	b := newBench(t, "a", 3).repairing(1 << 20)
 	key := b.key(true)
 	set := versionOf("x", 1, version.Clock{}, false)
-	b.get(key, core.Options{})
+	b.get(key, clientop.Options{})
 	b.answer(b.read(), &core.ReadReply{Set: set})
 	b.result()
 	if own, batch := b.replica.Read(newKey(key), &b.out); !own.Equal(set) || batch == 0 {
@@ -137,7 +138,7 @@ func TestLateAnswersTakePartInRepair(t *testing.T) {
 	b := newBench(t, "d", 6).repairing(1 << 20)
 	set := versionOf("x", 1, version.Clock{}, false)
 	more := versionOf("y", 2, version.Clock{}, false)
-	b.get(b.key(false), core.Options{})
+	b.get(b.key(false), clientop.Options{})
 	b.pass(20 * ms) // the hedge asks the third
 	one, two, three := b.read(), b.read(), b.read()
 	b.answer(one, &core.ReadReply{Set: set})
@@ -165,7 +166,7 @@ func TestLateAnswersTakePartInRepair(t *testing.T) {
 // Repairs wait for a silent owner only until its timeout. It is not asked again.
 func TestRepairWaitsForASilentOwnerUntilItsTimeout(t *testing.T) {
 	b := newBench(t, "d", 6).repairing(1 << 20)
-	b.get(b.key(false), core.Options{})
+	b.get(b.key(false), clientop.Options{})
 	b.pass(20 * ms)
 	one, two, _ := b.read(), b.read(), b.read()
 	b.answer(one, &core.ReadReply{Set: versionOf("x", 1, version.Clock{}, false)})
@@ -183,7 +184,7 @@ func TestRepairWaitsForASilentOwnerUntilItsTimeout(t *testing.T) {
 
 func TestStaleRefusalEndsARepair(t *testing.T) {
 	b := newBench(t, "d", 6).repairing(1 << 20)
-	b.get(b.key(false), core.Options{})
+	b.get(b.key(false), clientop.Options{})
 	one, two := b.read(), b.read()
 	b.answer(one, &core.ReadReply{Set: versionOf("x", 1, version.Clock{}, false)})
 	b.answer(two, &core.ReadReply{})
@@ -204,7 +205,7 @@ func TestRepairsAreBounded(t *testing.T) {
 	key := b.key(false)
 	set := versionOf("x", 1, version.Clock{}, false)
 	for range 2 {
-		b.get(key, core.Options{})
+		b.get(key, clientop.Options{})
 		b.answer(b.read(), &core.ReadReply{Set: set})
 		b.answer(b.read(), &core.ReadReply{})
 		b.result()
@@ -217,7 +218,7 @@ func TestRepairsAreBounded(t *testing.T) {
 	}
 	many := newBench(t, "d", 6).repairing(1 << 30)
 	for range maxRepairs + 1 {
-		many.get(key, core.Options{})
+		many.get(key, clientop.Options{})
 		many.answer(many.read(), &core.ReadReply{Set: set})
 		many.answer(many.read(), &core.ReadReply{})
 		many.sent = nil
@@ -227,7 +228,7 @@ func TestRepairsAreBounded(t *testing.T) {
 		t.Errorf("%d slots, %d repairs open", many.Active(), many.repairs.open)
 	}
 	off := newBench(t, "d", 6)
-	off.get(key, core.Options{})
+	off.get(key, clientop.Options{})
 	off.answer(off.read(), &core.ReadReply{Set: set})
 	off.answer(off.read(), &core.ReadReply{})
 	off.result()
@@ -241,7 +242,7 @@ func TestHintsRepairOwnersButFallbacksAreNotRepaired(t *testing.T) {
 	owners, _ := b.preference(key)
 	b.believe(core.Dead, owners[0], owners[1])
 	hinted := versionOf("x", 1, version.Clock{}, false)
-	b.get(key, core.Options{R: 3, Quorum: core.QuorumSloppy})
+	b.get(key, clientop.Options{R: 3, Quorum: clientop.QuorumSloppy})
 	var fallback id.Node
 	for len(b.sent) > 0 {
 		e := b.read()
@@ -273,7 +274,7 @@ func TestHintsRepairOwnersButFallbacksAreNotRepaired(t *testing.T) {
 func TestBlockingReadWaitsForROwners(t *testing.T) {
 	b := newBench(t, "d", 6)
 	set := versionOf("x", 1, version.Clock{}, false)
-	b.get(b.key(false), core.Options{Repair: core.RepairBlocking})
+	b.get(b.key(false), clientop.Options{Repair: clientop.RepairBlocking})
 	one, two := b.read(), b.read()
 	b.answer(one, &core.ReadReply{Set: set})
 	b.answer(two, &core.ReadReply{})
@@ -297,7 +298,7 @@ func TestBlockingReadWaitsForROwners(t *testing.T) {
 func TestBlockingReadOfEqualOwnersAnswersAtOnce(t *testing.T) {
 	b := newBench(t, "d", 6)
 	set := versionOf("x", 1, version.Clock{}, true)
-	b.get(b.key(false), core.Options{Repair: core.RepairBlocking})
+	b.get(b.key(false), clientop.Options{Repair: clientop.RepairBlocking})
 	b.answer(b.read(), &core.ReadReply{Set: set})
 	b.answer(b.read(), &core.ReadReply{Set: set})
 	if r := b.result(); r.Code != contract.CodeNotFound || r.Acknowledged != 2 {
@@ -312,7 +313,7 @@ func TestBlockingReadRepairsTheNextOwner(t *testing.T) {
 	b := newBench(t, "d", 6)
 	key := b.key(false)
 	set := versionOf("x", 1, version.Clock{}, false)
-	b.get(key, core.Options{Repair: core.RepairBlocking})
+	b.get(key, clientop.Options{Repair: clientop.RepairBlocking})
 	one, two := b.read(), b.read()
 	b.answer(one, &core.ReadReply{Set: set})
 	b.answer(two, &core.ReadReply{})
@@ -328,7 +329,7 @@ func TestBlockingReadRepairsTheNextOwner(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	b.sent = nil
-	b.get(key, core.Options{Repair: core.RepairBlocking})
+	b.get(key, clientop.Options{Repair: clientop.RepairBlocking})
 	one, two = b.read(), b.read()
 	b.answer(one, &core.ReadReply{Set: set})
 	b.answer(two, &core.ReadReply{})
@@ -343,7 +344,7 @@ func TestBlockingReadWaitsForItsOwnDisk(t *testing.T) {
 	b := newBench(t, "a", 3)
 	key := b.key(true)
 	set := versionOf("x", 1, version.Clock{}, false)
-	b.get(key, core.Options{Repair: core.RepairBlocking})
+	b.get(key, clientop.Options{Repair: clientop.RepairBlocking})
 	b.answer(b.read(), &core.ReadReply{Set: set})
 	b.silent()
 	b.commit()
@@ -360,7 +361,7 @@ func TestBlockingReadOnAFullNode(t *testing.T) {
 	b.fill(true)
 	set := versionOf("x", 1, version.Clock{}, false)
 	for _, room := range []bool{true, false} {
-		b.get(b.key(true), core.Options{Repair: core.RepairBlocking})
+		b.get(b.key(true), clientop.Options{Repair: clientop.RepairBlocking})
 		b.answer(b.read(), &core.ReadReply{Set: set})
 		third, sent := b.repair(b.sent[0].To)
 		if b.silent(); !sent.Equal(set) {
@@ -389,7 +390,7 @@ func TestBlockingReadUsesLateAnswers(t *testing.T) {
 	set := versionOf("x", 1, version.Clock{}, false)
 	for _, late := range []version.Siblings{set, versionOf("y", 2, version.Clock{}, false)} {
 		b := newBench(t, "d", 6)
-		b.get(b.key(false), core.Options{Repair: core.RepairBlocking})
+		b.get(b.key(false), clientop.Options{Repair: clientop.RepairBlocking})
 		b.pass(unknownP95) // the hedge asks the third
 		one, two, three := b.read(), b.read(), b.read()
 		b.answer(one, &core.ReadReply{Set: set})
@@ -418,7 +419,7 @@ func TestBlockingReadCountsOwnersOnly(t *testing.T) {
 	key := b.key(false)
 	owners, _ := b.preference(key)
 	b.believe(core.Dead, owners[0], owners[1])
-	b.get(key, core.Options{Repair: core.RepairBlocking})
+	b.get(key, clientop.Options{Repair: clientop.RepairBlocking})
 	for len(b.sent) > 0 {
 		e := b.read()
 		if e.Msg.(*core.Read).Hints {
@@ -438,7 +439,7 @@ func TestBlockingReadRestartsWithANewLayout(t *testing.T) {
 	b := newBench(t, "d", 6)
 	key := b.key(false)
 	set := versionOf("x", 1, version.Clock{}, false)
-	b.get(key, core.Options{Repair: core.RepairBlocking})
+	b.get(key, clientop.Options{Repair: clientop.RepairBlocking})
 	one, two := b.read(), b.read()
 	b.answer(one, &core.ReadReply{Set: set})
 	b.answer(two, &core.ReadReply{})
@@ -501,18 +502,18 @@ func (b *bench) prefer(order ...id.Node) {
 // whether the second read misses a version that the first one returned. Only one owner has the
 // version, which was never acknowledged. The two coordinators ask the owners in different
 // orders, and background repairs are lost.
-func readTwice(t *testing.T, first, second []id.Node, writer id.Node, how core.Repair) (wentBack bool) {
+func readTwice(t *testing.T, first, second []id.Node, writer id.Node, how clientop.Repair) (wentBack bool) {
 	t.Helper()
 	one, two := newBench(t, "e", 6).repairing(1<<20), newBench(t, "f", 6).repairing(1<<20)
 	one.prefer(first...)
 	two.prefer(second...)
 	key := sharedKey(t, one, first)
 	held := owners{writer: versionOf(writer, 1, version.Clock{}, false)}
-	one.get(key, core.Options{Repair: how})
-	held.serve(one, how == core.RepairBlocking)
+	one.get(key, clientop.Options{Repair: how})
+	held.serve(one, how == clientop.RepairBlocking)
 	before := one.result()
-	two.get(key, core.Options{Repair: how})
-	held.serve(two, how == core.RepairBlocking)
+	two.get(key, clientop.Options{Repair: how})
+	held.serve(two, how == clientop.RepairBlocking)
 	return !two.result().Context.Dominates(before.Context)
 }
 
@@ -544,10 +545,10 @@ func TestBlockingReadsNeverGoBack(t *testing.T) {
 	for _, first := range orders {
 		for _, second := range orders {
 			for _, writer := range nodes {
-				if readTwice(t, first, second, writer, core.RepairBlocking) {
+				if readTwice(t, first, second, writer, clientop.RepairBlocking) {
 					t.Errorf("owners answer in the orders %v and %v, %s has the write: the second blocking read goes back", first, second, writer)
 				}
-				if readTwice(t, first, second, writer, core.RepairBackground) {
+				if readTwice(t, first, second, writer, clientop.RepairBackground) {
 					back++
 				}
 			}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -24,7 +25,7 @@ type request struct {
 	trace *trace
 
 	// Request is what the client has asked. An overwrite adds the clock that it has read to the context.
-	*core.Request
+	*clientop.Request
 	// given is the context as the client has sent it.
 	given version.Clock
 	// from is the Forward of another node. It is nil if a client has sent the request here.
@@ -44,7 +45,7 @@ type request struct {
 	limited bool
 	// minted is set once this node has stored the version of the write.
 	minted bool
-	// replied is set if the request owes nobody a core.Result: it has sent one, or is background work. It may still be running.
+	// replied is set if the request owes nobody a clientop.Result: it has sent one, or is background work. It may still be running.
 	replied bool
 
 	// task is nil if the slot is free. A task that counts votes sets the rule, and one that repeats calls sets their policy.
@@ -93,24 +94,24 @@ func (r *request) reset(c *Coordinator, id core.ReqID) {
 func (r *request) isRunning() bool { return r.task != nil }
 
 // prepare returns a request that is ready to begin, or nil if maxRequests are running.
-func (c *Coordinator) prepare(now core.Now, q *core.Request) *request {
+func (c *Coordinator) prepare(now core.Now, q *clientop.Request) *request {
 	r := c.newRequest()
 	if r == nil {
 		return nil
 	}
 	r.Request, r.given, r.began = q, q.Context, now.Mono
-	if q.Op == core.OpWatch {
+	if q.Op == clientop.OpWatch {
 		c.steps.running++
 	}
 	r.trace = newTrace(now, q.Trace)
 	r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge)
-	if r.Options.Repair == core.RepairBlocking {
-		r.Options.Quorum = core.QuorumStrict // with the answers of fallbacks two reads need not meet
+	if r.Options.Repair == clientop.RepairBlocking {
+		r.Options.Quorum = clientop.QuorumStrict // with the answers of fallbacks two reads need not meet
 	}
 	kind := c.quorumKind(r.Options.Quorum)
-	r.rule.Sloppy, r.each = kind == core.QuorumSloppy, kind == core.QuorumEach
-	r.addsNothing = r.Op == core.OpDelete || r.Update.IsTransaction() && len(r.Update.Transaction.Steps) == 0
-	r.Options.Overwrite = r.Options.Overwrite || r.Op == core.OpUpdate
+	r.rule.Sloppy, r.each = kind == clientop.QuorumSloppy, kind == clientop.QuorumEach
+	r.addsNothing = r.Op == clientop.OpDelete || r.Update.IsTransaction() && len(r.Update.Transaction.Steps) == 0
+	r.Options.Overwrite = r.Options.Overwrite || r.Op == clientop.OpUpdate
 	if r.Options.WriteID.IsZero() {
 		r.Options.WriteID = c.drawWriteID()
 	}
@@ -125,16 +126,16 @@ func (r *request) runInBackground(now core.Now, t task, partition ring.Partition
 }
 
 // quorumKind returns the kind of quorum of a request that asks for q: sloppy, strict, or each in a divided cluster.
-func (c *Coordinator) quorumKind(q core.Quorum) core.Quorum {
+func (c *Coordinator) quorumKind(q clientop.Quorum) clientop.Quorum {
 	switch {
-	case q == core.QuorumSloppy || q == core.QuorumStrict:
+	case q == clientop.QuorumSloppy || q == clientop.QuorumStrict:
 		return q
-	case (q == core.QuorumEach || q == core.QuorumDefault && c.config.Each) && len(c.view.OtherDatacentres) > 0:
-		return core.QuorumEach
-	case c.config.Strict || c.config.Each || q == core.QuorumEach:
-		return core.QuorumStrict
+	case (q == clientop.QuorumEach || q == clientop.QuorumDefault && c.config.Each) && len(c.view.OtherDatacentres) > 0:
+		return clientop.QuorumEach
+	case c.config.Strict || c.config.Each || q == clientop.QuorumEach:
+		return clientop.QuorumStrict
 	}
-	return core.QuorumSloppy
+	return clientop.QuorumSloppy
 }
 
 func (c *Coordinator) drawWriteID() version.WriteID {
@@ -166,7 +167,7 @@ func (r *request) locate(now core.Now, out *core.Out) (owned bool) {
 func (r *request) mustRead() bool {
 	o := &r.Options
 	switch {
-	case r.Op == core.OpUpdate:
+	case r.Op == clientop.OpUpdate:
 		return true
 	case !o.Overwrite:
 		return false
@@ -177,13 +178,13 @@ func (r *request) mustRead() bool {
 
 	// Other owners may have acknowledged a value that this one has missed. Unless the write replaces that value too, it
 	// is visible again after the delete, or when the new value expires.
-	return r.Op == core.OpDelete || o.Expires != 0
+	return r.Op == clientop.OpDelete || o.Expires != 0
 }
 
 // repeat says whether a node may have executed the write.
-func (r *request) repeat() core.Repeat {
-	if r.Options.Repeat == core.NoRepeat && len(r.forwards.executors) > 0 {
-		return core.RepeatUnanswered
+func (r *request) repeat() clientop.Repeat {
+	if r.Options.Repeat == clientop.NoRepeat && len(r.forwards.executors) > 0 {
+		return clientop.RepeatUnanswered
 	}
 	return r.Options.Repeat
 }
@@ -202,22 +203,22 @@ func (r *request) ownsRead() bool {
 
 // answer sends the result to the client or to the forwarding node. The request may continue
 // after that.
-func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
+func (r *request) answer(now core.Now, result clientop.Result, out *core.Out) {
 	c := r.c
-	invariant.Check(!r.minted || result.Outcome != core.NotWritten, "a write that was stored is not reported as not written")
-	if len(r.forwards.executors) > 0 && result.Outcome == core.NotWritten {
-		result.Outcome = core.Unknown
+	invariant.Check(!r.minted || result.Outcome != clientop.NotWritten, "a write that was stored is not reported as not written")
+	if len(r.forwards.executors) > 0 && result.Outcome == clientop.NotWritten {
+		result.Outcome = clientop.Unknown
 	}
 	saysNotWritten := result.Code == contract.CodeOverloaded || result.Code == contract.CodeClockTooLong || result.Code == contract.CodeNotFound
-	if result.Outcome == core.Unknown && saysNotWritten {
+	if result.Outcome == clientop.Unknown && saysNotWritten {
 		result.Code, result.Required = contract.CodeQuorum, r.rule.Need(c.view.ReadLayout())
 	}
 	r.noteReplied()
-	searched := r.found.searches > 0                                            // it took long because of what its client has seen, not because of the load
-	if !searched && !r.Background && r.Op != core.OpRestore && !r.readsRows() { // a forward does not have Background
+	searched := r.found.searches > 0                                                // it took long because of what its client has seen, not because of the load
+	if !searched && !r.Background && r.Op != clientop.OpRestore && !r.readsRows() { // a forward does not have Background
 		c.addLatency(now.Mono - r.Arrived)
 	}
-	if r.Op == core.OpWatch {
+	if r.Op == clientop.OpWatch {
 		c.steps.running--
 	}
 	if r.limited {
@@ -251,12 +252,12 @@ func (r *request) noteReplied() {
 }
 
 // withoutVotes returns the result of a write that has ended before any node has voted.
-func (r *request) withoutVotes(code contract.Code) core.Result {
-	return quorum.Tally{Need: r.rule.Need(r.c.view.ReadLayout())}.Result(code, core.NotWritten)
+func (r *request) withoutVotes(code contract.Code) clientop.Result {
+	return quorum.Tally{Need: r.rule.Need(r.c.view.ReadLayout())}.Result(code, clientop.NotWritten)
 }
 
 // finish ends the request and frees its slot. It sends the result, unless that was done before.
-func (r *request) finish(now core.Now, result core.Result, out *core.Out) {
+func (r *request) finish(now core.Now, result clientop.Result, out *core.Out) {
 	c := r.c
 	if !r.replied {
 		r.answer(now, result, out)

@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -44,7 +45,7 @@ func (t *restoring) begin(now core.Now, out *core.Out) outcome {
 		code = t.mint(now)
 	}
 	if code != contract.CodeOK {
-		return r.endBulk(now, t.slot, core.NotExecuted(code), admission.MessageCost, out)
+		return r.endBulk(now, t.slot, clientop.NotExecuted(code), admission.MessageCost, out)
 	}
 	for _, n := range owners {
 		r.calls.peers = append(r.calls.peers, peer{Voter: quorum.Voter{Node: n}, slack: sliceSlack})
@@ -56,7 +57,7 @@ func (t *restoring) begin(now core.Now, out *core.Out) outcome {
 // mint fills the slice.
 func (t *restoring) mint(now core.Now) contract.Code {
 	c := t.r.c
-	t.slice.Items = make([]core.Item, len(t.r.Slice))
+	t.slice.Items = make([]clientop.Item, len(t.r.Slice))
 	for i, k := range t.r.Slice {
 		set, code := c.local.MintNew(core.LocalWrite{
 			Key: k.Key, Write: k.Writes[0], More: k.Writes[1:], Wall: int64(now.Wall),
@@ -64,7 +65,7 @@ func (t *restoring) mint(now core.Now) contract.Code {
 		if code != contract.CodeOK {
 			return code
 		}
-		t.slice.Items[i] = core.Item{Key: k.Key, Set: set}
+		t.slice.Items[i] = clientop.Item{Key: k.Key, Set: set}
 		t.bytes += k.Key.Len() + set.Size()
 	}
 	return contract.CodeOK
@@ -96,12 +97,12 @@ func (t *restoring) expire(now core.Now, out *core.Out) outcome {
 // end answers the client. If an owner has not acknowledged the slice, the result has the given code.
 func (t *restoring) end(now core.Now, failure contract.Code, out *core.Out) outcome {
 	peers := t.r.calls.peers
-	result := core.Result{Code: contract.CodeOK, Outcome: core.Written, Required: len(peers)}
+	result := clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Required: len(peers)}
 	for i := range peers {
 		if peers[i].State == quorum.Done {
 			result.Acknowledged++
 		} else {
-			result.Code, result.Outcome, result.Page = failure, core.Unknown, &core.Page{Items: t.slice.Items}
+			result.Code, result.Outcome, result.Page = failure, clientop.Unknown, &clientop.Page{Items: t.slice.Items}
 		}
 	}
 	return t.r.endBulk(now, t.slot, result, admission.MessageCost+t.bytes, out)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -23,9 +24,9 @@ func restoreSlice(t *testing.T, owned bool, edit func(*core.View)) (*bench, []kv
 	}
 	b.SetView(b.now, &v, &b.out)
 	_, keys := b.keysOf(b.key(owned), 3)
-	q := &core.Request{Op: core.OpRestoreSlice, Key: keys[0], Arrived: b.now.Mono, Deadline: b.now.Mono + 20*time.Second}
+	q := &clientop.Request{Op: clientop.OpRestoreSlice, Key: keys[0], Arrived: b.now.Mono, Deadline: b.now.Mono + 20*time.Second}
 	for _, key := range keys {
-		q.Slice = append(q.Slice, core.RestoredKey{Key: key, Writes: []version.Write{{ID: version.WriteID{1}, Data: key.Name()}}})
+		q.Slice = append(q.Slice, clientop.RestoredKey{Key: key, Writes: []version.Write{{ID: version.WriteID{1}, Data: key.Name()}}})
 	}
 	b.SubmitBulk(q, &b.out)
 	b.collect()
@@ -38,7 +39,7 @@ func TestSliceNeedsAllOwners(t *testing.T) {
 	for _, owned := range []bool{true, false} {
 		b, keys := restoreSlice(t, owned, nil)
 		l := b.Coordinator.view.ReadLayout()
-		var first []core.Item
+		var first []clientop.Item
 		for _, owner := range l.Owners(l.At(keys[0].Position())) {
 			b.silent()
 			e := b.take(owner)
@@ -53,7 +54,7 @@ func TestSliceNeedsAllOwners(t *testing.T) {
 			}
 			b.answer(e, &core.Applied{})
 		}
-		if r := b.result(); r.Code != contract.CodeOK || r.Outcome != core.Written || len(b.sent) > 0 {
+		if r := b.result(); r.Code != contract.CodeOK || r.Outcome != clientop.Written || len(b.sent) > 0 {
 			t.Errorf("owner: %t; the result is %+v, and %v were asked too", owned, r, b.targets())
 		}
 	}
@@ -68,17 +69,17 @@ func TestKeysOfAFailedSliceAreNotMintedAgain(t *testing.T) {
 	b.silent()
 	b.pass(asked[2].Deadline - b.now.Mono - 1)
 	r := b.result()
-	if r.Code != contract.CodeQuorum || r.Outcome != core.Unknown || r.Acknowledged != 1 || len(b.sent) != len(asked) {
+	if r.Code != contract.CodeQuorum || r.Outcome != clientop.Unknown || r.Acknowledged != 1 || len(b.sent) != len(asked) {
 		t.Fatalf("the result is %+v, after %d messages", r, len(b.sent))
 	}
 	sent := r.Page.Items[0]
-	restore, err := core.NewRestore(sent.Set)
+	restore, err := clientop.NewRestore(sent.Set)
 	if err != nil {
 		t.Fatal(err)
 	}
 	b.sent = nil
 	b.clockView(core.ClockRight)
-	b.submit(core.Request{Op: core.OpRestore, Key: sent.Key, Restore: restore})
+	b.submit(clientop.Request{Op: clientop.OpRestore, Key: sent.Key, Restore: restore})
 	if got := b.sent[0].Msg.(*core.Apply).Set; !got.Equal(sent.Set) {
 		t.Errorf("the slice had %v, and the single write has %v", sent.Set, got)
 	}
@@ -95,7 +96,7 @@ func TestSliceIsRefusedBeforeItIsSent(t *testing.T) {
 		},
 	} {
 		b, _ := restoreSlice(t, true, edit)
-		if r := b.result(); r.Outcome != core.NotWritten || len(b.sent) > 0 {
+		if r := b.result(); r.Outcome != clientop.NotWritten || len(b.sent) > 0 {
 			t.Errorf("%s: the result is %+v, and %v were asked", name, r, b.targets())
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -38,7 +39,7 @@ func (s *scenario) effects() string {
 	}
 	fmt.Fprintf(&text, "[%s]", cmp.Or(strings.Join(tasks, ", "), "no request"))
 	for _, m := range s.layouts[len(s.layouts)-1].Members() {
-		if len(tasks) == 0 && slices.ContainsFunc(s.hintOwners(s.key), func(o core.HintOwner) bool { return o.Node == m.ID && o.Since != 0 }) {
+		if len(tasks) == 0 && slices.ContainsFunc(s.hintOwners(s.key), func(o clientop.HintOwner) bool { return o.Node == m.ID && o.Since != 0 }) {
 			fmt.Fprintf(&text, "\na will send the key to %s later", m.ID)
 		}
 	}
@@ -63,7 +64,7 @@ func (s *scenario) showMessage(m core.Message) string {
 	case *core.Forward:
 		return fmt.Sprintf("execute the %v", m.Op)
 	case *core.Forwarded:
-		return s.showResult(core.OpPut, m.Result)
+		return s.showResult(clientop.OpPut, m.Result)
 	case *core.Refused:
 		return fmt.Sprintf("attempt %d is refused as %v; a's monotonic clock shows %v", m.Attempt, m.Why, m.Clock)
 	case *core.Read:
@@ -75,16 +76,16 @@ func (s *scenario) showMessage(m core.Message) string {
 	return fmt.Sprintf("%T", m)
 }
 
-func (s *scenario) showResult(op core.Op, r core.Result) string {
+func (s *scenario) showResult(op clientop.Op, r clientop.Result) string {
 	what := r.Outcome.String()
 	switch {
-	case op == core.OpGet:
+	case op == clientop.OpGet:
 		what = s.showSet(r.Set)
 	case r.Found != nil && r.Found.Type == types.None:
 		what += ", it has found nothing"
 	case r.Found != nil:
 		what += ", it has found " + string(r.Found.Fields[0].Value)
-	case op == core.OpUpdate && r.Code == contract.CodeOK && r.Number != 0:
+	case op == clientop.OpUpdate && r.Code == contract.CodeOK && r.Number != 0:
 		what += fmt.Sprintf(", the counter is %d", r.Number)
 	case !r.Set.IsEmpty():
 		what += ", it has replaced " + s.showSet(r.Set)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -253,21 +254,21 @@ func (s *scenario) changeLayout(phase string) string {
 	return ""
 }
 
-func (s *scenario) request(d *datadriven.TestData) core.Request {
+func (s *scenario) request(d *datadriven.TestData) clientop.Request {
 	n := int(s.ids) + 1
 	d.MaybeScanArgs(s.t, "id", &n)
 	s.ids = byte(n)
-	q := core.Request{Op: core.OpGet, Key: newKey(s.key)}
-	q.Options = core.Options{WriteID: version.WriteID{s.ids}, Overwrite: d.HasArg("overwrite"), Previous: d.HasArg("previous")}
+	q := clientop.Request{Op: clientop.OpGet, Key: newKey(s.key)}
+	q.Options = clientop.Options{WriteID: version.WriteID{s.ids}, Overwrite: d.HasArg("overwrite"), Previous: d.HasArg("previous")}
 	switch d.Cmd {
 	case "put":
-		q.Op, q.Value = core.OpPut, fmt.Appendf(nil, "v%d", s.ids)
+		q.Op, q.Value = clientop.OpPut, fmt.Appendf(nil, "v%d", s.ids)
 	case "delete":
-		q.Op = core.OpDelete
+		q.Op = clientop.OpDelete
 	case "add":
-		q.Op, q.Update = core.OpUpdate, increment(1)
+		q.Op, q.Update = clientop.OpUpdate, increment(1)
 	case "setnx", "script":
-		q.Op, q.Update = core.OpUpdate, &types.Update{Transaction: s.transaction(d)}
+		q.Op, q.Update = clientop.OpUpdate, &types.Update{Transaction: s.transaction(d)}
 	}
 	d.MaybeScanArgs(s.t, "r", &q.Options.R)
 	d.MaybeScanArgs(s.t, "w", &q.Options.W)
@@ -282,11 +283,11 @@ func (s *scenario) request(d *datadriven.TestData) core.Request {
 		case "first":
 			q.Options.FirstOwner = true
 		case "strict":
-			q.Options.Quorum = core.QuorumStrict
+			q.Options.Quorum = clientop.QuorumStrict
 		case "blocking":
-			q.Options.Repair = core.RepairBlocking
+			q.Options.Repair = clientop.RepairBlocking
 		case "repeat":
-			q.Options.Repeat = core.RepeatUnanswered
+			q.Options.Repeat = clientop.RepeatUnanswered
 		case "seen":
 			q.Context, q.HasContext = s.context, true
 		}
@@ -306,7 +307,7 @@ func (s *scenario) transaction(d *datadriven.TestData) *types.Transaction {
 }
 
 // send gives a the request, from a client or as a forward of node e.
-func (s *scenario) send(q core.Request, forwarded bool) {
+func (s *scenario) send(q clientop.Request, forwarded bool) {
 	if !forwarded {
 		s.submit(q)
 		return

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -206,7 +207,7 @@ func (s *searching) endQuestions(now core.Now, out *core.Out) {
 
 func (s *searching) expire(now core.Now, out *core.Out) outcome {
 	s.endQuestions(now, out)
-	return finishWith(s.votes.Result(contract.CodeStale, core.NotWritten))
+	return finishWith(s.votes.Result(contract.CodeStale, clientop.NotWritten))
 }
 
 // relayout begins the read again, since there may be other members.
@@ -216,10 +217,10 @@ func (s *searching) relayout(now core.Now, out *core.Out) outcome {
 }
 
 // lateResult returns the result of a write that may no longer begin.
-func (r *request) lateResult() core.Result {
+func (r *request) lateResult() clientop.Result {
 	if r.from == nil && r.found.searches > 0 {
 		// The search has used up the time. A forwarded write reports that in its refusal, so that its sender can try again.
-		return core.NotExecuted(contract.CodeStale)
+		return clientop.NotExecuted(contract.CodeStale)
 	}
-	return core.NotExecuted(contract.CodeTimeout)
+	return clientop.NotExecuted(contract.CodeTimeout)
 }

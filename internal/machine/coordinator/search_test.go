@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -38,9 +39,9 @@ func (s stored) serve(b *bench) {
 }
 
 // getSeen reads a key for a client that has seen a set.
-func (b *bench) getSeen(key []byte, seen version.Siblings, o core.Options) {
+func (b *bench) getSeen(key []byte, seen version.Siblings, o clientop.Options) {
 	b.t.Helper()
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(key), Context: seen.Clock, HasContext: true, Options: o})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(key), Context: seen.Clock, HasContext: true, Options: o})
 }
 
 // wantSeen checks that the only reply has what the client has seen.
@@ -57,11 +58,11 @@ func (b *bench) wantSeen(seen version.Siblings) {
 func TestReadOfWhatItsClientHasSeen(t *testing.T) {
 	b := newBench(t, "a", 3)
 	key, x := b.key(true), versionOf("b", 1, version.Clock{}, false)
-	b.getSeen(key, x, core.Options{})
+	b.getSeen(key, x, clientop.Options{})
 	b.answer(b.read(), &core.ReadReply{Set: x})
 	b.wantSeen(x)
 
-	b.getSeen(key, x, core.Options{})
+	b.getSeen(key, x, clientop.Options{})
 	b.answer(b.read(), &core.ReadReply{})
 	b.silent()
 	b.answer(b.read(), &core.ReadReply{Set: x}) // the owner that the read had left out
@@ -77,7 +78,7 @@ func TestReadFindsWhatIsInAHint(t *testing.T) {
 	_, fallbacks := b.preference(key)
 	at := nothingStored()
 	at.hints[fallbacks[2]] = x
-	b.getSeen(key, x, core.Options{})
+	b.getSeen(key, x, clientop.Options{})
 	at.serve(b)
 	b.wantSeen(x)
 	if len(b.TakeLatencies()) != 0 {
@@ -94,7 +95,7 @@ func TestReadWaitsForAMemberThatIsDown(t *testing.T) {
 		at := nothingStored()
 		at.hints[fallbacks[0]] = x
 		b.believe(core.Dead, fallbacks[0])
-		b.getSeen(key, x, core.Options{})
+		b.getSeen(key, x, clientop.Options{})
 		for range 10 {
 			at.serve(b)
 			b.silent()
@@ -111,7 +112,7 @@ func TestReadWaitsForAMemberThatIsDown(t *testing.T) {
 			b.wantSeen(x)
 			continue
 		}
-		if r := b.result(); r.Code != contract.CodeStale || r.Outcome != core.NotWritten || r.Required != 2 {
+		if r := b.result(); r.Code != contract.CodeStale || r.Outcome != clientop.NotWritten || r.Required != 2 {
 			t.Errorf("%+v; want %v, since %v may have what %v lack", r, contract.CodeStale, fallbacks, owners)
 		}
 		if b.Active() != 0 || b.searches != 0 {
@@ -122,7 +123,7 @@ func TestReadWaitsForAMemberThatIsDown(t *testing.T) {
 
 func TestSilentMembersMayHaveWhatIsMissing(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.getSeen(b.key(true), versionOf("b", 1, version.Clock{}, false), core.Options{})
+	b.getSeen(b.key(true), versionOf("b", 1, version.Clock{}, false), clientop.Options{})
 	b.answer(b.read(), &core.ReadReply{})
 	b.pass(2 * time.Second)
 	if r := b.result(); r.Code != contract.CodeStale {
@@ -133,7 +134,7 @@ func TestSilentMembersMayHaveWhatIsMissing(t *testing.T) {
 // A copy of an answer must not count as the answer to a later question.
 func TestCopiedAnswersDoNotEndASearch(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.getSeen(b.key(true), versionOf("b", 1, version.Clock{}, false), core.Options{})
+	b.getSeen(b.key(true), versionOf("b", 1, version.Clock{}, false), clientop.Options{})
 	for b.searches == 0 {
 		b.answer(b.read(), &core.ReadReply{})
 	}
@@ -152,7 +153,7 @@ func TestBlockingReadRepairsWhatItsClientHasSeen(t *testing.T) {
 	_, fallbacks := b.preference(key)
 	at := nothingStored()
 	at.hints[fallbacks[0]] = x
-	b.getSeen(key, x, core.Options{Repair: core.RepairBlocking})
+	b.getSeen(key, x, clientop.Options{Repair: clientop.RepairBlocking})
 	for b.searches == 0 {
 		b.answer(b.read(), &core.ReadReply{})
 	}
@@ -178,7 +179,7 @@ func TestSearchesAreBounded(t *testing.T) {
 	const reads = 2*maxSearches + 1
 	forReplica := func(e core.Envelope) bool { return !e.Msg.(*core.Read).Hints }
 	for range reads {
-		b.getSeen(key, x, core.Options{})
+		b.getSeen(key, x, clientop.Options{})
 		for i := slices.IndexFunc(b.sent, forReplica); i >= 0; i = slices.IndexFunc(b.sent, forReplica) {
 			e := b.sent[i]
 			b.sent = slices.Delete(b.sent, i, i+1)
@@ -205,7 +206,7 @@ func TestSearchesAreBounded(t *testing.T) {
 func TestSearchStartsOverWithANewLayout(t *testing.T) {
 	b := newBench(t, "a", 3)
 	x := versionOf("b", 1, version.Clock{}, false)
-	b.getSeen(b.key(true), x, core.Options{})
+	b.getSeen(b.key(true), x, clientop.Options{})
 	for b.searches == 0 {
 		b.answer(b.read(), &core.ReadReply{})
 	}
@@ -233,7 +234,7 @@ func TestChangeWaitsForAMemberThatIsDown(t *testing.T) {
 		nothingStored().serve(b)
 		b.pass(100 * ms)
 	}
-	if got := b.result(); got.Code != contract.CodeStale || got.Outcome != core.NotWritten || b.Active() != 0 || b.searches != 0 {
+	if got := b.result(); got.Code != contract.CodeStale || got.Outcome != clientop.NotWritten || b.Active() != 0 || b.searches != 0 {
 		t.Errorf("%+v, with %d requests and %d searches under way; want %v", got, b.Active(), b.searches, contract.CodeStale)
 	}
 }
@@ -256,7 +257,7 @@ func TestChangeThatIsLateAfterASearchIsStale(t *testing.T) {
 			b.pass(60 * ms)
 			nothingStored().serve(b)
 		}
-		if got := b.result(); got.Code != contract.CodeStale || got.Outcome != core.NotWritten {
+		if got := b.result(); got.Code != contract.CodeStale || got.Outcome != clientop.NotWritten {
 			t.Errorf("the member returns: %v; the result is %v and %v", returns, got.Code, got.Outcome)
 		}
 	}
@@ -285,7 +286,7 @@ func searchForForward(t *testing.T, beginWithin time.Duration) core.Message {
 
 func TestForwardedSearchEndsBeforeTheDeadline(t *testing.T) {
 	answer := searchForForward(t, time.Second)
-	if m, ok := answer.(*core.Forwarded); !ok || m.Result.Code != contract.CodeStale || m.Result.Outcome != core.NotWritten {
+	if m, ok := answer.(*core.Forwarded); !ok || m.Result.Code != contract.CodeStale || m.Result.Outcome != clientop.NotWritten {
 		t.Errorf("%+v; want %v", answer, contract.CodeStale)
 	}
 }
@@ -293,10 +294,10 @@ func TestForwardedSearchEndsBeforeTheDeadline(t *testing.T) {
 // Owners refuse a forward that has become late during their search. The client learns that cause, also if other owners are silent.
 func TestForwardThatIsLateAfterASearchIsStale(t *testing.T) {
 	refusal := *searchForForward(t, 200*ms).(*core.Refused)
-	for refusals, want := range map[int]core.Outcome{1: core.Unknown, 3 * (1 + maxLate): core.NotWritten} {
+	for refusals, want := range map[int]clientop.Outcome{1: clientop.Unknown, 3 * (1 + maxLate): clientop.NotWritten} {
 		b := newBench(t, "f", 6)
 		r := b.put(false)
-		r.Options.Quorum = core.QuorumStrict
+		r.Options.Quorum = clientop.QuorumStrict
 		b.submit(r)
 		for range refusals {
 			e := b.take(b.sent[0].To)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -44,8 +45,8 @@ func TestFullOwnerForwardsAWrite(t *testing.T) {
 	if second.To == first.To {
 		t.Fatalf("%s is asked twice", first.To)
 	}
-	b.answer(second, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written}})
-	if got := b.result(); got.Outcome != core.Written || b.Active() != 0 {
+	b.answer(second, &core.Forwarded{Result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written}})
+	if got := b.result(); got.Outcome != clientop.Written || b.Active() != 0 {
 		t.Errorf("%+v, %d slots open", got, b.Active())
 	}
 	b.submit(b.put(true))
@@ -67,13 +68,13 @@ func TestAllNodesAreFull(t *testing.T) {
 		b.fill(true)
 		r := b.put(owned)
 		if !owned {
-			r.Options.Quorum = core.QuorumStrict
+			r.Options.Quorum = clientop.QuorumStrict
 		}
 		b.submit(r)
 		for len(b.sent) > 0 {
 			b.refuseFull(b.take(b.sent[0].To))
 		}
-		if got := b.result(); got.Code != contract.CodeStorageFull || got.Outcome != core.NotWritten || b.Active() != 0 {
+		if got := b.result(); got.Code != contract.CodeStorageFull || got.Outcome != clientop.NotWritten || b.Active() != 0 {
 			t.Errorf("owned %v: %+v, %d slots open", owned, got, b.Active())
 		}
 	}
@@ -95,8 +96,8 @@ func TestFallbackGetsTheWriteIfAllOwnersAreFull(t *testing.T) {
 	}
 	b.refuseFull(e)
 	e = b.take(fallbacks[1])
-	b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written, Fallbacks: 2}})
-	if got := b.result(); got.Outcome != core.Written {
+	b.answer(e, &core.Forwarded{Result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Fallbacks: 2}})
+	if got := b.result(); got.Outcome != clientop.Written {
 		t.Errorf("%+v", got)
 	}
 }
@@ -132,12 +133,12 @@ func TestFullReplicaIsReplacedByAFallback(t *testing.T) {
 	}
 	b.refuseFull(hint)
 	b.answer(b.take(fallbacks[1]), &core.Hinted{})
-	if got := b.result(); got.Outcome != core.Written || got.Fallbacks != 1 {
+	if got := b.result(); got.Outcome != clientop.Written || got.Fallbacks != 1 {
 		t.Errorf("%+v", got)
 	}
 	b.answer(b.take(owners[1]), &core.Applied{})
 
-	b.submit(core.Request{Op: core.OpPut, Key: r.Key, Value: []byte("w")})
+	b.submit(clientop.Request{Op: clientop.OpPut, Key: r.Key, Value: []byte("w")})
 	if hint := b.take(fallbacks[1]); hint.Msg.(*core.Hint).Owner != owners[0] {
 		t.Errorf("the next write sends %+v to the fallback with free space", hint.Msg)
 	}
@@ -146,7 +147,7 @@ func TestFullReplicaIsReplacedByAFallback(t *testing.T) {
 	}
 	b.pass(fullFor)
 	b.sent = nil
-	b.submit(core.Request{Op: core.OpPut, Key: r.Key, Value: []byte("x")})
+	b.submit(clientop.Request{Op: clientop.OpPut, Key: r.Key, Value: []byte("x")})
 	b.take(owners[0]) // it may have free space again
 }
 
@@ -159,26 +160,26 @@ func TestWriteIsNotStartedIfTooManyNodesAreFull(t *testing.T) {
 	b.refuseFull(b.take("b"))
 	b.silent()
 	b.refuseFull(b.take("c"))
-	if got := b.result(); got.Code != contract.CodeStorageFull || got.Outcome != core.Unknown {
+	if got := b.result(); got.Code != contract.CodeStorageFull || got.Outcome != clientop.Unknown {
 		t.Errorf("the first write, which this node has stored: %+v", got)
 	}
 	b.commit()
 	b.submit(b.put(true))
-	if got := b.result(); got.Code != contract.CodeStorageFull || got.Outcome != core.NotWritten || len(b.sent)+len(b.out.Writes) > 0 {
+	if got := b.result(); got.Code != contract.CodeStorageFull || got.Outcome != clientop.NotWritten || len(b.sent)+len(b.out.Writes) > 0 {
 		t.Errorf("the second: %+v, sent to %v, %d records", got, b.targets(), len(b.out.Writes))
 	}
 	one := b.put(true)
 	one.Options.W = 1
 	b.submit(one)
 	b.commit()
-	if got := b.result(); got.Outcome != core.Written {
+	if got := b.result(); got.Outcome != clientop.Written {
 		t.Errorf("a write with W=1: %+v", got)
 	}
 	b.pass(fullFor)
 	b.submit(b.put(true))
 	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
-	if got := b.result(); got.Outcome != core.Written {
+	if got := b.result(); got.Outcome != clientop.Written {
 		t.Errorf("after the nodes have free space again: %+v", got)
 	}
 }
@@ -193,10 +194,10 @@ func TestDeleteGoesToFullNodes(t *testing.T) {
 	b.refuseFull(b.take("c"))
 	context := b.result().Context
 	b.fill(true)
-	b.submit(core.Request{Op: core.OpDelete, Key: r.Key, Context: context, HasContext: true})
+	b.submit(clientop.Request{Op: clientop.OpDelete, Key: r.Key, Context: context, HasContext: true})
 	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
-	if got := b.result(); got.Outcome != core.Written {
+	if got := b.result(); got.Outcome != clientop.Written {
 		t.Errorf("%+v", got)
 	}
 }
@@ -206,7 +207,7 @@ func TestDeleteGoesToFullNodes(t *testing.T) {
 func TestLateRefusalOfAReadDoesNotRefuseTheForward(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.fill(true)
-	b.submit(core.Request{Op: core.OpDelete, Key: newKey(b.key(true)), Options: core.Options{Overwrite: true, WriteID: version.WriteID{1}}})
+	b.submit(clientop.Request{Op: clientop.OpDelete, Key: newKey(b.key(true)), Options: clientop.Options{Overwrite: true, WriteID: version.WriteID{1}}})
 	b.pass(unknownP95)
 	slow, quick := b.read(), b.read()
 	b.answer(quick, &core.ReadReply{})
@@ -227,9 +228,9 @@ func TestOwnerThatFindsFullNodesIsNotFull(t *testing.T) {
 	b.submit(b.put(true))
 	for range 2 {
 		e := b.take(b.sent[0].To)
-		b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeStorageFull, Outcome: core.NotWritten, Required: 3}})
+		b.answer(e, &core.Forwarded{Result: clientop.Result{Code: contract.CodeStorageFull, Outcome: clientop.NotWritten, Required: 3}})
 	}
-	if got := b.result(); got.Code != contract.CodeStorageFull || got.Outcome != core.NotWritten || len(b.full) > 0 {
+	if got := b.result(); got.Code != contract.CodeStorageFull || got.Outcome != clientop.NotWritten || len(b.full) > 0 {
 		t.Errorf("%+v; %v count as full", got, b.full)
 	}
 }
@@ -266,7 +267,7 @@ func TestFullFallbackRefusesAForward(t *testing.T) {
 func TestFullOwnerReads(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.fill(true)
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true)), Deadline: b.now.Mono + time.Second})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(b.key(true)), Deadline: b.now.Mono + time.Second})
 	b.answer(b.take(b.sent[0].To), &core.ReadReply{Set: versionOf("b", 1, version.Clock{}, false)})
 	if got := b.result(); got.Code != contract.CodeOK || len(b.out.Writes) > 0 {
 		t.Errorf("%+v, %d records written", got, len(b.out.Writes))

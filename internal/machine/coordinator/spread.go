@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -16,7 +17,7 @@ type spreading struct {
 	// from is the Relay of the other datacentre.
 	from *core.Envelope
 	// put stands in for the request of a client.
-	put core.Request
+	put clientop.Request
 	replication
 	// batch is the batch after which the set is durable at this node.
 	batch uint64
@@ -43,7 +44,7 @@ func (c *Coordinator) Spread(now core.Now, e *core.Envelope, out *core.Out) {
 		c.refuse(now, e, why, out)
 		return
 	}
-	put := core.Request{Op: core.OpPut, Key: m.Key, Deadline: min(e.Deadline, now.Mono+id.MaxMessageAge)}
+	put := clientop.Request{Op: clientop.OpPut, Key: m.Key, Deadline: min(e.Deadline, now.Mono+id.MaxMessageAge)}
 	r.runInBackground(now, &spreading{r: r, from: e, put: put, replication: written, batch: batch}, partition, out)
 }
 

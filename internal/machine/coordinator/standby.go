@@ -3,6 +3,7 @@ package coordinator
 import (
 	"bytes"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -11,7 +12,7 @@ import (
 // that may differ. The source stands in for the watcher, which has each row that the source has not changed since.
 type standbyCheck struct {
 	cursor  *nextCursor
-	standby core.Source
+	standby clientop.Source
 	isNew   bool // the standby has no arrival yet
 	more    bool // a further page follows
 
@@ -32,7 +33,7 @@ func newStandbyCheck(cursor *nextCursor, n id.Node) *standbyCheck {
 	s := sourceIn(cursor.standbys, n)
 	switch {
 	case s == nil:
-		return &standbyCheck{cursor: cursor, standby: core.Source{Node: n, Partial: true}, isNew: true, stage: askStandby}
+		return &standbyCheck{cursor: cursor, standby: clientop.Source{Node: n, Partial: true}, isNew: true, stage: askStandby}
 	case s.Lags:
 		return &standbyCheck{cursor: cursor, standby: *s, stage: askMissed}
 	}
@@ -86,7 +87,7 @@ func (c *standbyCheck) take(m *core.Followed) bool {
 	case c.stage == askSource:
 		c.conclude(m)
 	case m.Current: // the whole partition is the same
-		c.cursor.keep(core.Source{Node: s.Node, Arrival: m.Through})
+		c.cursor.keep(clientop.Source{Node: s.Node, Arrival: m.Through})
 	default:
 		if c.isNew {
 			s.Arrival = m.Through

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -72,7 +73,7 @@ const (
 type outcome struct {
 	next step
 	// result goes with finish. The client gets it, unless it has its answer already.
-	result core.Result
+	result clientop.Result
 	// votes goes with search. It has the votes of the read before it.
 	votes quorum.Tally
 	// read goes with write. It says how the read before it has ended, and is Undecided if there was none.
@@ -81,8 +82,8 @@ type outcome struct {
 	owners []peer
 }
 
-func then(next step) outcome                { return outcome{next: next} }
-func finishWith(result core.Result) outcome { return outcome{next: finish, result: result} }
+func then(next step) outcome                    { return outcome{next: next} }
+func finishWith(result clientop.Result) outcome { return outcome{next: finish, result: result} }
 
 // run follows outcomes until the request waits or ends. It has all transitions between tasks.
 func (r *request) run(now core.Now, o outcome, out *core.Out) {
@@ -137,15 +138,15 @@ func (r *request) route(now core.Now, out *core.Out) outcome {
 	}
 	owned := r.locate(now, out)
 	wanted := r.Options.W
-	if r.Op == core.OpGet {
+	if r.Op == clientop.OpGet {
 		wanted = r.Options.R
 	}
 	switch {
 	case wanted > r.c.view.ReadLayout().OwnerCount():
-		return finishWith(core.Result{Code: contract.CodeQuorum, Outcome: core.NotWritten, Required: wanted})
-	case r.Op == core.OpGet:
+		return finishWith(clientop.Result{Code: contract.CodeQuorum, Outcome: clientop.NotWritten, Required: wanted})
+	case r.Op == clientop.OpGet:
 		return then(read)
-	case r.IsLate(now):
+	case r.IsLate(now.Mono, now.Resumed):
 		return finishWith(r.lateResult())
 	case !owned && !r.standsIn:
 		return then(forward)
@@ -157,7 +158,7 @@ func (r *request) route(now core.Now, out *core.Out) outcome {
 		return outcome{next: forward, owners: earlier}
 	case r.mustRead():
 		return then(read)
-	case r.repeat() != core.NoRepeat:
+	case r.repeat() != clientop.NoRepeat:
 		// Another owner may have the version of the first try. If this node minted a second one, a write that has seen
 		// only one of them would leave the other in place.
 		return then(readIfPossible)
@@ -166,10 +167,10 @@ func (r *request) route(now core.Now, out *core.Out) outcome {
 }
 
 // readsRows reports whether a request reads many rows of a collection.
-func (r *request) readsRows() bool { return r.Op == core.OpRange || r.Op == core.OpWatch }
+func (r *request) readsRows() bool { return r.Op == clientop.OpRange || r.Op == clientop.OpWatch }
 
 func (r *request) rowsTask() task {
-	if r.Op == core.OpWatch {
+	if r.Op == clientop.OpWatch {
 		return r.watchTask()
 	}
 	return &listing{r: r, options: r.List.Bounded()}

@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
@@ -14,7 +15,7 @@ import (
 // for each request.
 func TestNoTimerAfterTheLastRequest(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true))})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(b.key(true))})
 	if _, ok := b.Next(); !ok {
 		t.Fatal("a request under way has no time limit")
 	}

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -11,7 +12,7 @@ func (r *request) waitedFor(now core.Now, n id.Node) {
 	switch {
 	case r.replied: // another goroutine may be reading the client's request
 	case n == r.c.shard.Self:
-		r.Timing.Charge(now.Mono, core.CauseDisk)
+		r.Timing.Charge(now.Mono, clientop.CauseDisk)
 	default:
 		r.Timing.ChargePeer(now.Mono, n)
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -12,8 +13,8 @@ import (
 // trace has the spans of a traced request. It decides nothing, and a nil trace notes nothing.
 type trace struct {
 	// own is the span of the request at this node, and parent that of its caller.
-	own    *core.Trace
-	parent core.SpanID
+	own    *clientop.Trace
+	parent clientop.SpanID
 	// began is the Mono at which own has begun.
 	began     time.Duration
 	partition ring.Partition
@@ -27,7 +28,7 @@ type trace struct {
 }
 
 // newTrace returns what to note of a request below parent, nil where it is not traced.
-func newTrace(now core.Now, parent *core.Trace) *trace {
+func newTrace(now core.Now, parent *clientop.Trace) *trace {
 	if parent == nil {
 		return nil
 	}
@@ -41,13 +42,13 @@ func (t *trace) locate(p ring.Partition) {
 	}
 }
 
-func (t *trace) child() *core.Trace {
+func (t *trace) child() *clientop.Trace {
 	t.children++
 	return t.own.Child(t.children)
 }
 
 // asked begins the span of a question to a peer.
-func (t *trace) asked(p *peer, m core.Message) *core.Trace {
+func (t *trace) asked(p *peer, m core.Message) *clientop.Trace {
 	if t == nil {
 		return nil
 	}
@@ -116,7 +117,7 @@ func (t *trace) endEngine(end time.Duration, why string, out *core.Out) {
 }
 
 // end ends the request's own span with its answer. Spans of what is still awaited may end later.
-func (t *trace) end(now core.Now, op core.Op, result core.Result, out *core.Out) {
+func (t *trace) end(now core.Now, op clientop.Op, result clientop.Result, out *core.Out) {
 	if t == nil {
 		return
 	}

@@ -4,12 +4,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
-var root = core.Trace{ID: [16]byte{1}, Span: core.SpanID{2}}
+var root = clientop.Trace{ID: [16]byte{1}, Span: clientop.SpanID{2}}
 
 // spans runs f and returns the spans that end during it.
 func (b *bench) spans(f func()) []core.Span {
@@ -18,7 +19,7 @@ func (b *bench) spans(f func()) []core.Span {
 	return b.traced
 }
 
-func wantSpan(t *testing.T, s core.Span, kind core.SpanKind, name string, parent core.SpanID, peer id.Node, failed string) {
+func wantSpan(t *testing.T, s core.Span, kind core.SpanKind, name string, parent clientop.SpanID, peer id.Node, failed string) {
 	t.Helper()
 	if s.Kind != kind || s.Name != name || s.Parent != parent || s.Peer != peer || s.Failed != failed || s.Trace.ID != root.ID {
 		t.Errorf("span %+v; want kind %d, %s below %x, peer %q, failure %q", s, kind, name, parent, peer, failed)
@@ -30,7 +31,7 @@ func TestSpansOfAPut(t *testing.T) {
 	b := newBench(t, "a", 3)
 	own := root.Child(0)
 	if left := b.spans(func() {
-		b.submit(core.Request{Req: 1, Op: core.OpPut, Key: newKey(b.key(true)), Value: []byte("v"), Trace: &root})
+		b.submit(clientop.Request{Req: 1, Op: clientop.OpPut, Key: newKey(b.key(true)), Value: []byte("v"), Trace: &root})
 	}); len(left) != 0 {
 		t.Fatalf("spans before anything has ended: %+v", left)
 	}
@@ -69,7 +70,7 @@ func TestSpansOfAPut(t *testing.T) {
 // A put may end before this node's own copy is durable. It still has a span for the disk.
 func TestSpansOfAPutWithASlowDisk(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.submit(core.Request{Req: 1, Op: core.OpPut, Key: newKey(b.key(true)), Value: []byte("v"), Trace: &root})
+	b.submit(clientop.Request{Req: 1, Op: clientop.OpPut, Key: newKey(b.key(true)), Value: []byte("v"), Trace: &root})
 	b.now.Mono += time.Millisecond
 	left := b.spans(func() {
 		for len(b.sent) > 0 {
@@ -92,7 +93,7 @@ func TestSpansOfAPutWithASlowDisk(t *testing.T) {
 // An attempt that fails has a span with the failure. The next attempt has another span.
 func TestSpansOfFailedAttempts(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.submit(core.Request{Req: 1, Op: core.OpPut, Key: newKey(b.key(true)), Value: []byte("v"), Trace: &root, Options: core.Options{Quorum: core.QuorumStrict}})
+	b.submit(clientop.Request{Req: 1, Op: clientop.OpPut, Key: newKey(b.key(true)), Value: []byte("v"), Trace: &root, Options: clientop.Options{Quorum: clientop.QuorumStrict}})
 	late, unsent := b.take("b"), b.take("c")
 	left := b.spans(func() { b.refuse(unsent) })
 	if len(left) != 1 || left[0].Failed != "not sent" || left[0].Peer != unsent.To {
@@ -102,7 +103,7 @@ func TestSpansOfFailedAttempts(t *testing.T) {
 	if len(left) == 0 || left[0].Failed == "" {
 		t.Fatalf("spans of a silent peer: %+v", left)
 	}
-	seen := map[core.SpanID]bool{late.Trace.Span: true, unsent.Trace.Span: true}
+	seen := map[clientop.SpanID]bool{late.Trace.Span: true, unsent.Trace.Span: true}
 	for _, e := range b.sent {
 		if e.Trace == nil || seen[e.Trace.Span] {
 			t.Errorf("another attempt has the trace %+v", e.Trace)
@@ -115,7 +116,7 @@ func TestSpansOfFailedAttempts(t *testing.T) {
 func TestNoSpansWithoutATrace(t *testing.T) {
 	b := newBench(t, "a", 3)
 	left := b.spans(func() {
-		b.submit(core.Request{Req: 1, Op: core.OpPut, Key: newKey(b.key(true)), Value: []byte("v")})
+		b.submit(clientop.Request{Req: 1, Op: clientop.OpPut, Key: newKey(b.key(true)), Value: []byte("v")})
 		for _, e := range b.sent {
 			if e.Trace != nil {
 				t.Errorf("%T has the trace %+v", e.Msg, e.Trace)
@@ -134,11 +135,11 @@ func TestNoSpansWithoutATrace(t *testing.T) {
 // A forwarded write has one trace on both nodes.
 func TestSpansOfAForward(t *testing.T) {
 	b := newBench(t, "a", 5)
-	b.submit(core.Request{Req: 1, Op: core.OpPut, Key: newKey(b.key(false)), Value: []byte("v"), Trace: &root})
+	b.submit(clientop.Request{Req: 1, Op: clientop.OpPut, Key: newKey(b.key(false)), Value: []byte("v"), Trace: &root})
 	e := b.take(b.sent[0].To)
 	b.now.Mono += time.Millisecond
 	left := b.spans(func() {
-		b.answer(e, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written, Acknowledged: 2, Required: 2}})
+		b.answer(e, &core.Forwarded{Result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Acknowledged: 2, Required: 2}})
 	})
 	if len(left) != 2 {
 		t.Fatalf("%d spans: %+v", len(left), left)
@@ -151,8 +152,8 @@ func TestSpansOfAForward(t *testing.T) {
 // then.
 func TestSpansOfAReadBeforeADelete(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.submit(core.Request{
-		Req: 1, Op: core.OpDelete, Key: newKey(b.key(true)), Trace: &root, Options: core.Options{Overwrite: true},
+	b.submit(clientop.Request{
+		Req: 1, Op: clientop.OpDelete, Key: newKey(b.key(true)), Trace: &root, Options: clientop.Options{Overwrite: true},
 	})
 	slow := b.take(b.sent[0].To)
 	b.pass(20 * time.Millisecond) // one more owner is asked

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -101,7 +102,7 @@ func (u *unfinished) takeTurn(now core.Now, unanswered bool) bool {
 
 // findUnfinished returns a recent put that a get has found beside something else, and that may get a second version.
 func (r *request) findUnfinished(now core.Now) (version.Dot, bool) {
-	if r.Op != core.OpGet || len(r.found.merged.Versions) < 2 {
+	if r.Op != clientop.OpGet || len(r.found.merged.Versions) < 2 {
 		return version.Dot{}, false
 	}
 	// Of several whole values, a typed get shows only the newest.

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -10,10 +11,10 @@ import (
 )
 
 // update returns an update of a key that this node owns, or does not own.
-func (b *bench) update(owned bool, typ types.Type, c types.Change) core.Request {
+func (b *bench) update(owned bool, typ types.Type, c types.Change) clientop.Request {
 	u := types.Update{Type: typ, Changes: []types.Change{c}}
 	r := b.put(owned)
-	r.Op, r.Value, r.Update = core.OpUpdate, nil, &u
+	r.Op, r.Value, r.Update = clientop.OpUpdate, nil, &u
 	return r
 }
 
@@ -38,16 +39,16 @@ func TestUpdateCountsWhatAQuorumHas(t *testing.T) {
 		}
 		b.answer(written, &core.Applied{})
 	}
-	if got := b.result(); got.Code != contract.CodeOK || got.Number != 10 || got.Outcome != core.Written {
+	if got := b.result(); got.Code != contract.CodeOK || got.Number != 10 || got.Outcome != clientop.Written {
 		t.Errorf("%+v", got)
 	}
-	b.submit(core.Request{Op: core.OpGet, Key: r.Key, Options: core.Options{R: 1}})
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: r.Key, Options: clientop.Options{R: 1}})
 	if got := b.result(); len(got.Set.Live()) != 1 || string(got.Set.Live()[0].Data) != "10" {
 		t.Errorf("%+v", got)
 	}
 	b.submit(b.update(true, types.Set, types.Change{Action: types.Put, Field: []byte("x")}))
 	b.answer(b.take(b.sent[0].To), &core.ReadReply{})
-	if got := b.result(); got.Code != contract.CodeWrongType || got.Outcome != core.NotWritten {
+	if got := b.result(); got.Code != contract.CodeWrongType || got.Outcome != clientop.NotWritten {
 		t.Errorf("a set in place of a counter: %+v", got)
 	}
 }
@@ -69,7 +70,7 @@ func TestForwardedIncrementCountsOnce(t *testing.T) {
 		if again := len(b.sent) > 0; again != c.again {
 			t.Errorf("%s: another owner is asked: %t", c.typ, again)
 		}
-		b.answer(first, &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written, Number: 7}})
+		b.answer(first, &core.Forwarded{Result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Number: 7}})
 		b.pass(300 * ms) // until the second owner may no longer begin
 		if got := b.result(); got.Number != 7 {
 			t.Errorf("%s: %+v", c.typ, got)
@@ -83,7 +84,7 @@ func TestForwardedIncrementCountsOnce(t *testing.T) {
 	}
 	b.sent = nil
 	b.pass(2 * 1000 * ms)
-	if got := b.result(); got.Code != contract.CodeTimeout || got.Outcome != core.Unknown {
+	if got := b.result(); got.Code != contract.CodeTimeout || got.Outcome != clientop.Unknown {
 		t.Errorf("without an answer: %+v", got)
 	}
 }

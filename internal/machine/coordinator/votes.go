@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -20,7 +21,7 @@ func (r *request) countVotesAs(kind quorum.Kind) {
 		r.rule.Chosen, r.rule.Least = o.W, config.MinW
 	}
 	// Lists and ranges need their whole quorum, and so do requests whose clients have chosen one.
-	if r.Op == core.OpList || r.readsRows() || o.R != 0 || o.W != 0 || o.Quorum == core.QuorumStrict || o.Quorum == core.QuorumEach {
+	if r.Op == clientop.OpList || r.readsRows() || o.R != 0 || o.W != 0 || o.Quorum == clientop.QuorumStrict || o.Quorum == clientop.QuorumEach {
 		r.rule.Least = 0
 	}
 	if r.rule.Least > 0 && r.avoidsOwner() {

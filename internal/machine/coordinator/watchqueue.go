@@ -3,6 +3,7 @@ package coordinator
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -32,7 +33,7 @@ func (s *watchSteps) due() time.Duration {
 }
 
 // submitStep is Submit for the step of a watch.
-func (c *Coordinator) submitStep(now core.Now, q *core.Request, out *core.Out) {
+func (c *Coordinator) submitStep(now core.Now, q *clientop.Request, out *core.Out) {
 	switch s := &c.steps; {
 	case len(s.waiting) == 0 && s.running < maxWatchSteps:
 		c.admit(now, q, out)
@@ -46,7 +47,7 @@ func (c *Coordinator) submitStep(now core.Now, q *core.Request, out *core.Out) {
 // beginSteps refuses the steps that have waited for too long, and begins the next ones.
 func (c *Coordinator) beginSteps(now core.Now, out *core.Out) {
 	s := &c.steps
-	c.counters.ExpiredRequests += s.refuseLate(now, func(q *core.Request) { c.refuseRequest(q, contract.CodeOverloaded, out) })
+	c.counters.ExpiredRequests += s.refuseLate(now, func(q *clientop.Request) { c.refuseRequest(q, contract.CodeOverloaded, out) })
 	for n := 0; n < stepsPerTick && s.mayBegin(); n++ {
 		q := s.waiting[0]
 		s.waiting[0], s.waiting = nil, s.waiting[1:]

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -54,10 +55,10 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 	invariant.Check(w.read == quorum.Won || !r.mustRead(), "a write that depends on what it finds has read a quorum")
 	r.countVotesAs(quorum.Write)
 	switch {
-	case r.IsLate(now):
+	case r.IsLate(now.Mono, now.Resumed):
 		return finishWith(r.lateResult())
 	case !r.mayFit():
-		return finishWith(core.NotExecuted(contract.CodeStorageFull))
+		return finishWith(clientop.NotExecuted(contract.CodeStorageFull))
 	case r.lacksConfirmedOwners():
 		return finishWith(r.withoutVotes(contract.CodeQuorum))
 	case r.standsIn && (r.c.view.Leaving || !r.c.holds(r.partition)): // since it has begun to read for a delete
@@ -84,7 +85,7 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 	case res.Code == contract.CodeStorageFull:
 		r.own.State = quorum.Failed
 	}
-	return finishWith(core.Result{Code: res.Code, Outcome: core.NotWritten, Found: res.Found})
+	return finishWith(clientop.Result{Code: res.Code, Outcome: clientop.NotWritten, Found: res.Found})
 }
 
 // localWrite returns what this node's replica is to mint.
@@ -99,10 +100,10 @@ func (w *writing) localWrite(now core.Now) core.LocalWrite {
 		Wall: int64(now.Wall), ReplaceExpired: c.view.Clock.MayDestroyAt(now), Known: r.found.merged,
 		ClockCode: c.clockCode(now),
 		Write: version.Write{
-			ID: r.Options.WriteID, Tombstone: r.Op == core.OpDelete, Timestamp: int64(now.Wall), Expires: r.Options.Expires, Data: r.Value,
+			ID: r.Options.WriteID, Tombstone: r.Op == clientop.OpDelete, Timestamp: int64(now.Wall), Expires: r.Options.Expires, Data: r.Value,
 		},
 	}
-	if r.repeat() != core.NoRepeat {
+	if r.repeat() != clientop.NoRepeat {
 		local.Earlier = core.EarlierPossible
 	}
 	switch {
@@ -136,7 +137,7 @@ func (w *writing) hintsFor() []id.Node {
 // replicate sends what this node has written to the other owners.
 func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) outcome {
 	r := w.r
-	invariant.Require(!r.IsLate(now), "no version is minted after the time that its sender has named")
+	invariant.Require(!r.IsLate(now.Mono, now.Resumed), "no version is minted after the time that its sender has named")
 	r.trace.giveUp(now, r.calls.peers, out) // of a read before it
 	r.minted, r.calls.policy, r.fallbacks = true, policy{retries: true, skipsBroken: true}, fallbacks{}
 	w.replication, w.context, w.number, w.stamp = r.replicationOf(now, &res), res.Context, res.Number, r.c.view.Stamp()
@@ -260,13 +261,13 @@ func (w *writing) awaitRest(now core.Now, out *core.Out) outcome {
 }
 
 // result returns how the write ends with these votes, unless it is undecided.
-func (w *writing) result(v quorum.Verdict, votes quorum.Tally) core.Result {
-	result := votes.Result(contract.CodeOK, core.Written)
+func (w *writing) result(v quorum.Verdict, votes quorum.Tally) clientop.Result {
+	result := votes.Result(contract.CodeOK, clientop.Written)
 	result.Context, result.Number, result.Set = w.context, w.number, w.previous
 	result.Found = w.found
 	if v == quorum.Lost {
 		// This node has the version, so others may still get it.
-		result.Code, result.Outcome = contract.CodeQuorum, core.Unknown
+		result.Code, result.Outcome = contract.CodeQuorum, clientop.Unknown
 		if w.r.refusals.full {
 			result.Code = contract.CodeStorageFull
 		}
@@ -277,7 +278,7 @@ func (w *writing) result(v quorum.Verdict, votes quorum.Tally) core.Result {
 func (w *writing) expire(now core.Now, out *core.Out) outcome {
 	if r := w.r; !r.replied {
 		result := w.result(w.votes())
-		result.Code, result.Outcome = contract.CodeTimeout, core.Unknown
+		result.Code, result.Outcome = contract.CodeTimeout, clientop.Unknown
 		r.c.countQuorum(core.QuorumWrite, quorum.Undecided, quorum.Tally{})
 		r.answer(now, result, out)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -257,7 +258,7 @@ func (m *Machine) ageOf(now core.Now, r *record) time.Duration {
 }
 
 // valueIn returns the value in a state that this node has stored, and so has checked.
-func valueIn(encoded []byte) *core.GuardedValue {
+func valueIn(encoded []byte) *clientop.GuardedValue {
 	s, _ := decodeState(encoded)
 	return &s.value
 }

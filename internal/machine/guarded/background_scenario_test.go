@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -18,7 +19,7 @@ func (c *cluster) proposeInBackground(name id.Node) {
 		p := &proposal{
 			Propose:  &core.Propose{Key: kvstore.NewGuardedKey(c.database, kvstore.NewKey(c.key))},
 			deadline: now.Mono + peercall.AnswerTime,
-			done:     func(core.Now, *core.GuardedValue) {},
+			done:     func(core.Now, *clientop.GuardedValue) {},
 		}
 		c.nodes[name].propose(now, p, out)
 	})
@@ -57,7 +58,7 @@ func (c *cluster) loseRound(proposer id.Node) (pause time.Duration) {
 func cacheRetriesHeld(t *testing.T) string {
 	c := newCache(t)
 	c.at("x").set("abc", value("1"))
-	c.begin(incrementBoth).before(core.CommitStep)
+	c.begin(incrementBoth).before(clientop.CommitStep)
 	for _, name := range each("abc") {
 		c.setTarget(name, 0, 0)
 	}
@@ -90,7 +91,7 @@ func cacheRetriesAtOnce(t *testing.T) string {
 // Background rounds accept an abandoned hold again and again. The sweeper must still find it old.
 func holdAgeAnew(t *testing.T) string {
 	c := newCluster(t, "abc")
-	c.begin(incrementBoth).before(core.CommitStep)
+	c.begin(incrementBoth).before(clientop.CommitStep)
 	for end := c.Now + 2*sweepPause; c.Now < end; c.run("abc", oldHold/2) {
 		c.at("x").proposeInBackground("b")
 	}
@@ -103,7 +104,7 @@ func holdAgeAnew(t *testing.T) string {
 // A transaction has left its receipt on a key that clients keep writing, and the first owner is dead.
 func turnOfDeadOwner(t *testing.T) string {
 	c := newCluster(t, "abc")
-	c.begin(incrementBoth).before(core.DropReceiptStep)
+	c.begin(incrementBoth).before(clientop.DropReceiptStep)
 	owners := slices.Clone(c.nodes["a"].ownersOf(0))
 	others := string(owners[1] + owners[2])
 	for _, name := range owners[1:] {
@@ -142,7 +143,7 @@ func pauseBelowRound(t *testing.T) string {
 	})
 	var longest time.Duration
 	for range 4 {
-		for r := c.write("b", core.GuardedWrite{Value: value("loser")}); r.Code == 0; {
+		for r := c.write("b", clientop.GuardedWrite{Value: value("loser")}); r.Code == 0; {
 			longest = max(longest, c.loseRound("b"))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -38,8 +39,8 @@ type blockedKey struct {
 	heldSince time.Duration // Mono; that hold has existed at least since then
 	deciding  bool          // this node is ending a hold
 
-	reservedBy    *core.GuardedStep // nil: there is no reservation
-	reservedUntil time.Duration     // Mono
+	reservedBy    *clientop.GuardedStep // nil: there is no reservation
+	reservedUntil time.Duration         // Mono
 	list          waitlist
 }
 
@@ -105,7 +106,7 @@ func (b *blockedKey) waitForHold(now core.Now, p *proposal, h *hold, age time.Du
 // waitsForReservation reports whether a proposal must wait for a reservation, and then keeps it. Otherwise the read of a
 // transaction that has lost reserves the key.
 func (m *Machine) waitsForReservation(now core.Now, p *proposal) bool {
-	mayWait := p.Step.Is(core.ReadStep) || p.isPlainWrite() && !p.admitted
+	mayWait := p.Step.Is(clientop.ReadStep) || p.isPlainWrite() && !p.admitted
 	if !mayWait {
 		return false
 	}
@@ -130,13 +131,13 @@ func (b *blockedKey) isReserved(now core.Now) bool {
 }
 
 // admits reports whether a step, which may be nil, belongs to the attempt with the reservation, or goes before it.
-func (b *blockedKey) admits(s *core.GuardedStep) bool {
+func (b *blockedKey) admits(s *clientop.GuardedStep) bool {
 	return s != nil && (s.ID == b.reservedBy.ID || comparePriority(s, b.reservedBy) > 0)
 }
 
 // comparePriority orders the reads of attempts in the same way at all keys, so that no two wait for each other. nil is the highest.
-func comparePriority(a, b *core.GuardedStep) int {
-	plain := &core.GuardedStep{Losses: math.MaxUint32}
+func comparePriority(a, b *clientop.GuardedStep) int {
+	plain := &clientop.GuardedStep{Losses: math.MaxUint32}
 	a, b = cmp.Or(a, plain), cmp.Or(b, plain)
 	return cmp.Or(cmp.Compare(a.Losses, b.Losses), cmp.Compare(a.ID, b.ID))
 }
@@ -152,7 +153,7 @@ func (m *Machine) hasReservation(p *proposal) bool {
 
 // endReservation ends a reservation when its attempt has held the key, has committed, has checked its read, or gives up.
 func (m *Machine) endReservation(p *proposal) {
-	if p.Step == nil || p.Step.Is(core.WaitStep) || p.Step.Losses > 0 || p.code == contract.CodeConditionFailed {
+	if p.Step == nil || p.Step.Is(clientop.WaitStep) || p.Step.Losses > 0 || p.code == contract.CodeConditionFailed {
 		return
 	}
 	b := m.blocked[string(p.Key.Data())]

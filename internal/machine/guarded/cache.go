@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -214,7 +215,7 @@ func (m *Machine) delayFor(p *proposal) time.Duration {
 		return 0
 	case p.Step == nil && p.Write.Value.Exists():
 		return e.target.Delay
-	case p.Step.Is(core.CommitStep) && (p.Write.Value.Exists() || !p.Step.Writes):
+	case p.Step.Is(clientop.CommitStep) && (p.Write.Value.Exists() || !p.Step.Writes):
 		// A transaction is slowed down once, when nobody can abort it any more. Readers of its held keys wait meanwhile.
 		return min(e.target.Delay, transactionPatience/2)
 	}
@@ -226,12 +227,12 @@ func (m *Machine) delayFor(p *proposal) time.Duration {
 type delayedReply struct {
 	ticket
 	m       *Machine
-	request *core.Request
-	result  core.Result
+	request *clientop.Request
+	result  clientop.Result
 }
 
 // finishAt answers a client at a Mono, or at once if that is 0.
-func (m *Machine) finishAt(at time.Duration, q *core.Request, result core.Result, out *core.Out) {
+func (m *Machine) finishAt(at time.Duration, q *clientop.Request, result clientop.Result, out *core.Out) {
 	if at == 0 || m.delayed >= maxDelayed {
 		m.finish(q, result, out)
 		return
@@ -245,7 +246,7 @@ func (m *Machine) finishAt(at time.Duration, q *core.Request, result core.Result
 }
 
 func (d *delayedReply) wake(now core.Now, out *core.Out) {
-	d.request.Timing.Charge(now.Mono, core.CauseQueue)
+	d.request.Timing.Charge(now.Mono, clientop.CauseQueue)
 	d.abandon(out)
 }
 

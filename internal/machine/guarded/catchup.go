@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -163,7 +164,7 @@ func (c *catchUp) tick(now core.Now, out *core.Out) {
 	c.partition = c.at.partition
 	c.reset(c.at.after)
 	m.start(c)
-	m.wakeAt(&c.ticket, now.Mono+m.ask(now, &c.ticket, &c.poll, g.Live, c.question(), core.MaxListBytes, compareTries, out))
+	m.wakeAt(&c.ticket, now.Mono+m.ask(now, &c.ticket, &c.poll, g.Live, c.question(), clientop.MaxListBytes, compareTries, out))
 	c.settle(now, out)
 }
 
@@ -318,7 +319,7 @@ func (c *catchUp) setLacks(n int) {
 }
 
 // repaired is called at the end of a round.
-func (c *catchUp) repaired(now core.Now, v *core.GuardedValue) {
+func (c *catchUp) repaired(now core.Now, v *clientop.GuardedValue) {
 	invariant.Check(c.running > 0, "each repair ends once")
 	c.m.pool.ChargeRemote(now.Mono, &c.slot, admission.MessageCost+len(v.Data))
 	if c.running--; c.running == 0 {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -35,7 +36,7 @@ func (c *cluster) timeOfRead(key string) time.Duration {
 }
 
 func TestAbandonedHoldsCostOneWait(t *testing.T) {
-	for kind, want := range map[core.StepKind]string{core.CommitStep: missing, core.InstallStep: "1"} {
+	for kind, want := range map[clientop.StepKind]string{clientop.CommitStep: missing, clientop.InstallStep: "1"} {
 		c := newCluster(t, "abc")
 		c.beginWith(incrementAll, "v", "w", "x", "y").before(kind)
 		if first, further := c.timeOfRead("v"), c.timeOfRead("w")+c.timeOfRead("x"); first < transactionPatience || further > 0 {
@@ -49,7 +50,7 @@ func TestAbandonedHoldsCostOneWait(t *testing.T) {
 func TestNewHoldLacksTheAgeOfItsKey(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.at("x").set("abc", value("1"))
-	c.begin(incrementBoth).before(core.HoldStep).send(0)
+	c.begin(incrementBoth).before(clientop.HoldStep).send(0)
 	read := c.get()
 	c.run("abc", transactionPatience/2)
 	if read.Code != 0 {
@@ -59,7 +60,7 @@ func TestNewHoldLacksTheAgeOfItsKey(t *testing.T) {
 
 func TestReadersWaitLongerForALargeTransaction(t *testing.T) {
 	c := newCluster(t, "abc")
-	c.beginLarge(incrementAll).before(core.CommitStep)
+	c.beginLarge(incrementAll).before(clientop.CommitStep)
 	if took := c.timeOfRead("x"); took < largePatience || took > largePatience+2*maxHold {
 		t.Errorf("a read takes %v", took)
 	}
@@ -67,10 +68,10 @@ func TestReadersWaitLongerForALargeTransaction(t *testing.T) {
 
 func TestAttemptThatGivesUpEndsItsReservations(t *testing.T) {
 	c := newCluster(t, "abc")
-	x := c.begin(incrementBoth).before(core.HoldStep)
+	x := c.begin(incrementBoth).before(clientop.HoldStep)
 	c.at("x").set("abc", value("5"))
-	x.before(core.ReadStep).answer(x.do(0), core.NotExecuted(contract.CodeTimeout))
-	write := c.at("x").write("a", core.GuardedWrite{})
+	x.before(clientop.ReadStep).answer(x.do(0), clientop.NotExecuted(contract.CodeTimeout))
+	write := c.at("x").write("a", clientop.GuardedWrite{})
 	c.Deliver(among("abc"))
 	if write.Code != 0 {
 		t.Fatal("the key is not reserved")
@@ -83,9 +84,9 @@ func TestAttemptThatGivesUpEndsItsReservations(t *testing.T) {
 // The attempt is interrupted while its hold waits for slow disks, and then releases the key.
 func releaseOvertakes(t *testing.T) string {
 	c := newCluster(t, "abc")
-	x := c.begin(incrementBoth).before(core.HoldStep)
+	x := c.begin(incrementBoth).before(clientop.HoldStep)
 	hold := x.send(0)
-	x.answer(core.Result{})
+	x.answer(clientop.Result{})
 	release := x.send(0)
 	c.run("abc", transactionPatience/2)
 	if !hold.won() || !release.won() {
@@ -100,10 +101,10 @@ func releaseOvertakes(t *testing.T) string {
 // Attempt 2 is interrupted while its read waits for the reservation of attempt 1.
 func TestInterruptedReadLeavesNoReservation(t *testing.T) {
 	c := newCluster(t, "abc")
-	c.sendStep(core.ReadStep, 1, 5)
-	c.sendStep(core.ReadStep, 2, 1)
-	c.sendStep(core.ReleaseStep, 2, 0)
-	c.sendStep(core.ReleaseStep, 1, 0)
+	c.sendStep(clientop.ReadStep, 1, 5)
+	c.sendStep(clientop.ReadStep, 2, 1)
+	c.sendStep(clientop.ReleaseStep, 2, 0)
+	c.sendStep(clientop.ReleaseStep, 1, 0)
 	c.run("abc", transactionPatience/2)
 	write := c.create("a", "x")
 	if c.Deliver(among("abc")); !write.won() {
@@ -114,11 +115,11 @@ func TestInterruptedReadLeavesNoReservation(t *testing.T) {
 // The writes that wait for a reservation take all places of the node's limiter.
 func TestReservingAttemptSkipsTheQueue(t *testing.T) {
 	c := newCluster(t, "abc")
-	x := c.begin(incrementBoth).before(core.HoldStep)
+	x := c.begin(incrementBoth).before(clientop.HoldStep)
 	c.at("x").set("abc", value("5"))
-	x.before(core.ReadStep).step()
+	x.before(clientop.ReadStep).step()
 	for c.nodes["a"].Waiting() == 0 {
-		c.at("x").write("a", core.GuardedWrite{})
+		c.at("x").write("a", clientop.GuardedWrite{})
 	}
 	began := c.Now
 	if r := x.finish(); r.Code != contract.CodeOK || c.Now > began {
@@ -128,10 +129,10 @@ func TestReservingAttemptSkipsTheQueue(t *testing.T) {
 
 func TestWaitingRequestReturnsToTheFirstOwner(t *testing.T) {
 	c := newCluster(t, "abc")
-	c.beginLarge(incrementAll).before(core.CommitStep)
+	c.beginLarge(incrementAll).before(clientop.CommitStep)
 	owners := slices.Clone(c.nodes["a"].ownersOf(0))
 	c.judge("d", "abc", core.Alive)
-	c.at("x").submit("d", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
+	c.at("x").submit("d", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}})
 	c.Queue = nil // so d asks the second owner
 	c.run("abcd", avoidFor+2*peerTimeout)
 	for _, owner := range owners[:2] {
@@ -144,8 +145,8 @@ func TestWaitingRequestReturnsToTheFirstOwner(t *testing.T) {
 func TestTimeoutSaysWhetherTheKeyWasHeld(t *testing.T) {
 	for nodes, want := range map[string]bool{"abc": true, "a": false} {
 		c := newCluster(t, "abc")
-		c.begin(incrementBoth).before(core.CommitStep)
-		read := c.at("x").submit("a", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{Until: c.Now + peerTimeout}})
+		c.begin(incrementBoth).before(clientop.CommitStep)
+		read := c.at("x").submit("a", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{Until: c.Now + peerTimeout}})
 		c.run(nodes, time.Second)
 		if read.Code != contract.CodeTimeout || read.Contended != want {
 			t.Errorf("among %s, a read ends with %v, and Contended is %v", nodes, read.Code, read.Contended)
@@ -159,7 +160,7 @@ func firstKeysChecked(t *testing.T) string {
 	c.at("y").set("abc", value("token"))
 	reader := c.beginLarge("return redis.call('exists', unpack(KEYS))")
 	reader.step()
-	var results []core.Result
+	var results []clientop.Result
 	for i, q := range reader.pending {
 		if q.Key.String() == "y" {
 			c.begin("redis.call('rename', 'y', 'x')").finish()
@@ -176,8 +177,8 @@ func firstKeysChecked(t *testing.T) string {
 // The first requests that end holds are lost, and the remaining ones succeed.
 func failedInstallForgotten(t *testing.T) string {
 	c := newCluster(t, "abc")
-	x := c.beginLarge(incrementAll).before(core.InstallStep)
-	x.answer(slices.Repeat([]core.Result{unknownOutcome()}, len(x.pending))...)
+	x := c.beginLarge(incrementAll).before(clientop.InstallStep)
+	x.answer(slices.Repeat([]clientop.Result{unknownOutcome()}, len(x.pending))...)
 	x.finish()
 	c.run("abc", largePatience)
 	return cmp.Or(c.at("k000").mustRead("abc", "1"), c.mustHave("1", "1"))
@@ -190,7 +191,7 @@ func sharedCommitRerun(t *testing.T) string {
 	x.add(incrementAll, "common", "x")
 	x.add(incrementAll, "common", "v")
 	x.add(incrementAll, "v", "y")
-	x.before(core.InstallStep).before(core.CommitStep).do(0)
+	x.before(clientop.InstallStep).before(clientop.CommitStep).do(0)
 	x.answer(unknownOutcome())
 	x.finish()
 	return c.mustHave("1", "1")

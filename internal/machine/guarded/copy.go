@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -91,7 +92,7 @@ func (c *copier) tick(now core.Now, out *core.Out) {
 	c.partition = c.left[0].partition
 	c.reset(c.left[0].after)
 	g := m.view.Guard
-	question := &core.Scan{Guard: g.Name, After: c.after, ListOptions: core.ListOptions{Data: true}.Bounded()}
+	question := &core.Scan{Guard: g.Name, After: c.after, ListOptions: clientop.ListOptions{Data: true}.Bounded()}
 	m.start(c)
 	m.wakeAt(&c.ticket, now.Mono+m.ask(now, &c.ticket, &c.poll, c.sourceGroups(), question, copyPageBytes, c.fails, out))
 	c.settle(now, out)

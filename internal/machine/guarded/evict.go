@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -190,7 +191,7 @@ func (e *evictor) begin(now core.Now, v victim, out *core.Out) (cost int) {
 	}
 	ev := &eviction{version: headOf(own.state).value.Version}
 	p := &proposal{Propose: &core.Propose{Key: v.key}, deadline: now.Mono + peercall.AnswerTime, evicts: ev}
-	p.done = func(now core.Now, _ *core.GuardedValue) {
+	p.done = func(now core.Now, _ *clientop.GuardedValue) {
 		delete(e.running, name)
 		e.runningBytes -= size.Bytes
 		e.ended(now, p)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -81,7 +82,7 @@ func cacheEvictsLocally(t *testing.T) string {
 func cacheEvictsHeld(t *testing.T) string {
 	c := newCache(t)
 	c.at("x").set("abc", value("1"))
-	c.begin(incrementBoth).before(core.HoldStep).send(0)
+	c.begin(incrementBoth).before(clientop.HoldStep).send(0)
 	c.Deliver(among("ac"))
 	c.Queue = nil
 	c.evictOnce("bac")
@@ -92,7 +93,7 @@ func cacheEvictsHeld(t *testing.T) string {
 func cacheKeepsStamp(t *testing.T) string {
 	c := newCache(t)
 	c.at("x").set("abc", value("7"))
-	slow := c.begin(incrementBoth).before(core.HoldStep)
+	slow := c.begin(incrementBoth).before(clientop.HoldStep)
 	c.evictOnce("bac")
 	evicted := c.at("x").mustRead("abc", missing)
 	slow.finish()
@@ -104,7 +105,7 @@ func cacheEvictsBehind(t *testing.T) string {
 	c := newCache(t)
 	c.at("x").set("abc", value("1"))
 	c.at("y").set("abc", value("1"))
-	c.at("y").set("ab", core.GuardedValue{})
+	c.at("y").set("ab", clientop.GuardedValue{})
 	c.compare = time.Minute
 	c.restart("c")
 	c.setTarget("c", c.usage("a").Bytes, 0)
@@ -120,9 +121,9 @@ func cacheForgetsOutcome(t *testing.T) string {
 	c := newCache(t)
 	c.sweepOften()
 	c.judge("d", "abc", core.Alive)
-	create := &core.Request{
-		Op: core.OpGuardedWrite, To: new(reply), Key: kvstore.NewKey(c.key), Arrived: c.Now, Deadline: c.Now + id.MaxMessageAge,
-		Guarded: &core.Guarded{Database: testCache, Write: core.GuardedWrite{If: core.IfMissing, Value: value("x")}},
+	create := &clientop.Request{
+		Op: clientop.OpGuardedWrite, To: new(reply), Key: kvstore.NewKey(c.key), Arrived: c.Now, Deadline: c.Now + id.MaxMessageAge,
+		Guarded: &clientop.Guarded{Database: testCache, Write: clientop.GuardedWrite{If: clientop.IfMissing, Value: value("x")}},
 	}
 	c.step("d", func(now core.Now, out *core.Out) { c.nodes["d"].Submit(now, create, out) })
 	c.Deliver(func(e *core.Envelope) bool {
@@ -131,7 +132,7 @@ func cacheForgetsOutcome(t *testing.T) string {
 	})
 	c.Queue = nil
 	created := c.mustRead("abc", "x")
-	c.set("abc", core.GuardedValue{})
+	c.set("abc", clientop.GuardedValue{})
 	c.run("abc", soonErased)
 	c.run("abcd", time.Second)
 	return cmp.Or(created, c.mustRead("abc", missing))
@@ -144,7 +145,7 @@ func cacheChecksLate(t *testing.T) string {
 	c.at("y").set("abc", value("token"))
 	move := func(from, to string) {
 		c.at(to).set("abc", value("token"))
-		c.at(from).set("abc", core.GuardedValue{})
+		c.at(from).set("abc", clientop.GuardedValue{})
 		c.run("abc", soonErased)
 	}
 	reader := c.begin(countBoth)
@@ -164,10 +165,10 @@ func cacheChecksLate(t *testing.T) string {
 func cacheAbortErased(t *testing.T) string {
 	c := newCache(t)
 	c.sweepOften()
-	slow := c.begin(incrementBoth).before(core.CommitStep)
+	slow := c.begin(incrementBoth).before(clientop.CommitStep)
 	c.at("y").set("abc", value("7"))
 	early := c.mustHave(missing, "7")
-	c.at("y").set("abc", core.GuardedValue{})
+	c.at("y").set("abc", clientop.GuardedValue{})
 	c.run("abc", soonErased)
 	if r := slow.do(0); r.Code == contract.CodeOK {
 		return "the aborted transaction commits"

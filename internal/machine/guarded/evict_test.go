@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -19,7 +20,7 @@ const itemBytes = 10
 func (c *cluster) item(i int) *cluster { return c.at(fmt.Sprintf("%05d", i)) }
 
 func (c *cluster) putItem(i int) {
-	c.await(c.item(i).write("a", core.GuardedWrite{Value: value("value")}))
+	c.await(c.item(i).write("a", clientop.GuardedWrite{Value: value("value")}))
 	c.run("abc", time.Millisecond)
 }
 
@@ -138,7 +139,7 @@ func TestIndexFollowsThePartition(t *testing.T) {
 	c := newCache(t)
 	c.putItems(3)
 	c.move("bcd", names)
-	c.item(0).set("bcd", core.GuardedValue{})
+	c.item(0).set("bcd", clientop.GuardedValue{})
 	c.run(names, time.Second)
 	c.wantItems(0)
 	c.move("abc", names)
@@ -194,7 +195,7 @@ func TestPeeksDoNotCountAsUse(t *testing.T) {
 	c := newCache(t)
 	c.putItems(2)
 	c.run("abc", time.Second)
-	c.await(c.item(0).submit("a", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{Peeks: true}}))
+	c.await(c.item(0).submit("a", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{Peeks: true}}))
 	c.evictOnce("bac")
 	if got := c.item(0).read("abc"); got != missing {
 		t.Errorf("the oldest key has %s", got)
@@ -275,8 +276,8 @@ func TestOnlyWritersOfTheCacheAreSlowedDown(t *testing.T) {
 	for _, name := range each("abc") {
 		c.setTarget(name, core.UnlimitedSpace, delay)
 	}
-	put := c.write("e", core.GuardedWrite{Value: value("1")})
-	remove := c.at("other").write("e", core.GuardedWrite{})
+	put := c.write("e", clientop.GuardedWrite{Value: value("1")})
+	remove := c.at("other").write("e", clientop.GuardedWrite{})
 	c.database = 1
 	lock := c.create("e", "1")
 	if c.run(names, delay/2); put.Code != 0 || !remove.won() || !lock.won() {
@@ -287,7 +288,7 @@ func TestOnlyWritersOfTheCacheAreSlowedDown(t *testing.T) {
 	}
 
 	c.database = testCache
-	put = c.write("e", core.GuardedWrite{Value: value("2")})
+	put = c.write("e", clientop.GuardedWrite{Value: value("2")})
 	c.Deliver(among(names))
 	if c.step("e", func(_ core.Now, out *core.Out) { c.nodes["e"].Abandon(out) }); !put.won() {
 		t.Errorf("a node that stops answers a delayed write with %v", put.Code)

@@ -1,6 +1,7 @@
 package guarded
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -23,21 +24,21 @@ func (r *request) beginExpiry(now core.Now, out *core.Out) {
 }
 
 // writeAgain makes the request write a value again, with the expiry that its client wants.
-func (r *request) writeAgain(v *core.GuardedValue) {
+func (r *request) writeAgain(v *clientop.GuardedValue) {
 	wanted := &r.Guarded.Write.Value
 
 	// The write needs the version that was read. Another client may have written since, and the old data would
 	// otherwise replace that client's value.
-	w := core.GuardedWrite{
-		If: core.IfVersion, Version: v.Version, Losses: uint32(r.try),
-		Value: core.GuardedValue{Type: v.Type, Data: v.Data, Expires: wanted.Expires, TTL: wanted.TTL},
+	w := clientop.GuardedWrite{
+		If: clientop.IfVersion, Version: v.Version, Losses: uint32(r.try),
+		Value: clientop.GuardedValue{Type: v.Type, Data: v.Data, Expires: wanted.Expires, TTL: wanted.TTL},
 	}
-	r.Guarded = &core.Guarded{Database: r.Guarded.Database, Write: w}
+	r.Guarded = &clientop.Guarded{Database: r.Guarded.Database, Write: w}
 }
 
 // retryExpiry goes on after a try has lost, with what the key has. The next try is another request, so that it ignores
 // late answers to this one. This one can no longer win, because versions only grow.
-func (r *request) retryExpiry(now core.Now, present *core.GuardedValue, out *core.Out) {
+func (r *request) retryExpiry(now core.Now, present *clientop.GuardedValue, out *core.Out) {
 	r.sent, r.proposed = 0, false
 	switch {
 	case !present.Exists():

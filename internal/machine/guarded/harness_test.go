@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -268,35 +269,35 @@ func (c *cluster) runWith(nodes string, d time.Duration, passes func(*core.Envel
 }
 
 // reply gets the result of a request. Its code is 0 until then.
-type reply core.Result
+type reply clientop.Result
 
-func (*reply) Take(*core.Reply) core.Flusher { return nil }
-func (r *reply) won() bool                   { return r.Code == contract.CodeOK }
+func (*reply) Take(*clientop.Reply) clientop.Flusher { return nil }
+func (r *reply) won() bool                           { return r.Code == contract.CodeOK }
 
-func (c *cluster) submit(at id.Node, q *core.Request) *reply {
+func (c *cluster) submit(at id.Node, q *clientop.Request) *reply {
 	r := new(reply)
 	q.To, q.Key, q.Arrived, q.Deadline, q.Guarded.Database = r, kvstore.NewKey(c.key), c.Now, c.Now+3*time.Second, c.database
 	c.step(at, func(now core.Now, out *core.Out) { c.nodes[at].Submit(now, q, out) })
 	return r
 }
 
-func (c *cluster) write(at id.Node, w core.GuardedWrite) *reply {
-	return c.submit(at, &core.Request{Op: core.OpGuardedWrite, Guarded: &core.Guarded{Write: w}})
+func (c *cluster) write(at id.Node, w clientop.GuardedWrite) *reply {
+	return c.submit(at, &clientop.Request{Op: clientop.OpGuardedWrite, Guarded: &clientop.Guarded{Write: w}})
 }
 
-func value(data string) core.GuardedValue {
-	return core.GuardedValue{Type: types.Value, Data: []byte(data)}
+func value(data string) clientop.GuardedValue {
+	return clientop.GuardedValue{Type: types.Value, Data: []byte(data)}
 }
 
 // create begins to put a value if the key is missing.
 func (c *cluster) create(at id.Node, data string) *reply {
-	return c.write(at, core.GuardedWrite{If: core.IfMissing, Value: value(data)})
+	return c.write(at, clientop.GuardedWrite{If: clientop.IfMissing, Value: value(data)})
 }
 
 // set writes a value through the first of some nodes. The others never hear of it.
-func (c *cluster) set(nodes string, v core.GuardedValue) uint64 {
+func (c *cluster) set(nodes string, v clientop.GuardedValue) uint64 {
 	c.t.Helper()
-	r := c.write(id.Node(nodes[:1]), core.GuardedWrite{Value: v})
+	r := c.write(id.Node(nodes[:1]), clientop.GuardedWrite{Value: v})
 	if c.run(nodes, time.Second); !r.won() {
 		c.t.Fatalf("a write through %s has ended with %v", nodes, r.Code)
 	}
@@ -306,7 +307,7 @@ func (c *cluster) set(nodes string, v core.GuardedValue) uint64 {
 
 // read reads through the first of some nodes. It returns the data, or else the code.
 func (c *cluster) read(nodes string) string {
-	r := c.submit(id.Node(nodes[:1]), &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
+	r := c.submit(id.Node(nodes[:1]), &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}})
 	if c.Deliver(among(nodes)); r.Code == 0 {
 		c.run(nodes, time.Second)
 	}

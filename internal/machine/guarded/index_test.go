@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -57,10 +58,10 @@ func isDueEntry(key []byte) bool {
 func isNoTree(key []byte) bool { return !kvstore.IsGuardedIndexKey(key) || isDueEntry(key) }
 
 // setMany writes keys through the first of some nodes. The others never hear of them.
-func (c *cluster) setMany(nodes, prefix string, n int, v core.GuardedValue) {
+func (c *cluster) setMany(nodes, prefix string, n int, v clientop.GuardedValue) {
 	for i := range n {
 		c.key = prefix + strconv.Itoa(i)
-		r := c.write(id.Node(nodes[:1]), core.GuardedWrite{Value: v})
+		r := c.write(id.Node(nodes[:1]), clientop.GuardedWrite{Value: v})
 		if c.Deliver(among(nodes)); !r.won() {
 			c.t.Fatalf("a write through %s has ended with %v", nodes, r.Code)
 		}
@@ -106,7 +107,7 @@ func (c *cluster) requireCaughtUp(name id.Node) {
 func TestCatchUpReadsWhatWasMissed(t *testing.T) {
 	requireSameCost(t, func(c *cluster) {
 		c.setMany("ab", "old", 60, value("y"))
-		c.setMany("ab", "old", 20, core.GuardedValue{})
+		c.setMany("ab", "old", 20, clientop.GuardedValue{})
 		c.setMany("ab", "new", 40, value("z"))
 		c.compare = time.Minute
 		c.crashOwners()
@@ -149,7 +150,7 @@ func (c *cluster) setGarbage() {
 	byAge.TTL = 20 * time.Second
 	c.setMany("abc", "wall", 30, byWall)
 	c.setMany("abc", "age", 60, byAge)
-	c.setMany("abc", "age", 30, core.GuardedValue{})
+	c.setMany("abc", "age", 30, clientop.GuardedValue{})
 }
 
 func (c *cluster) requireCleanedUp(keys int) {

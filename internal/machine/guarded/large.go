@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -25,7 +26,7 @@ type postponable interface {
 }
 
 // isLarge reports whether a value or a state of so many bytes is large.
-func isLarge(bytes int) bool { return bytes > core.SmallGuardedBytes }
+func isLarge(bytes int) bool { return bytes > clientop.SmallGuardedBytes }
 
 // noteBusy notes that this node and its peers handle a large value.
 func (m *Machine) noteBusy(now core.Now) { m.busyUntil = now.Mono + busyFor }

@@ -9,13 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
 // largeData is the smallest large value.
-func largeData() string { return strings.Repeat("v", core.SmallGuardedBytes+1) }
+func largeData() string { return strings.Repeat("v", clientop.SmallGuardedBytes+1) }
 
 // delayLarge lets some nodes work for a while, during which no large message arrives at a peer.
 func (c *cluster) delayLarge(nodes string, d time.Duration) {
@@ -45,7 +46,7 @@ func TestForwardedReadWaitsForALargeAnswer(t *testing.T) {
 	c, first, _, _ := newLedCluster(t)
 	c.set(first+"abc", value(largeData()))
 	c.trust("d")
-	read := c.getAt("d", core.Guarded{})
+	read := c.getAt("d", clientop.Guarded{})
 	if c.delayLarge(names, 900*time.Millisecond); inFlight[*core.Proposed](c) != 1 {
 		t.Errorf("%d owners send the value", inFlight[*core.Proposed](c))
 	}
@@ -57,8 +58,8 @@ func TestForwardedReadWaitsForALargeAnswer(t *testing.T) {
 func TestSmallWriteWaitsBehindALargeRound(t *testing.T) {
 	c, first, _, _ := newLedCluster(t)
 	c.trust("d")
-	large := c.write(id.Node(first), core.GuardedWrite{Value: value(largeData())})
-	small := c.write("d", core.GuardedWrite{Value: value("y")})
+	large := c.write(id.Node(first), clientop.GuardedWrite{Value: value(largeData())})
+	small := c.write("d", clientop.GuardedWrite{Value: value("y")})
 	c.delayLarge(names, 900*time.Millisecond)
 	if sent, repeats := inFlight[*core.Accept](c), c.nodes["d"].counters.Repeated; sent != 2 || repeats != 0 {
 		t.Errorf("the value is sent %d times, and the small write was repeated at %d other nodes", sent, repeats)
@@ -72,7 +73,7 @@ func TestSmallWriteWaitsBehindALargeRound(t *testing.T) {
 func TestLargeWriteLeavesAFailedProposer(t *testing.T) {
 	c, first, second, third := newLedCluster(t)
 	c.trust("d")
-	x := c.write("d", core.GuardedWrite{Value: value(strings.Repeat(largeData(), 8))})
+	x := c.write("d", clientop.GuardedWrite{Value: value(strings.Repeat(largeData(), 8))})
 	c.delayLarge("d"+first, time.Millisecond)
 	if c.run("d"+second+third, 2*time.Second); !x.won() {
 		t.Errorf("the write ends with %v", x.Code)
@@ -83,7 +84,7 @@ func TestForwardedValueIsNotSentBack(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		c, first, second, third := newLedCluster(t)
 		c.trust(second)
-		x := c.write(id.Node(second), core.GuardedWrite{Value: value(largeData())})
+		x := c.write(id.Node(second), clientop.GuardedWrite{Value: value(largeData())})
 		c.Deliver(without[*core.Accept](first + second))
 		for _, e := range c.Queue {
 			if q, ok := e.Msg.(*core.Accept); ok && isLarge(len(q.State)) != (string(e.To) == third) {
@@ -120,7 +121,7 @@ func TestRecordIsMadeOfItsBufferOnce(t *testing.T) {
 
 func TestOwnersMayStallForALargeValue(t *testing.T) {
 	c, first, _, _ := newLedCluster(t)
-	x := c.write(id.Node(first), core.GuardedWrite{Value: value(largeData())})
+	x := c.write(id.Node(first), clientop.GuardedWrite{Value: value(largeData())})
 	c.run(first, busyPingFactor*peerTimeout)
 	if c.run("abc", 0); !x.won() {
 		t.Errorf("the write ends with %v", x.Code)
@@ -130,7 +131,7 @@ func TestOwnersMayStallForALargeValue(t *testing.T) {
 func TestRequestsStayAtAProposerThatALargeValueStalls(t *testing.T) {
 	c, first, second, _ := newLedCluster(t)
 	c.trust(second)
-	c.write(id.Node(second), core.GuardedWrite{Value: value(largeData())})
+	c.write(id.Node(second), clientop.GuardedWrite{Value: value(largeData())})
 	c.run("abc", 0)
 	x := c.at("small").create(id.Node(second), "x")
 	c.run(second, peerTimeout-time.Millisecond)
@@ -142,7 +143,7 @@ func TestRequestsStayAtAProposerThatALargeValueStalls(t *testing.T) {
 func TestRoundWaitsForAMissedLargeValue(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.set("ab", value(largeData()))
-	read := c.getAt("c", core.Guarded{})
+	read := c.getAt("c", clientop.Guarded{})
 	if c.delayLarge("abc", 900*time.Millisecond); inFlight[*core.Prepared](c) != 2 {
 		t.Errorf("the owners send the value %d times", inFlight[*core.Prepared](c))
 	}
@@ -153,7 +154,7 @@ func TestRoundWaitsForAMissedLargeValue(t *testing.T) {
 
 func TestCopyWaitsForALargePage(t *testing.T) {
 	c := newCluster(t, "abc")
-	data := strings.Repeat("v", core.MaxGuardedBytes)
+	data := strings.Repeat("v", clientop.MaxGuardedBytes)
 	c.set("abc", value(data))
 	c.change(names, "abd")
 	if c.delayLarge(names, 15*time.Second); inFlight[*core.Scanned](c) != 3 {
@@ -171,7 +172,7 @@ func TestDeleteDoesNotWriteALargeValueAgain(t *testing.T) {
 		n.full, n.rewritesUsed = true, true
 	}
 	before := c.written
-	if c.set("abc", core.GuardedValue{}); c.written-before > 1000 || len(c.nodes["b"].largePromises) > 0 {
+	if c.set("abc", clientop.GuardedValue{}); c.written-before > 1000 || len(c.nodes["b"].largePromises) > 0 {
 		t.Errorf("the delete writes %d bytes, and leaves %d promises in memory", c.written-before, len(c.nodes["b"].largePromises))
 	}
 }
@@ -187,7 +188,7 @@ func TestLosingCreateDoesNotWriteALargeValueAgain(t *testing.T) {
 	if x.Code != contract.CodeConditionFailed || x.Guarded.Version != version || c.written != before {
 		t.Errorf("the create ends with %v, and writes %d bytes", x.Code, c.written-before)
 	}
-	c.set("bc", core.GuardedValue{})
+	c.set("bc", clientop.GuardedValue{})
 	x = c.create("a", "x")
 	if c.run("abc", time.Second); !x.won() || c.read("bc") != "x" {
 		t.Errorf("after a missed delete, the create ends with %v", x.Code)
@@ -195,11 +196,11 @@ func TestLosingCreateDoesNotWriteALargeValueAgain(t *testing.T) {
 }
 
 func TestTransactionGetsNoValueAboveItsLimit(t *testing.T) {
-	for size, want := range map[int]contract.Code{core.MaxTransactionBytes: contract.CodeOK, core.MaxTransactionBytes + 1: contract.CodeSetTooLarge} {
+	for size, want := range map[int]contract.Code{clientop.MaxTransactionBytes: contract.CodeOK, clientop.MaxTransactionBytes + 1: contract.CodeSetTooLarge} {
 		c := newCluster(t, "abc")
 		c.set("abc", value(strings.Repeat("v", size)))
 		c.trust("d")
-		read := c.getAt("d", core.Guarded{Step: &core.GuardedStep{Kind: core.ReadStep, ID: 1}})
+		read := c.getAt("d", clientop.Guarded{Step: &clientop.GuardedStep{Kind: clientop.ReadStep, ID: 1}})
 		if c.run(names, 0); read.Code != want || (read.Guarded != nil) != read.won() {
 			t.Errorf("a read of %d bytes ends with %v", size, read.Code)
 		}
@@ -211,11 +212,11 @@ func TestTransactionGetsNoValueAboveItsLimit(t *testing.T) {
 func competeForLarge(t *testing.T, between func(*cluster)) string {
 	c := newCluster(t, "abc")
 	version := c.set("abc", value(largeData()))
-	x := c.write("a", core.GuardedWrite{If: core.IfVersion, Version: version, Value: value("x")})
+	x := c.write("a", clientop.GuardedWrite{If: clientop.IfVersion, Version: version, Value: value("x")})
 	c.Deliver(without[*core.Accept]("ab"))
 	c.Queue = slices.DeleteFunc(c.Queue, func(e core.Envelope) bool { return e.To == "c" })
 	c.nodes["c"].notePromise(0, c.nodes["c"].firstBallot()+1000)
-	y := c.write("c", core.GuardedWrite{If: core.IfVersion, Version: version, Value: value("y")})
+	y := c.write("c", clientop.GuardedWrite{If: clientop.IfVersion, Version: version, Value: value("y")})
 	c.Deliver(without[*core.Accept]("bc"))
 	between(c)
 	c.Deliver(func(e *core.Envelope) bool {
@@ -237,7 +238,7 @@ func largePromiseVolatile(t *testing.T) string {
 func TestEvenNumberOfOwnersStoresItsPromises(t *testing.T) {
 	c := newCluster(t, "abcd")
 	c.set("abcd", value(largeData()))
-	c.write("a", core.GuardedWrite{})
+	c.write("a", clientop.GuardedWrite{})
 	if c.Deliver(without[*core.Accept]("abcd")); len(c.nodes["b"].largePromises) > 0 {
 		t.Error("an owner has a promise in memory, which a copy would miss")
 	}

@@ -1,6 +1,7 @@
 package guarded
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -8,7 +9,7 @@ import (
 // probablyLoses reports whether the request is a create, and this node has a large value of its key in memory. The round of a write
 // that loses sends and stores the value again, so such a request first reads the key.
 func (r *request) probablyLoses(now core.Now, out *core.Out) bool {
-	isCreate := r.Op == core.OpGuardedWrite && r.Guarded.Step == nil && r.Guarded.Write.If == core.IfMissing && !r.Options.OnlyExpiry
+	isCreate := r.Op == clientop.OpGuardedWrite && r.Guarded.Step == nil && r.Guarded.Write.If == clientop.IfMissing && !r.Options.OnlyExpiry
 	if !isCreate || !r.m.records.isInMemory(r.key.Data()) {
 		return false
 	}
@@ -17,7 +18,7 @@ func (r *request) probablyLoses(now core.Now, out *core.Out) bool {
 }
 
 // endCheck goes on after a create has read its key. No node has got the write yet, so its failure needs no stored outcome.
-func (r *request) endCheck(now core.Now, present *core.GuardedValue, out *core.Out) {
+func (r *request) endCheck(now core.Now, present *clientop.GuardedValue, out *core.Out) {
 	if present.Exists() {
 		r.end(now, contract.CodeConditionFailed, present, out)
 		return

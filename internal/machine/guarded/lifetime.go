@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -18,7 +19,7 @@ import (
 func exceedsTTL(ttl, age time.Duration) bool { return age >= ttl+ttl/remoteclock.Drift }
 
 // isExpired reports whether a value has expired, by its age if it has a TTL, and otherwise by a wall time.
-func isExpired(v *core.GuardedValue, age, wall time.Duration) bool {
+func isExpired(v *clientop.GuardedValue, age, wall time.Duration) bool {
 	if v.TTL != 0 {
 		return exceedsTTL(v.TTL, age)
 	}
@@ -26,7 +27,7 @@ func isExpired(v *core.GuardedValue, age, wall time.Duration) bool {
 }
 
 // needsWallClock reports whether a value expires at a point in time.
-func needsWallClock(v *core.GuardedValue) bool { return v.Expires != 0 && v.TTL == 0 }
+func needsWallClock(v *clientop.GuardedValue) bool { return v.Expires != 0 && v.TTL == 0 }
 
 // lived returns the age of the value in a record, or 0 if it has no TTL.
 func (m *Machine) lived(now core.Now, r *record) time.Duration {
@@ -85,7 +86,7 @@ func (r *rounds) mayExpire(now core.Now) bool {
 }
 
 // result returns the next value for clients, with its time left.
-func (r *rounds) result(now core.Now) core.GuardedValue {
+func (r *rounds) result(now core.Now) clientop.GuardedValue {
 	v := r.next.value
 	switch _, age := r.ages(); {
 	case v.TTL != 0:

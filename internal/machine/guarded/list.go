@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -17,17 +18,17 @@ const maxListReads = 32
 // listing is a client's request for a page of keys. It scans the owners, and then reads each key that their answers leave open.
 type listing struct {
 	page
-	request    *core.Request
+	request    *clientop.Request
 	tries      int
-	items      []core.GuardedItem // of the result; those without a value are left out at the end
-	reads      int                // that have not ended
-	awaitsRest bool               // a majority has answered the scan, and the other owners get a moment
+	items      []clientop.GuardedItem // of the result; those without a value are left out at the end
+	reads      int                    // that have not ended
+	awaitsRest bool                   // a majority has answered the scan, and the other owners get a moment
 	// asksFew says that the scan has asked only a majority, and only this node for values. If they disagree, the next one asks all owners.
 	asksFew bool
 }
 
 // list starts an OpGuardedList.
-func (m *Machine) list(now core.Now, q *core.Request, out *core.Out) {
+func (m *Machine) list(now core.Now, q *clientop.Request, out *core.Out) {
 	q.Deadline = min(q.Deadline, now.Mono+id.MaxMessageAge)
 	l := &listing{request: q}
 	l.m, l.onAnswer, l.partition = m, l.settle, m.view.ReadLayout().At(q.Position())
@@ -68,9 +69,9 @@ func (l *listing) scan(now core.Now, out *core.Out) {
 	l.asksFew = false
 	switch g := m.view.Guard; {
 	case now.Mono >= q.Deadline:
-		l.end(core.Result{Code: contract.CodeTimeout}, out)
+		l.end(clientop.Result{Code: contract.CodeTimeout}, out)
 	case !m.reachesMajority(l.partition):
-		l.end(core.Result{Code: contract.CodeNoMajority}, out)
+		l.end(clientop.Result{Code: contract.CodeNoMajority}, out)
 	case g == nil:
 		m.askForGuard(now, out)
 		m.wakeAt(&l.ticket, min(now.Mono+lastPause, q.Deadline))
@@ -80,7 +81,7 @@ func (l *listing) scan(now core.Now, out *core.Out) {
 		if l.asksFew = l.tries == 0 && l.askFew(now, question, out); !l.asksFew {
 			m.askSpares(now, &l.ticket, &l.poll, question, out)
 		}
-		m.wakeAt(&l.ticket, min(now.Mono+m.timeFor(&l.poll, core.MaxListBytes, l.tries), q.Deadline))
+		m.wakeAt(&l.ticket, min(now.Mono+m.timeFor(&l.poll, clientop.MaxListBytes, l.tries), q.Deadline))
 		l.tries++
 	}
 }
@@ -139,7 +140,7 @@ func (l *listing) settle(now core.Now, out *core.Out) {
 	case l.majority(hasVoted):
 		l.collectOrWait(now, out)
 	case l.obstacle() != contract.CodeOK:
-		l.end(core.Result{Code: l.obstacle()}, out)
+		l.end(clientop.Result{Code: l.obstacle()}, out)
 	case !l.majority(mayVote):
 		l.m.wakeAt(&l.ticket, min(l.due, now.Mono+lastPause))
 	}
@@ -168,12 +169,12 @@ func (l *listing) collect(now core.Now, states []core.AcceptedState, out *core.O
 		case holdIn(s.State) != nil: // its transaction may have committed
 			l.read(now, s.Key, out)
 		case needsWallClock(v) && l.m.clockCode(now) == contract.CodeWrongClock:
-			l.end(core.Result{Code: contract.CodeWrongClock}, out)
+			l.end(clientop.Result{Code: contract.CodeWrongClock}, out)
 			return
 		case l.needsDecision(now, s, v):
 			l.read(now, s.Key, out)
 		case v.Exists() && !isExpired(v, s.Lived, now.Wall):
-			l.items = append(l.items, core.GuardedItem{Key: s.Key, Value: l.shown(v)})
+			l.items = append(l.items, clientop.GuardedItem{Key: s.Key, Value: l.shown(v)})
 		}
 		if l.reads == maxListReads {
 			l.through = s.Key
@@ -185,7 +186,7 @@ func (l *listing) collect(now core.Now, states []core.AcceptedState, out *core.O
 
 // needsDecision reports whether a later read could contradict the newest state of a key, whose value is v. A flush would skip a key
 // that only looks deleted or expired, and its value could return.
-func (l *listing) needsDecision(now core.Now, s core.AcceptedState, v *core.GuardedValue) bool {
+func (l *listing) needsDecision(now core.Now, s core.AcceptedState, v *clientop.GuardedValue) bool {
 	if needsWallClock(v) && l.m.clockCode(now) != contract.CodeOK { // this node cannot tell whether the value has expired
 		return true
 	}
@@ -211,12 +212,12 @@ func (l *listing) highestAge(s core.AcceptedState) (age time.Duration) {
 func (l *listing) read(now core.Now, key kvstore.GuardedKey, out *core.Out) {
 	if l.request.Guarded.ForDelete {
 		// The delete decides the key too. A read may need space for the value, which full disks get only from the deletes.
-		l.items = append(l.items, core.GuardedItem{Key: key, Value: core.GuardedValue{Type: types.Value}})
+		l.items = append(l.items, clientop.GuardedItem{Key: key, Value: clientop.GuardedValue{Type: types.Value}})
 		return
 	}
 	i := len(l.items)
 	try := l.id
-	l.items = append(l.items, core.GuardedItem{Key: key})
+	l.items = append(l.items, clientop.GuardedItem{Key: key})
 	l.reads++
 	l.m.request(now, key, nil, out, func(now core.Now, a *core.Proposed, out *core.Out) {
 		switch {
@@ -228,14 +229,14 @@ func (l *listing) read(now core.Now, key kvstore.GuardedKey, out *core.Out) {
 		case a.Code == contract.CodeNotReady, a.Code == contract.CodeTimeout: // the list may have time for another try
 			l.m.wakeAt(&l.ticket, min(l.due, now.Mono+lastPause))
 		default:
-			l.end(core.Result{Code: a.Code}, out)
+			l.end(clientop.Result{Code: a.Code}, out)
 		}
 	})
 }
 
 // shown returns what the list shows of a value.
-func (l *listing) shown(v *core.GuardedValue) core.GuardedValue {
-	item := core.GuardedValue{Type: v.Type, Expires: v.Expires, Version: v.Version}
+func (l *listing) shown(v *clientop.GuardedValue) clientop.GuardedValue {
+	item := clientop.GuardedValue{Type: v.Type, Expires: v.Expires, Version: v.Version}
 	if l.request.List.Data {
 		item.Data = v.Data
 	}
@@ -244,15 +245,15 @@ func (l *listing) shown(v *core.GuardedValue) core.GuardedValue {
 
 func (l *listing) endIfComplete(out *core.Out) {
 	if l.reads == 0 {
-		items := slices.DeleteFunc(l.items, func(item core.GuardedItem) bool { return !item.Value.Exists() })
-		l.end(core.Result{Code: contract.CodeOK, GuardedPage: &core.GuardedPage{Items: items, Through: l.through, Done: l.through.IsZero()}}, out)
+		items := slices.DeleteFunc(l.items, func(item clientop.GuardedItem) bool { return !item.Value.Exists() })
+		l.end(clientop.Result{Code: contract.CodeOK, GuardedPage: &clientop.GuardedPage{Items: items, Through: l.through, Done: l.through.IsZero()}}, out)
 	}
 }
 
-func (l *listing) end(result core.Result, out *core.Out) {
+func (l *listing) end(result clientop.Result, out *core.Out) {
 	l.m.end(&l.ticket)
 	l.m.clients--
 	l.m.finish(l.request, result, out)
 }
 
-func (l *listing) abandon(out *core.Out) { l.end(core.NotExecuted(contract.CodeStopped), out) }
+func (l *listing) abandon(out *core.Out) { l.end(clientop.NotExecuted(contract.CodeStopped), out) }

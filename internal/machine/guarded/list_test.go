@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -13,7 +14,7 @@ import (
 
 // beginList begins to list the page behind a key.
 func (c *cluster) beginList(at id.Node, after kvstore.GuardedKey) *reply {
-	return c.submit(at, &core.Request{Op: core.OpGuardedList, Guarded: &core.Guarded{After: after}, List: &core.ListOptions{Data: true}})
+	return c.submit(at, &clientop.Request{Op: clientop.OpGuardedList, Guarded: &clientop.Guarded{After: after}, List: &clientop.ListOptions{Data: true}})
 }
 
 // listed is read with a list, in a cluster with one key.
@@ -31,7 +32,7 @@ func (c *cluster) listed(nodes string) string {
 }
 
 // failWrite leaves a write that some owners have promised, and that only a minority has accepted. Its proposer e crashes.
-func (c *cluster) failWrite(promising, accepting string, w core.GuardedWrite) {
+func (c *cluster) failWrite(promising, accepting string, w clientop.GuardedWrite) {
 	c.write("e", w)
 	for range 2 { // the first ballot may be too low
 		c.Deliver(without[*core.Accept]("e" + promising))
@@ -50,7 +51,7 @@ func (c *cluster) failWrite(promising, accepting string, w core.GuardedWrite) {
 func listUndecided(t *testing.T) string {
 	c := newCluster(t, "abc")
 	c.set("abc", value("x"))
-	c.failWrite("abc", "a", core.GuardedWrite{})
+	c.failWrite("abc", "a", clientop.GuardedWrite{})
 	if got := c.listed("ab"); got != missing {
 		t.Fatalf("the list shows %s", got)
 	}
@@ -62,7 +63,7 @@ func listVolatile(t *testing.T) string {
 	c := newCluster(t, "abc")
 	c.set("abc", value("x"))
 	b := c.nodes["b"]
-	c.write("d", core.GuardedWrite{})
+	c.write("d", clientop.GuardedWrite{})
 	c.Deliver(without[*core.Accept]("abcd"))
 	b.store.Slow = true
 	earlier := b.records.batch
@@ -86,8 +87,8 @@ func undecidedCopy(t *testing.T) *cluster {
 	t.Helper()
 	c := newCluster(t, "abc")
 	c.set("abc", value("x"))
-	c.failWrite("ab", "a", core.GuardedWrite{})
-	c.failWrite("bc", "c", core.GuardedWrite{If: core.IfMissing})
+	c.failWrite("ab", "a", clientop.GuardedWrite{})
+	c.failWrite("bc", "c", clientop.GuardedWrite{If: clientop.IfMissing})
 	c.move("acd", "abd")
 	return c
 }
@@ -130,7 +131,7 @@ func TestLaterReadsAgreeWithAList(t *testing.T) {
 func failedPut(t *testing.T) *cluster {
 	t.Helper()
 	c := newCluster(t, "abc")
-	c.failWrite("ab", "a", core.GuardedWrite{Value: value("x")})
+	c.failWrite("ab", "a", clientop.GuardedWrite{Value: value("x")})
 	return c
 }
 
@@ -139,8 +140,8 @@ func undecidedAfterShrinking(t *testing.T) *cluster {
 	t.Helper()
 	c := newCluster(t, "abcde")
 	c.set("abcde", value("x"))
-	c.failWrite("ab", "ab", core.GuardedWrite{})
-	c.failWrite("cd", "c", core.GuardedWrite{If: core.IfMissing})
+	c.failWrite("ab", "ab", clientop.GuardedWrite{})
+	c.failWrite("cd", "c", clientop.GuardedWrite{If: clientop.IfMissing})
 	c.change(names, "abc")
 	c.run("abd", time.Second)
 	c.run("cde", time.Second)
@@ -168,8 +169,8 @@ func expiredByAge(t *testing.T) *cluster {
 
 func TestListOfDecidedKeysAsksOnce(t *testing.T) {
 	c := newCluster(t, "abc")
-	c.at("deleted").set("abc", core.GuardedValue{})
-	c.at("copied").set("abc", core.GuardedValue{})
+	c.at("deleted").set("abc", clientop.GuardedValue{})
+	c.at("copied").set("abc", clientop.GuardedValue{})
 	c.move("abd", "abcd")
 	c.at("missed by b").set("ad", value("x"))
 	c.sent = 0
@@ -181,7 +182,7 @@ func TestListOfDecidedKeysAsksOnce(t *testing.T) {
 func TestListFailsIfItCannotDecideAKey(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.set("abc", value("x"))
-	c.failWrite("abc", "a", core.GuardedWrite{})
+	c.failWrite("abc", "a", clientop.GuardedWrite{})
 	list := c.beginList("a", kvstore.GuardedKey{})
 	c.Deliver(without[*core.Propose]("abc"))
 	c.run("a", 4*time.Second)
@@ -199,7 +200,7 @@ func TestPageLimitsItsReads(t *testing.T) {
 	c.Deliver(among("ac"))
 	c.Queue = nil
 	found := 0
-	for page := new(core.GuardedPage); !page.Done; {
+	for page := new(clientop.GuardedPage); !page.Done; {
 		r := c.beginList("a", page.Through)
 		c.run("ab", time.Second)
 		if !r.won() || len(r.GuardedPage.Items) == keys {

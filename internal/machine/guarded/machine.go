@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/machine/forest"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -115,7 +116,7 @@ type Machine struct {
 
 	caches
 
-	requests [core.Ops][contract.Codes]uint64
+	requests [clientop.Ops][contract.Codes]uint64
 	counters core.GuardedCounters
 	refused  uint64 // requests that the limiter has not let wait
 	expired  uint64 // requests that have waited for too long

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -16,7 +17,7 @@ func TestWaitingWritesShareARound(t *testing.T) {
 	c := newCluster(t, "abc")
 	var all []*reply
 	for i := range 100 {
-		all = append(all, c.write("a", core.GuardedWrite{Value: value(fmt.Sprint(i))}))
+		all = append(all, c.write("a", clientop.GuardedWrite{Value: value(fmt.Sprint(i))}))
 	}
 	c.Deliver(among("abc"))
 	latest := uint64(0)
@@ -33,7 +34,7 @@ func TestWaitingWritesShareARound(t *testing.T) {
 
 func TestTheWriteWithMoreLossesGoesFirst(t *testing.T) {
 	c := newCluster(t, "abc")
-	fresh, old := c.create("a", "x"), c.write("a", core.GuardedWrite{If: core.IfMissing, Value: value("y"), Losses: 1})
+	fresh, old := c.create("a", "x"), c.write("a", clientop.GuardedWrite{If: clientop.IfMissing, Value: value("y"), Losses: 1})
 	if c.Deliver(among("abc")); !old.won() || fresh.Code != contract.CodeConditionFailed || fresh.Guarded.Version != old.Guarded.Version {
 		t.Errorf("the results are %+v and %+v", fresh, old)
 	}
@@ -53,7 +54,7 @@ func TestRoundTrips(t *testing.T) {
 func TestMinorityRefusesAtOnce(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.judge("a", "bc", core.Dead)
-	if r := c.create("a", "x"); r.Code != contract.CodeNoMajority || r.Outcome != core.NotWritten || len(c.Queue) > 0 {
+	if r := c.create("a", "x"); r.Code != contract.CodeNoMajority || r.Outcome != clientop.NotWritten || len(c.Queue) > 0 {
 		t.Errorf("the result is %v and %v, after %d messages", r.Code, r.Outcome, len(c.Queue))
 	}
 }
@@ -75,7 +76,7 @@ func TestLateAnswersKeepTheMajority(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.set("abc", value("x"))
 	first := c.guard.Live[0].Owners(c.guard.At(kvstore.NewKey(c.key).Position()))[0].Node
-	y := c.write(first, core.GuardedWrite{Value: value("y")})
+	y := c.write(first, clientop.GuardedWrite{Value: value("y")})
 	c.run(string(first), peerTimeout*3/2)
 	c.Deliver(func(e *core.Envelope) bool {
 		_, isPing := e.Msg.(*core.Propose)
@@ -117,7 +118,7 @@ func TestOutcomeOfATimeout(t *testing.T) {
 	c.Queue = nil
 	late := c.create("b", "y")
 	c.Deliver(without[*core.Accept]("abc"))
-	if c.run("b", 4*time.Second); early.Outcome != core.NotWritten || late.Outcome != core.Unknown {
+	if c.run("b", 4*time.Second); early.Outcome != clientop.NotWritten || late.Outcome != clientop.Unknown {
 		t.Errorf("the outcomes are %v before the second question and %v after it", early.Outcome, late.Outcome)
 	}
 }
@@ -142,7 +143,7 @@ func TestExpiredKeyIsErasedAndVersionsGoOn(t *testing.T) {
 func TestRestoredVersionNeedsANewerGuard(t *testing.T) {
 	c := newCluster(t, "abc")
 	above := uint64(core.FirstBallot(7)) + 5
-	r := c.write("a", core.GuardedWrite{Value: value("x"), Above: above})
+	r := c.write("a", clientop.GuardedWrite{Value: value("x"), Above: above})
 	c.run("abc", 100*time.Millisecond)
 	needs := c.nodes["a"].Report(core.Now{Mono: c.Now}).Needs
 	c.adopt(names, decision.NewGuard(needs, false, c.guard.Live...))
@@ -157,14 +158,14 @@ func TestFullOwnersStillRenewReleaseAndErase(t *testing.T) {
 	for _, name := range each("abc") {
 		c.nodes[name].full = true
 	}
-	r := c.write("c", core.GuardedWrite{Value: value("larger")})
+	r := c.write("c", clientop.GuardedWrite{Value: value("larger")})
 	if c.run("abc", time.Second); r.Code != contract.CodeStorageFull {
 		t.Errorf("a put ends with %v", r.Code)
 	}
 	c.set("abc", value("y"))
-	c.set("abc", core.GuardedValue{})
+	c.set("abc", clientop.GuardedValue{})
 	r = c.create("c", "z")
-	if c.run("abc", 10*time.Minute); r.Code != contract.CodeStorageFull || r.Outcome != core.NotWritten || c.nodes["a"].counters.Erased != 1 {
+	if c.run("abc", 10*time.Minute); r.Code != contract.CodeStorageFull || r.Outcome != clientop.NotWritten || c.nodes["a"].counters.Erased != 1 {
 		t.Errorf("a put after the delete ends with %v and %v; a has erased %d records", r.Code, r.Outcome, c.nodes["a"].counters.Erased)
 	}
 }
@@ -174,7 +175,7 @@ func TestDeleteFreesTheValue(t *testing.T) {
 	const size = 100_000
 	c.set("abc", value(string(make([]byte, size))))
 	c.nodes["b"].freed = 0
-	if c.set("abc", core.GuardedValue{}); c.nodes["b"].freed < size*9/10 {
+	if c.set("abc", clientop.GuardedValue{}); c.nodes["b"].freed < size*9/10 {
 		t.Errorf("the delete of %d bytes frees %d", size, c.nodes["b"].freed)
 	}
 }
@@ -182,7 +183,7 @@ func TestDeleteFreesTheValue(t *testing.T) {
 func TestIsolatedOwnerRefusesSoon(t *testing.T) {
 	c := newCluster(t, "abc")
 	first := c.create("a", "x")
-	if c.run("a", 2*peerTimeout+10*time.Millisecond); first.Code != contract.CodeNoMajority || first.Outcome != core.NotWritten {
+	if c.run("a", 2*peerTimeout+10*time.Millisecond); first.Code != contract.CodeNoMajority || first.Outcome != clientop.NotWritten {
 		t.Fatalf("after two peer timeouts the result is %v and %v", first.Code, first.Outcome)
 	}
 	if next := c.create("a", "y"); next.Code != contract.CodeNoMajority {
@@ -207,15 +208,15 @@ func TestSlowDisksAreNoCut(t *testing.T) {
 // A change needs 40 ms for each try, while another client changes the key each millisecond.
 func TestSlowChangeGetsItsTurn(t *testing.T) {
 	c := newCluster(t, "abc")
-	seen, fast := c.set("abc", value("x")), c.write("a", core.GuardedWrite{Value: value("fast")})
+	seen, fast := c.set("abc", value("x")), c.write("a", clientop.GuardedWrite{Value: value("fast")})
 	for losses := range uint32(4) {
 		for range 40 {
 			if c.run("abc", time.Millisecond); fast.Code != 0 {
-				fast = c.write("a", core.GuardedWrite{Value: value("fast")})
+				fast = c.write("a", clientop.GuardedWrite{Value: value("fast")})
 			}
 		}
 		c.Deliver(among("abc"))
-		slow := c.write("a", core.GuardedWrite{If: core.IfVersion, Version: seen, Value: value("slow"), Losses: losses})
+		slow := c.write("a", clientop.GuardedWrite{If: clientop.IfVersion, Version: seen, Value: value("slow"), Losses: losses})
 		if c.Deliver(among("abc")); slow.won() {
 			if !fast.won() {
 				t.Errorf("the write that was held has the code %v", fast.Code)
@@ -232,7 +233,7 @@ func TestOwnerCatchesUp(t *testing.T) {
 	const keys = 3 * repairKeys
 	for i := range keys {
 		c.key = fmt.Sprint("k", i)
-		c.write("a", core.GuardedWrite{Value: value("x")})
+		c.write("a", clientop.GuardedWrite{Value: value("x")})
 	}
 	c.Deliver(among("ab"))
 	c.Queue, c.compare, c.nodes["c"].full = nil, time.Minute, true
@@ -271,11 +272,11 @@ func TestWriteKeepsTheAge(t *testing.T) {
 	c := newCluster(t, "abc")
 	x := c.setLasting(10 * time.Second)
 	c.run("abc", 4*time.Second)
-	c.write("a", core.GuardedWrite{If: core.IfVersion, Version: x.Version, Value: core.GuardedValue{Type: x.Type, Data: []byte("y"), Expires: x.Expires}})
+	c.write("a", clientop.GuardedWrite{If: clientop.IfVersion, Version: x.Version, Value: clientop.GuardedValue{Type: x.Type, Data: []byte("y"), Expires: x.Expires}})
 	c.Deliver(among("abc"))
 	c.move("cde", names)
 	c.nodes["d"].skew = time.Hour
-	r := c.submit("d", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
+	r := c.submit("d", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}})
 	if c.Deliver(among("de")); !r.won() || string(r.Guarded.Data) != "y" || r.Guarded.Left != 4*time.Second {
 		t.Errorf("after 6 of 10 seconds a read returns %v and %+v", r.Code, r.Guarded)
 	}
@@ -329,11 +330,11 @@ func TestListAndCopyGoPageByPage(t *testing.T) {
 		c.key = fmt.Sprint("k", i)
 		c.set([]string{"ab", "bc", "ca"}[i%3], value(string(bytes.Repeat([]byte{'x'}, 10<<10))))
 	}
-	c.set("ab", core.GuardedValue{})
+	c.set("ab", clientop.GuardedValue{})
 	c.move("cde", "acde")
 	found, pages := 0, 0
-	for page := new(core.GuardedPage); !page.Done; pages++ {
-		r := c.submit("d", &core.Request{Op: core.OpGuardedList, Guarded: &core.Guarded{After: page.Through}, List: &core.ListOptions{}})
+	for page := new(clientop.GuardedPage); !page.Done; pages++ {
+		r := c.submit("d", &clientop.Request{Op: clientop.OpGuardedList, Guarded: &clientop.Guarded{After: page.Through}, List: &clientop.ListOptions{}})
 		if c.run("de", time.Second); !r.won() {
 			t.Fatal(r.Code)
 		}

@@ -3,6 +3,7 @@ package guarded
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
@@ -40,7 +41,7 @@ func (r *rounds) loadOwn(onlyReads bool, out *core.Out) (own vote, votes, ready 
 }
 
 // guess returns what a key probably has, by this node's own record. ok is false if that record is no help.
-func (m *Machine) guess(now core.Now, key kvstore.GuardedKey, out *core.Out) (v core.GuardedValue, ok bool) {
+func (m *Machine) guess(now core.Now, key kvstore.GuardedKey, out *core.Out) (v clientop.GuardedValue, ok bool) {
 	waitsForDisk := out.PrefetchMode == core.PrefetchAll && !m.records.isInMemory(key.Data())
 	if waitsForDisk || !m.hasStableVote() || !m.reachesMajority(m.partitionOf(key)) {
 		return v, false

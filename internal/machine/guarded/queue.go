@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -27,7 +28,7 @@ func newLimiter(c Config) *admission.RequestLimiter[*request] {
 func (r *request) admit(now core.Now, out *core.Out) {
 	// An attempt that holds or reserves keys must not wait for the running requests, because they may wait for it.
 	step := r.Guarded.Step
-	blocksOthers := step != nil && (r.Op.IsWrite() || step.Losses > 0 || step.Is(core.WaitStep))
+	blocksOthers := step != nil && (r.Op.IsWrite() || step.Losses > 0 || step.Is(clientop.WaitStep))
 	if blocksOthers || r.m.limiter.MayBegin(now.Mono, r.Connection) {
 		r.begin(now, out)
 	} else if code := r.m.limiter.Add(now.Mono, r); code != contract.CodeOK {
@@ -38,12 +39,12 @@ func (r *request) admit(now core.Now, out *core.Out) {
 
 // begin asks the first node, unless the client may have given up.
 func (r *request) begin(now core.Now, out *core.Out) {
-	if r.Op.IsWrite() && r.IsLate(now) || r.Client != nil && !r.Client.Begins() {
+	if r.Op.IsWrite() && r.IsLate(now.Mono, now.Resumed) || r.Client != nil && !r.Client.Begins() {
 		r.answer(contract.CodeTimeout, nil, out)
 		return
 	}
 	r.began = now.Mono
-	r.Timing.Charge(now.Mono, core.CauseQueue)
+	r.Timing.Charge(now.Mono, clientop.CauseQueue)
 	r.traffic = r.m.limiter.Began(now.Mono, r.Connection)
 	if r.Background {
 		r.traffic = core.TrafficBackground
@@ -72,7 +73,7 @@ func (r *request) expire(code contract.Code, out *core.Out) {
 }
 
 // target returns how long the request should take. Its owners may be in other datacentres. result may be nil.
-func (r *request) target(result *core.GuardedValue) time.Duration {
+func (r *request) target(result *clientop.GuardedValue) time.Duration {
 	bytes := r.Size()
 	if result != nil {
 		bytes += len(result.Data)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -14,7 +15,7 @@ func TestBurstWaits(t *testing.T) {
 	c := newCluster(t, "abc")
 	var all []*reply
 	for range 3 * admission.IdleRunning {
-		all = append(all, c.write("a", core.GuardedWrite{Value: value("v")}))
+		all = append(all, c.write("a", clientop.GuardedWrite{Value: value("v")}))
 	}
 	if a := c.nodes["a"]; a.proposals != admission.IdleRunning || a.Waiting() != 2*admission.IdleRunning {
 		t.Fatalf("%d writes are proposed, %d wait", a.proposals, a.Waiting())
@@ -45,10 +46,10 @@ func TestWaitingWriteEnds(t *testing.T) {
 			a := c.nodes["a"]
 			a.limiter = newLimiter(Config{MaxRunning: 1})
 			a.limiter.Began(0, 0)
-			r := c.submit("a", &core.Request{
-				Op: core.OpGuardedWrite, Guarded: &core.Guarded{Write: core.GuardedWrite{Value: value("v")}}, BeginBy: c.Now + tt.beginWithin,
+			r := c.submit("a", &clientop.Request{
+				Op: clientop.OpGuardedWrite, Guarded: &clientop.Guarded{Write: clientop.GuardedWrite{Value: value("v")}}, BeginBy: c.Now + tt.beginWithin,
 			})
-			if tt.end(c); r.Code != tt.want || r.Outcome != core.NotWritten || a.clients > 0 || len(a.open) > 0 {
+			if tt.end(c); r.Code != tt.want || r.Outcome != clientop.NotWritten || a.clients > 0 || len(a.open) > 0 {
 				t.Errorf("the write ends with %v, %v; want %v. %d clients and the writes %v are left", r.Code, r.Outcome, tt.want, a.clients, a.open)
 			}
 		})

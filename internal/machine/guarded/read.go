@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -23,7 +24,7 @@ const (
 func (r *request) mayReadHere() bool {
 	m := r.m
 	// Only the proposer knows the reservations, so it gets all reads of transactions.
-	isPlainRead := r.checks || r.Op == core.OpGuardedGet && r.Guarded.Step == nil
+	isPlainRead := r.checks || r.Op == clientop.OpGuardedGet && r.Guarded.Step == nil
 	if !isPlainRead || r.triedHere || len(r.asked) > 0 || !m.asksOnlyMajority(r.partition) {
 		return false
 	}

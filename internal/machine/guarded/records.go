@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -110,7 +111,7 @@ func decodeTenure(b []byte) (tenure, error) {
 }
 
 // Inspect returns the content of a guarded key's record, for tools.
-func Inspect(value []byte) (promised, accepted core.Ballot, v core.GuardedValue, err error) {
+func Inspect(value []byte) (promised, accepted core.Ballot, v clientop.GuardedValue, err error) {
 	r, err := decodeRecord(value)
 	if err != nil {
 		return 0, 0, v, err

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -21,13 +22,13 @@ type onAnswer func(core.Now, *core.Proposed, *core.Out)
 
 // endHold asks the last key of a transaction to decide it, and ends one of its holds accordingly.
 func (m *Machine) endHold(now core.Now, key kvstore.GuardedKey, h *hold, out *core.Out, done onAnswer) {
-	decide := &core.GuardedStep{Kind: core.DecideStep, ID: h.id, Stamp: h.lastStamp}
+	decide := &clientop.GuardedStep{Kind: clientop.DecideStep, ID: h.id, Stamp: h.lastStamp}
 	m.request(now, kvstore.NewGuardedKey(key.Database(), h.last), decide, out, func(now core.Now, a *core.Proposed, out *core.Out) {
 		switch a.Code {
 		case contract.CodeOK:
-			m.request(now, key, &core.GuardedStep{Kind: core.InstallStep, ID: h.id}, out, done)
+			m.request(now, key, &clientop.GuardedStep{Kind: clientop.InstallStep, ID: h.id}, out, done)
 		case contract.CodeConditionFailed:
-			m.request(now, key, &core.GuardedStep{Kind: core.ReleaseStep, ID: h.id}, out, done)
+			m.request(now, key, &clientop.GuardedStep{Kind: clientop.ReleaseStep, ID: h.id}, out, done)
 		default:
 			done(now, a, out)
 		}
@@ -42,7 +43,7 @@ func (m *Machine) endHold(now core.Now, key kvstore.GuardedKey, h *hold, out *co
 //  2. Install the new value in each held key.
 //  3. Drop the receipt.
 func (m *Machine) endReceipt(now core.Now, key kvstore.GuardedKey, r receipt, out *core.Out, done onAnswer) {
-	confirm := &core.GuardedStep{Kind: core.DecideStep, ID: r.id, Stamp: noStamp}
+	confirm := &clientop.GuardedStep{Kind: clientop.DecideStep, ID: r.id, Stamp: noStamp}
 	m.request(now, key, confirm, out, onSuccess(done, func(now core.Now, out *core.Out) {
 		m.installHolds(now, key, r, out, done)
 	}))
@@ -53,11 +54,11 @@ func (m *Machine) installHolds(now core.Now, key kvstore.GuardedKey, r receipt, 
 	if len(r.held) == 0 {
 		// The receipt is the only proof of the commit, so it must go last. A
 		// hold that outlived it would be rolled back, leaving half a transaction.
-		m.request(now, key, &core.GuardedStep{Kind: core.DropReceiptStep, ID: r.id}, out, done)
+		m.request(now, key, &clientop.GuardedStep{Kind: clientop.DropReceiptStep, ID: r.id}, out, done)
 		return
 	}
 	first := kvstore.NewGuardedKey(key.Database(), r.held[0])
-	install := &core.GuardedStep{Kind: core.InstallStep, ID: r.id}
+	install := &clientop.GuardedStep{Kind: clientop.InstallStep, ID: r.id}
 	m.request(now, first, install, out, onSuccess(done, func(now core.Now, out *core.Out) {
 		m.installHolds(now, key, receipt{id: r.id, held: r.held[1:]}, out, done)
 	}))
@@ -88,7 +89,7 @@ type ownRequest struct {
 }
 
 // request starts an ownRequest. It is a read if step is nil.
-func (m *Machine) request(now core.Now, key kvstore.GuardedKey, step *core.GuardedStep, out *core.Out, done onAnswer) {
+func (m *Machine) request(now core.Now, key kvstore.GuardedKey, step *clientop.GuardedStep, out *core.Out, done onAnswer) {
 	r := &ownRequest{
 		m: m, message: &core.Propose{Key: key, Step: step}, partition: m.partitionOf(key), deadline: now.Mono + peercall.AnswerTime, done: done,
 	}

@@ -1,7 +1,7 @@
 package guarded
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -31,5 +31,5 @@ func (r *request) countStep(change int) {
 
 // wouldOvertake reports whether the request is a release whose attempt has an earlier request for the key that has not ended.
 func (r *request) wouldOvertake() bool {
-	return r.Guarded.Step.Is(core.ReleaseStep) && r.m.openSteps[r.attemptAt()] > 0
+	return r.Guarded.Step.Is(clientop.ReleaseStep) && r.m.openSteps[r.attemptAt()] > 0
 }

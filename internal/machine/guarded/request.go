@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -28,7 +29,7 @@ const (
 // request is a client's read or write. It asks one node after the other to propose it, until one has the result.
 type request struct {
 	ticket
-	*core.Request
+	*clientop.Request
 	m         *Machine
 	key       kvstore.GuardedKey
 	partition ring.Partition
@@ -77,15 +78,15 @@ type ownAnswer struct {
 }
 
 // Submit takes a client's request: it begins, waits or is refused.
-func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
+func (m *Machine) Submit(now core.Now, q *clientop.Request, out *core.Out) {
 	switch {
 	case m.view.ReadLayout() == nil:
-		m.finish(q, core.NotExecuted(contract.CodeNotReady), out)
+		m.finish(q, clientop.NotExecuted(contract.CodeNotReady), out)
 	case m.clients >= maxRequests:
-		m.finish(q, core.NotExecuted(contract.CodeOverloaded), out)
-	case q.Op == core.OpGuardedList && q.Client != nil && !q.Client.Begins():
-		m.finish(q, core.NotExecuted(contract.CodeTimeout), out)
-	case q.Op == core.OpGuardedList:
+		m.finish(q, clientop.NotExecuted(contract.CodeOverloaded), out)
+	case q.Op == clientop.OpGuardedList && q.Client != nil && !q.Client.Begins():
+		m.finish(q, clientop.NotExecuted(contract.CodeTimeout), out)
+	case q.Op == clientop.OpGuardedList:
 		m.list(now, q, out)
 	case q.Guarded.MayGuess && m.answerWithGuess(now, q, out):
 	default:
@@ -109,19 +110,19 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 }
 
 // answerWithGuess answers a read from this node's record, and reports whether it did.
-func (m *Machine) answerWithGuess(now core.Now, q *core.Request, out *core.Out) bool {
+func (m *Machine) answerWithGuess(now core.Now, q *clientop.Request, out *core.Out) bool {
 	v, ok := m.guess(now, kvstore.NewGuardedKey(q.Guarded.Database, q.Key), out)
 	if ok {
-		result := core.Result{Code: contract.CodeOK, Outcome: core.NotWritten, Guarded: &v, Unconfirmed: true}
-		out.Replies = append(out.Replies, core.Reply{Request: q, Result: result})
+		result := clientop.Result{Code: contract.CodeOK, Outcome: clientop.NotWritten, Guarded: &v, Unconfirmed: true}
+		out.Replies = append(out.Replies, clientop.Reply{Request: q, Result: result})
 	}
 	return ok
 }
 
 // finish answers a client.
-func (m *Machine) finish(q *core.Request, result core.Result, out *core.Out) {
+func (m *Machine) finish(q *clientop.Request, result clientop.Result, out *core.Out) {
 	m.requests[q.Op][result.Code]++
-	out.Replies = append(out.Replies, core.Reply{Request: q, Result: result})
+	out.Replies = append(out.Replies, clientop.Reply{Request: q, Result: result})
 }
 
 // askNext passes the request to the next node. When all have refused it, it pauses or fails.
@@ -175,7 +176,7 @@ func (r *request) message() *core.Propose {
 // peeks reports whether the owners should not count the request as a use of its key.
 func (r *request) peeks() bool {
 	isUse := !r.Guarded.Peeks && !r.Options.OnlyExpiry
-	return r.Op == core.OpGuardedGet && !isUse
+	return r.Op == clientop.OpGuardedGet && !isUse
 }
 
 // forward sends the request to a peer. That may begin a write for a peer timeout longer than this node waits for it.
@@ -326,7 +327,7 @@ func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *co
 	case isResult(a.Code) && r.checks:
 		r.endCheck(now, &a.Value, out)
 	case isResult(a.Code):
-		if !r.Guarded.Step.Is(core.WaitStep) { // its time says nothing about the proposer
+		if !r.Guarded.Step.Is(clientop.WaitStep) { // its time says nothing about the proposer
 			r.m.usual.add(now, now.Mono-r.began)
 		}
 		// Further commands for the key may wait behind this one, and need the rest of the timeout.
@@ -399,7 +400,7 @@ func (r *request) wake(now core.Now, out *core.Out) {
 }
 
 // end ends a request that has begun, and answers the client. value is nil if there is no result.
-func (r *request) end(now core.Now, code contract.Code, value *core.GuardedValue, out *core.Out) {
+func (r *request) end(now core.Now, code contract.Code, value *clientop.GuardedValue, out *core.Out) {
 	invariant.Check(r.id != 0, "a request ends once")
 	traffic := r.m.limiter.Finished(now.Mono, r.Connection, now.Mono-r.began, r.target(value))
 	if !r.Background {
@@ -410,9 +411,9 @@ func (r *request) end(now core.Now, code contract.Code, value *core.GuardedValue
 }
 
 // answer answers the client.
-func (r *request) answer(code contract.Code, value *core.GuardedValue, out *core.Out) {
+func (r *request) answer(code contract.Code, value *clientop.GuardedValue, out *core.Out) {
 	invariant.Check(r.m.clients > 0, "a client gets one answer")
-	m, result := r.m, core.Result{Code: code, Guarded: value, Outcome: core.NotWritten}
+	m, result := r.m, clientop.Result{Code: code, Guarded: value, Outcome: clientop.NotWritten}
 	r.countStep(-1)
 	if m.clients--; r.Op.IsWrite() {
 		key := string(r.key.Data())
@@ -421,12 +422,12 @@ func (r *request) answer(code contract.Code, value *core.GuardedValue, out *core
 		}
 		switch {
 		case code == contract.CodeOK:
-			result.Outcome = core.Written
+			result.Outcome = clientop.Written
 			if g := m.view.Guard; g != nil {
 				result.Acknowledged = g.Live[0].Majority(r.partition)
 			}
 		case value == nil && !r.checks && (r.sent > 0 || r.proposed):
-			result.Outcome = core.Unknown
+			result.Outcome = clientop.Unknown
 			result.Code = codeOfUnknown(code)
 		}
 	}

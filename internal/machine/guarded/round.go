@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -35,7 +36,7 @@ type proposal struct {
 	// Exactly one of these says who waits for it.
 	from    *core.Envelope
 	request *request
-	done    func(core.Now, *core.GuardedValue) // of background work, which needs a whole round
+	done    func(core.Now, *clientop.GuardedValue) // of background work, which needs a whole round
 
 	evicts *eviction // nil unless the background work is an eviction
 
@@ -55,7 +56,9 @@ func (p *proposal) onlyReads() bool { return p.Write == nil && !p.isBackground()
 
 func (p *proposal) isPlainWrite() bool { return p.Write != nil && p.Step == nil }
 
-func (p *proposal) endsHold() bool { return p.Step.Is(core.InstallStep) || p.Step.Is(core.ReleaseStep) }
+func (p *proposal) endsHold() bool {
+	return p.Step.Is(clientop.InstallStep) || p.Step.Is(clientop.ReleaseStep)
+}
 
 // rounds runs the rounds for one key, one after the other, while requests wait for it.
 type rounds struct {
@@ -137,7 +140,7 @@ func (m *Machine) propose(now core.Now, p *proposal, out *core.Out) {
 func (m *Machine) mayPropose(now core.Now, p *proposal) contract.Code {
 	needed := uint64(1)
 	if p.Write != nil {
-		needed += core.Ballot(min(p.Write.Above, core.MaxRestoredVersion)).Guard()
+		needed += core.Ballot(min(p.Write.Above, clientop.MaxRestoredVersion)).Guard()
 	}
 	switch {
 	case p.deadline <= now.Mono:
@@ -523,7 +526,7 @@ func (p *proposal) losses() uint32 {
 }
 
 // succeed answers the running proposals, because it is decided that the key has a value.
-func (r *rounds) succeed(now core.Now, value *core.GuardedValue, out *core.Out) {
+func (r *rounds) succeed(now core.Now, value *clientop.GuardedValue, out *core.Out) {
 	m := r.m
 	m.counters.Rounds++
 	for _, p := range r.running {
@@ -553,10 +556,10 @@ func (r *rounds) succeed(now core.Now, value *core.GuardedValue, out *core.Out) 
 }
 
 // resultOf returns the answer to a running proposal.
-func (r *rounds) resultOf(p *proposal, value *core.GuardedValue) core.Proposed {
+func (r *rounds) resultOf(p *proposal, value *clientop.GuardedValue) core.Proposed {
 	a := core.Proposed{Code: p.code, Value: *value, Delay: r.m.delayFor(p)}
 	switch reads := p.Write == nil && !p.Step.CleansUp(); {
-	case reads && p.Step != nil && len(value.Data) > core.MaxTransactionBytes:
+	case reads && p.Step != nil && len(value.Data) > clientop.MaxTransactionBytes:
 		// The transaction must fail. It reads hundreds of keys at a time, whose values could exhaust the memory of its node.
 		return core.Proposed{Code: contract.CodeSetTooLarge}
 	case reads && value.Exists():
@@ -564,9 +567,9 @@ func (r *rounds) resultOf(p *proposal, value *core.GuardedValue) core.Proposed {
 	case reads:
 		a.Code = contract.CodeNotFound
 	case p.code != contract.CodeConditionFailed:
-		a.Value = core.GuardedValue{Version: p.version, Time: value.Time}
+		a.Value = clientop.GuardedValue{Version: p.version, Time: value.Time}
 	case p.Step != nil:
-		a.Value = core.GuardedValue{}
+		a.Value = clientop.GuardedValue{}
 	}
 	if p.Step != nil {
 		a.Value.Stamp = r.next.stamp

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -225,7 +226,7 @@ func oldRecords(t *testing.T) string {
 	c := newCluster(t, "abc")
 	c.set("abc", value("x"))
 	c.move("bcd", "abcd")
-	c.set("bcd", core.GuardedValue{})
+	c.set("bcd", clientop.GuardedValue{})
 	c.run("bcd", 10*time.Minute)
 	c.move("abc", "abcd")
 	return c.mustRead("ab", missing)
@@ -236,7 +237,7 @@ func erasePromise(t *testing.T) string {
 	c.create("d", "z")
 	c.Deliver(without[*core.Accept]("abcd"))
 	c.Queue = nil
-	c.submit("e", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}}) // it decides on the empty state
+	c.submit("e", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}}) // it decides on the empty state
 	c.Deliver(without[*core.Erase]("abce"))
 	x := c.create("a", "x")
 	c.Deliver(without[*core.Accept]("ab"))
@@ -252,7 +253,7 @@ func erasePromise(t *testing.T) string {
 func eraseEarly(t *testing.T) string {
 	c := newCluster(t, "abc")
 	c.set("abc", value("x"))
-	c.set("ab", core.GuardedValue{})
+	c.set("ab", clientop.GuardedValue{})
 	c.run("ab", 10*time.Minute)
 	c.Queue = nil
 	return c.mustRead("ac", missing)
@@ -300,7 +301,7 @@ func waitForDistantOwner(t *testing.T) string {
 			}
 		}
 	})
-	read := c.submit(asked, &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
+	read := c.submit(asked, &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}})
 	create := c.at("other").create(asked, "x")
 	if c.run(near, 3*time.Second); read.Code != contract.CodeNotFound || !create.won() {
 		return fmt.Sprintf("a read ends with %v, and a write with %v", read.Code, create.Code)
@@ -318,7 +319,7 @@ func repeatedCreate(t *testing.T) string {
 	if got := c.read(second + first); got != "x" {
 		t.Fatalf("the first try has left %s", got)
 	}
-	c.set(second+third, core.GuardedValue{})
+	c.set(second+third, clientop.GuardedValue{})
 	if c.run("d"+second+third, time.Second); !x.won() {
 		t.Errorf("the create has ended with %v", x.Code)
 	}
@@ -332,7 +333,7 @@ func lateAfterLoss(t *testing.T) string {
 	if c.run("d"+second+third, minPatience+time.Millisecond); x.Code != contract.CodeConditionFailed {
 		t.Fatalf("the create has ended with %v", x.Code)
 	}
-	c.write(each(second)[0], core.GuardedWrite{}) // before the limit of the first try
+	c.write(each(second)[0], clientop.GuardedWrite{}) // before the limit of the first try
 	c.Deliver(among(second + third))
 	c.run("abcd", time.Second)
 	return c.mustRead("abc", missing)
@@ -375,7 +376,7 @@ func wrongClock(t *testing.T) string {
 }
 
 // setLasting writes x with a TTL, which takes a second, and returns it.
-func (c *cluster) setLasting(ttl time.Duration) core.GuardedValue {
+func (c *cluster) setLasting(ttl time.Duration) clientop.GuardedValue {
 	x := value("x")
 	x.Expires, x.TTL = int64(c.Now+ttl), ttl
 	x.Version = c.set("abc", x)
@@ -404,7 +405,7 @@ func ageAnew(t *testing.T) string {
 	c := newCluster(t, "abc")
 	c.setLasting(3 * time.Second)
 	for range 3 {
-		c.write("a", core.GuardedWrite{If: core.IfVersion, Version: 1})
+		c.write("a", clientop.GuardedWrite{If: clientop.IfVersion, Version: 1})
 		c.run("abc", time.Second)
 	}
 	return c.mustRead("ab", missing)
@@ -419,7 +420,7 @@ func lateWrite(t *testing.T) string {
 	}
 	c.Queue = slices.DeleteFunc(c.Queue, func(e core.Envelope) bool { _, is := e.Msg.(*core.Propose); return !is })
 	c.run("abc", time.Second)
-	c.write("a", core.GuardedWrite{})
+	c.write("a", clientop.GuardedWrite{})
 	c.Deliver(among("abc"))
 	c.Deliver(among("abcd"))
 	return c.mustRead("abc", missing)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -66,7 +67,7 @@ func (c *cluster) deliverOnly(from, to string) {
 // mustKeep lets d write y with two owners. It returns a failure unless a read with the remaining owner shows y.
 func (c *cluster) mustKeep(first, second, third string) string {
 	c.judge("d", second, core.Dead)
-	y := c.write("d", core.GuardedWrite{Value: value("y")})
+	y := c.write("d", clientop.GuardedWrite{Value: value("y")})
 	if c.Deliver(among("d" + first + third)); !y.won() {
 		c.t.Fatalf("the write of y has ended with %v", y.Code)
 	}
@@ -211,7 +212,7 @@ func readOwnVolatile(t *testing.T) string {
 	c.nodes[id.Node(first)].store.Slow = true
 	c.Deliver(among("d" + first + second))
 	c.Queue = nil
-	read := c.submit(id.Node(first), &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
+	read := c.submit(id.Node(first), &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}})
 	if c.Deliver(among(first + second)); !read.won() {
 		return ""
 	}
@@ -234,7 +235,7 @@ func (c *cluster) runCommands(at string, commands ...string) (replies []onekey.R
 	for q, _ := queue.Next(clock); q != nil; q, _ = queue.Next(clock) {
 		r := c.submit(id.Node(at), q)
 		c.Deliver(among("abc"))
-		queue.Finish(clock(), core.Result(*r))
+		queue.Finish(clock(), clientop.Result(*r))
 	}
 	return replies
 }

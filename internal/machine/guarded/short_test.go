@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -32,8 +33,8 @@ func (c *cluster) exchange(r *reply) (steps, stateBytes int) {
 	return steps, stateBytes
 }
 
-func (c *cluster) getAt(at string, g core.Guarded) *reply {
-	return c.submit(id.Node(at), &core.Request{Op: core.OpGuardedGet, Guarded: &g})
+func (c *cluster) getAt(at string, g clientop.Guarded) *reply {
+	return c.submit(id.Node(at), &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &g})
 }
 
 func TestRoundTripsOfAWrite(t *testing.T) {
@@ -43,17 +44,20 @@ func TestRoundTripsOfAWrite(t *testing.T) {
 	}{
 		"with three healthy owners": {func(*cluster, string, string) {}, 1},
 		"after an expiry": {func(c *cluster, first, _ string) {
-			c.set(first+"abc", core.GuardedValue{Type: value("").Type, Expires: 1, TTL: time.Millisecond})
+			c.set(first+"abc", clientop.GuardedValue{Type: value("").Type, Expires: 1, TTL: time.Millisecond})
 		}, 1},
 		"after a write has lost often": {func(c *cluster, first, _ string) {
-			c.exchange(c.write(id.Node(first), core.GuardedWrite{If: core.IfExists, Losses: manyLosses}))
+			c.exchange(c.write(id.Node(first), clientop.GuardedWrite{If: clientop.IfExists, Losses: manyLosses}))
 		}, 2},
 		"with a suspected owner": {func(c *cluster, first, third string) { c.judge(id.Node(first), third, core.Suspected) }, 2},
 		"with a full proposer":   {func(c *cluster, first, _ string) { c.nodes[id.Node(first)].full = true }, 2},
 		"first after a restart":  {func(c *cluster, first, _ string) { c.restart(id.Node(first)) }, 2},
-		"second after a restart": {func(c *cluster, first, _ string) { c.restart(id.Node(first)); c.set(first+"abc", core.GuardedValue{}) }, 1},
+		"second after a restart": {func(c *cluster, first, _ string) {
+			c.restart(id.Node(first))
+			c.set(first+"abc", clientop.GuardedValue{})
+		}, 1},
 		"after a missed delete": {func(c *cluster, _, _ string) {
-			c.set("d"+c.ownersInOrder()[1]+c.ownersInOrder()[2], core.GuardedValue{})
+			c.set("d"+c.ownersInOrder()[1]+c.ownersInOrder()[2], clientop.GuardedValue{})
 		}, 3},
 	} {
 		c, first, _, third := newLedCluster(t)
@@ -89,7 +93,7 @@ func TestReadAsksOnePeerForNoValue(t *testing.T) {
 		}
 		for _, owner := range c.ownersInOrder() {
 			c.sent = 0
-			read := c.getAt(owner, core.Guarded{})
+			read := c.getAt(owner, clientop.Guarded{})
 			if _, bytes := c.exchange(read); !read.won() || string(read.Guarded.Data) != "x" || c.sent != 2 || bytes != 0 {
 				t.Errorf("restarted %v: a read at %s ends with %v after %d messages with %d bytes of states", restarted, owner, read.Code, c.sent, bytes)
 			}
@@ -101,7 +105,7 @@ func TestReadOfDisagreeingOwnersGoesToTheProposer(t *testing.T) {
 	c, first, second, third := newLedCluster(t)
 	c.set("d"+first+third, value("x"))
 	c.trust(second)
-	read := c.getAt(second, core.Guarded{})
+	read := c.getAt(second, clientop.Guarded{})
 	c.Deliver(func(e *core.Envelope) bool {
 		if q, ok := e.Msg.(*core.Prepare); ok && q.Last != 0 && string(e.From) == second {
 			t.Error("the reader competes with the proposer")
@@ -116,11 +120,11 @@ func TestReadOfDisagreeingOwnersGoesToTheProposer(t *testing.T) {
 func TestReadsLeaveAFrozenOwner(t *testing.T) {
 	c, first, _, third := newLedCluster(t)
 	c.set(first+"abc", value("x"))
-	read := c.getAt(first, core.Guarded{})
+	read := c.getAt(first, clientop.Guarded{})
 	if c.run(first+third, 2*minSpareDelay); !read.won() {
 		t.Fatalf("the first read has ended with %v", read.Code)
 	}
-	read = c.getAt(first, core.Guarded{})
+	read = c.getAt(first, clientop.Guarded{})
 	if c.Deliver(among(first + third)); !read.won() {
 		t.Errorf("the second read waits for the frozen owner too")
 	}
@@ -135,7 +139,7 @@ func TestEachOwnerHearsOfTheReadOfACache(t *testing.T) {
 	first := c.ownersInOrder()[0]
 	c.trust(first)
 	c.set(first+"abc", value("x"))
-	c.exchange(c.getAt(first, core.Guarded{}))
+	c.exchange(c.getAt(first, clientop.Guarded{}))
 	for _, owner := range each("abc") {
 		if c.nodes[owner].evictorOf(testCache).uses.LastUse(uint64(kvstore.NewKey(c.key).Position())) == 0 {
 			t.Errorf("%v does not know that the key was read", owner)
@@ -146,10 +150,10 @@ func TestEachOwnerHearsOfTheReadOfACache(t *testing.T) {
 func TestGuessNeedsNoMessage(t *testing.T) {
 	c, first, second, _ := newLedCluster(t)
 	version := c.set(first+"abc", value("x"))
-	if guess := c.getAt(second, core.Guarded{MayGuess: true}); !guess.Unconfirmed || guess.Guarded.Version != version || len(c.Queue) > 0 {
+	if guess := c.getAt(second, clientop.Guarded{MayGuess: true}); !guess.Unconfirmed || guess.Guarded.Version != version || len(c.Queue) > 0 {
 		t.Errorf("an owner answers %+v, and sends %d messages", guess, len(c.Queue))
 	}
-	read := c.getAt("d", core.Guarded{MayGuess: true})
+	read := c.getAt("d", clientop.Guarded{MayGuess: true})
 	if c.exchange(read); read.Unconfirmed || !read.won() {
 		t.Errorf("a node without a record answers %+v", read)
 	}
@@ -180,7 +184,7 @@ func TestListTakesValuesFromItsOwnNode(t *testing.T) {
 	c, first, second, third := newLedCluster(t)
 	c.set(first+"abc", value("x"))
 	list := func() (data []string, fromPeers int) {
-		q := &core.Request{Op: core.OpGuardedList, Range: new(core.Range), List: &core.ListOptions{Data: true}, Guarded: new(core.Guarded)}
+		q := &clientop.Request{Op: clientop.OpGuardedList, Range: new(clientop.Range), List: &clientop.ListOptions{Data: true}, Guarded: new(clientop.Guarded)}
 		r := c.submit(id.Node(first), q)
 		c.Deliver(func(e *core.Envelope) bool {
 			if scan, ok := e.Msg.(*core.Scan); ok && scan.Data && e.To != e.From {

@@ -3,6 +3,7 @@ package guarded
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -125,12 +126,12 @@ func addsNoData(stored []byte, next *state) bool {
 }
 
 // needsSpace reports whether a full disk that stores a value would refuse the result of the proposal.
-func (p *proposal) needsSpace(stored *core.GuardedValue) bool {
-	return p.Write != nil && (p.Step.Is(core.HoldStep) || isLarger(&p.Write.Value, stored))
+func (p *proposal) needsSpace(stored *clientop.GuardedValue) bool {
+	return p.Write != nil && (p.Step.Is(clientop.HoldStep) || isLarger(&p.Write.Value, stored))
 }
 
 // isLarger reports whether a value needs more space than the stored one.
-func isLarger(next, stored *core.GuardedValue) bool {
+func isLarger(next, stored *clientop.GuardedValue) bool {
 	return next.Exists() && (!stored.Exists() || len(next.Data) > len(stored.Data))
 }
 
@@ -166,7 +167,7 @@ func (r *rounds) lacksSpaceFor(p *proposal) bool {
 }
 
 // loses reports whether the proposal is a write whose condition does not hold for a value. It then only reads.
-func (p *proposal) loses(v *core.GuardedValue) bool { return p.isPlainWrite() && !p.Write.Holds(v) }
+func (p *proposal) loses(v *clientop.GuardedValue) bool { return p.isPlainWrite() && !p.Write.Holds(v) }
 
 // refuseForSpace ends the proposals that fail because each majority has a full disk. The others get one more try: they may only
 // have shared the round with a write, or need the reserve.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -44,11 +45,11 @@ func TestRefusedWriteLeavesTheKeyAsItWas(t *testing.T) {
 			c := withFullOwner(t)
 			c.nodes["b"].reserveUsed = true
 			nodes := lose(c)
-			write := c.write("a", core.GuardedWrite{Value: value("larger")})
+			write := c.write("a", clientop.GuardedWrite{Value: value("larger")})
 			read := c.get() // these two share the round of the write
 			create := c.create("a", "larger")
 			c.run(nodes, time.Second)
-			if write.Code != contract.CodeStorageFull || write.Outcome != core.NotWritten {
+			if write.Code != contract.CodeStorageFull || write.Outcome != clientop.NotWritten {
 				t.Errorf("the write ends with %v and %v", write.Code, write.Outcome)
 			}
 			if !read.won() || create.Code != contract.CodeConditionFailed {
@@ -69,7 +70,7 @@ func TestFullOwnerStoresWhatARequestNeeds(t *testing.T) {
 	requests := map[string]func(*cluster, string) string{"read": (*cluster).read, "list": (*cluster).listed, "renewal": renew}
 	for loss, lose := range losses() {
 		for name, request := range requests {
-			for _, old := range []core.GuardedValue{{}, value("x")} {
+			for _, old := range []clientop.GuardedValue{{}, value("x")} {
 				t.Run(loss+"/"+name, func(t *testing.T) {
 					c := newCluster(t, "abc")
 					c.set("abc", old)
@@ -106,7 +107,7 @@ func TestReserveHasLimits(t *testing.T) {
 		t.Error(bad)
 	}
 	c.nodes["b"].keepsHeadroom = true
-	c.set("ab", core.GuardedValue{})
+	c.set("ab", clientop.GuardedValue{})
 }
 
 func TestRefusedCreateDoesNotFailARead(t *testing.T) {
@@ -126,7 +127,7 @@ func TestRefusedTransactionLeavesItsKeysReadable(t *testing.T) {
 	c.nodes["b"].full = true
 	c.nodes["b"].reserveUsed = true
 	c.judge("a", "c", core.Dead)
-	hold := c.begin(incrementBoth).before(core.HoldStep).do(0)
+	hold := c.begin(incrementBoth).before(clientop.HoldStep).do(0)
 	if hold.Code != contract.CodeStorageFull {
 		t.Errorf("the hold ends with %v", hold.Code)
 	}
@@ -137,7 +138,7 @@ func TestRefusedTransactionLeavesItsKeysReadable(t *testing.T) {
 func TestSmallChangesNeedHeadroomOrReserve(t *testing.T) {
 	expiring := value("x")
 	expiring.TTL, expiring.Expires = time.Hour, int64(time.Hour)
-	for name, next := range map[string]core.GuardedValue{"delete": {}, "new TTL": expiring} {
+	for name, next := range map[string]clientop.GuardedValue{"delete": {}, "new TTL": expiring} {
 		for _, test := range []struct {
 			keepsHeadroom, reserveUsed bool
 			want                       contract.Code
@@ -147,7 +148,7 @@ func TestSmallChangesNeedHeadroomOrReserve(t *testing.T) {
 			for _, n := range c.nodes {
 				n.full, n.keepsHeadroom, n.reserveUsed = true, test.keepsHeadroom, test.reserveUsed
 			}
-			if r := c.await(c.write("b", core.GuardedWrite{Value: next})); r.Code != test.want {
+			if r := c.await(c.write("b", clientop.GuardedWrite{Value: next})); r.Code != test.want {
 				t.Errorf("%s with %+v: %v", name, test, r.Code)
 			}
 		}
@@ -158,7 +159,7 @@ func TestFullOwnerStoresNoTombstoneForKeyThatItHasMissed(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.nodes["b"].full, c.nodes["b"].reserveUsed = true, true
 	c.set("abc", value("x"))
-	c.set("abc", core.GuardedValue{})
+	c.set("abc", clientop.GuardedValue{})
 	if n := c.countRecords("b", kvstore.IsGuardedKey); n != 0 {
 		t.Errorf("the full disk has %d records", n)
 	}
@@ -174,7 +175,7 @@ func TestFullOwnersPaceRewrites(t *testing.T) {
 	for _, n := range c.nodes {
 		n.full, n.rewritesUsed = true, true
 	}
-	change := c.write("a", core.GuardedWrite{Value: value("y")})
+	change := c.write("a", clientop.GuardedWrite{Value: value("y")})
 	c.run("abc", time.Second)
 	if change.Code != contract.CodeStorageFull {
 		t.Errorf("the change ends with %v", change.Code)
@@ -191,9 +192,9 @@ func TestChangesLeaveTheReserveForDeletes(t *testing.T) {
 	for _, n := range c.nodes {
 		n.full, n.onlyForDeletes = true, true
 	}
-	change := c.write("a", core.GuardedWrite{Value: large})
+	change := c.write("a", clientop.GuardedWrite{Value: large})
 	c.run("abc", time.Second)
-	remove := c.write("a", core.GuardedWrite{})
+	remove := c.write("a", clientop.GuardedWrite{})
 	c.run("abc", time.Second)
 	if change.Code != contract.CodeStorageFull || !remove.won() {
 		t.Errorf("the change ends with %v, and the delete with %v", change.Code, remove.Code)
@@ -209,7 +210,7 @@ func TestFlushListsKeysThatCannotBeRead(t *testing.T) {
 	if got := c.listed("ab"); got != contract.CodeStorageFull.String() {
 		t.Fatalf("a list ends with %q", got)
 	}
-	r := c.submit("a", &core.Request{Op: core.OpGuardedList, Guarded: &core.Guarded{ForDelete: true}, List: &core.ListOptions{}})
+	r := c.submit("a", &clientop.Request{Op: clientop.OpGuardedList, Guarded: &clientop.Guarded{ForDelete: true}, List: &clientop.ListOptions{}})
 	if c.run("ab", time.Second); !r.won() || len(r.GuardedPage.Items) != 1 {
 		t.Errorf("the list of a flush ends with %v and %+v", r.Code, r.GuardedPage)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decode"
@@ -25,7 +26,7 @@ const (
 
 // state is what a round decides about a key.
 type state struct {
-	value   core.GuardedValue
+	value   clientop.GuardedValue
 	began   uint64 // the version with which the TTL of the value has begun; 0: it has none
 	senders []sender
 
@@ -62,7 +63,7 @@ func (s *state) age(by time.Duration) {
 }
 
 // set replaces the value by that of a write, which gets a version.
-func (s *state) set(w *core.GuardedWrite, version uint64) {
+func (s *state) set(w *clientop.GuardedWrite, version uint64) {
 	before := s.value
 	switch s.value = w.Value; {
 	case !s.value.Exists():
@@ -70,7 +71,7 @@ func (s *state) set(w *core.GuardedWrite, version uint64) {
 		return
 	case s.value.TTL != 0:
 		s.began = version
-	case w.If == core.IfVersion && s.value.Expires == before.Expires:
+	case w.If == clientop.IfVersion && s.value.Expires == before.Expires:
 		s.value.TTL = before.TTL
 	default:
 		s.began = 0
@@ -81,7 +82,7 @@ func (s *state) set(w *core.GuardedWrite, version uint64) {
 }
 
 // remove removes the value, and gives the key a new stamp.
-func (s *state) remove(stamp uint64) { s.value, s.began, s.stamp = core.GuardedValue{}, 0, stamp }
+func (s *state) remove(stamp uint64) { s.value, s.began, s.stamp = clientop.GuardedValue{}, 0, stamp }
 
 // find returns the entry of a process, or nil.
 func (s *state) find(start uint64) *sender {

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -242,4 +243,4 @@ func (s *sweep) endTransactions(now core.Now, key kvstore.GuardedKey, found *sta
 }
 
 // swept is called at the end of a round.
-func (s *sweep) swept(core.Now, *core.GuardedValue) { s.running-- }
+func (s *sweep) swept(core.Now, *clientop.GuardedValue) { s.running-- }

@@ -1,6 +1,7 @@
 package guarded
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -10,9 +11,9 @@ func (r *request) waitedFor(now core.Now, n id.Node) {
 	r.m.chargeWait(now, &r.Timing, n)
 }
 
-func (m *Machine) chargeWait(now core.Now, t *core.Timing, n id.Node) {
+func (m *Machine) chargeWait(now core.Now, t *clientop.Timing, n id.Node) {
 	if n == m.config.Self {
-		t.Charge(now.Mono, core.CauseDisk)
+		t.Charge(now.Mono, clientop.CauseDisk)
 	} else {
 		t.ChargePeer(now.Mono, n)
 	}
@@ -21,7 +22,7 @@ func (m *Machine) chargeWait(now core.Now, t *core.Timing, n id.Node) {
 // waitedForAnswer is waitedFor when a proposer has answered.
 func (r *request) waitedForAnswer(now core.Now, from id.Node, a *core.Proposed) {
 	if a.Again { // the proposer has kept the request for a transaction, or for the turn of another write
-		r.Timing.Charge(now.Mono, core.CauseHeldKey)
+		r.Timing.Charge(now.Mono, clientop.CauseHeldKey)
 	} else {
 		r.waitedFor(now, from)
 	}
@@ -90,7 +91,7 @@ func (l *listing) waitedInVain(now core.Now) {
 	if owner, ok := l.missingVoter(); ok {
 		l.m.chargeWait(now, &l.request.Timing, owner)
 	} else {
-		l.request.Timing.Charge(now.Mono, core.CauseQueue)
+		l.request.Timing.Charge(now.Mono, clientop.CauseQueue)
 	}
 }
 
@@ -98,7 +99,7 @@ func (l *listing) waitedInVain(now core.Now) {
 func (r *rounds) waitedForRound(now core.Now) {
 	for _, p := range r.waiting {
 		if p.hasClient() {
-			p.request.Timing.Charge(now.Mono, core.CauseHeldKey)
+			p.request.Timing.Charge(now.Mono, clientop.CauseHeldKey)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -27,8 +28,8 @@ type hold struct {
 	id        uint64
 	last      kvstore.Key
 	lastStamp uint64
-	value     *core.GuardedValue // that the key gets after a commit; nil: the transaction has only read it
-	large     bool               // see core.GuardedStep.Large
+	value     *clientop.GuardedValue // that the key gets after a commit; nil: the transaction has only read it
+	large     bool                   // see clientop.GuardedStep.Large
 }
 
 // receipt proves that a transaction has committed. It stays in the state of the last key until all holds have ended.
@@ -53,14 +54,14 @@ func (s *state) deriveStamp(accepted core.Ballot) {
 }
 
 // tryStep executes a hold or a commit if the key is as the transaction has read it, and reports whether it did.
-func (s *state) tryStep(step *core.GuardedStep, value *core.GuardedValue, version uint64) bool {
+func (s *state) tryStep(step *clientop.GuardedStep, value *clientop.GuardedValue, version uint64) bool {
 	if !step.Writes {
 		value = nil
 	}
 	switch {
 	case s.hold != nil || s.stamp != step.Stamp:
 		return false
-	case step.Kind == core.HoldStep:
+	case step.Kind == clientop.HoldStep:
 		s.hold = &hold{id: step.ID, last: step.Last, lastStamp: step.LastStamp, value: value, large: step.Large}
 	case len(step.Held) > 0 && !s.addReceipt(receipt{step.ID, step.Held}):
 		return false
@@ -77,7 +78,7 @@ func (s *state) addReceipt(r receipt) bool {
 	for _, other := range s.receipts {
 		size += other.size()
 	}
-	if size > core.MaxReceiptBytes {
+	if size > clientop.MaxReceiptBytes {
 		return false
 	}
 	s.receipts = append(s.receipts, r)
@@ -85,34 +86,34 @@ func (s *state) addReceipt(r receipt) bool {
 }
 
 func (r receipt) size() int {
-	size := core.ReceiptOverhead
+	size := clientop.ReceiptOverhead
 	for _, key := range r.held {
-		size += core.ReceiptOverhead + key.Len()
+		size += clientop.ReceiptOverhead + key.Len()
 	}
 	return size
 }
 
 // install writes the value of a transaction, unless it is nil. A value whose expiry is unchanged keeps its age.
-func (s *state) install(value *core.GuardedValue, version uint64) {
+func (s *state) install(value *clientop.GuardedValue, version uint64) {
 	if value != nil {
-		s.set(&core.GuardedWrite{If: core.IfVersion, Value: *value}, version)
+		s.set(&clientop.GuardedWrite{If: clientop.IfVersion, Value: *value}, version)
 	}
 }
 
 // cleanUp executes a step that ends an attempt. next is an unused ballot, for a version or a stamp.
-func (s *state) cleanUp(step *core.GuardedStep, next uint64) contract.Code {
+func (s *state) cleanUp(step *clientop.GuardedStep, next uint64) contract.Code {
 	isReceipt := func(r receipt) bool { return r.id == step.ID }
 	switch {
-	case step.Kind == core.DecideStep && !slices.ContainsFunc(s.receipts, isReceipt):
+	case step.Kind == clientop.DecideStep && !slices.ContainsFunc(s.receipts, isReceipt):
 		s.abort(step.Stamp, next)
 		return contract.CodeConditionFailed
-	case step.Kind == core.DropReceiptStep:
+	case step.Kind == clientop.DropReceiptStep:
 		s.receipts = slices.DeleteFunc(s.receipts, isReceipt)
 	case s.hold == nil || s.hold.id != step.ID:
-	case step.Kind == core.InstallStep:
+	case step.Kind == clientop.InstallStep:
 		s.install(s.hold.value, next)
 		s.hold = nil
-	case step.Kind == core.ReleaseStep:
+	case step.Kind == clientop.ReleaseStep:
 		s.hold = nil
 	}
 	return contract.CodeOK
@@ -179,9 +180,9 @@ func (d *decoder) transactions(s *state) {
 	s.stamp = d.Uvarint(math.MaxInt64)
 	s.value.Time = int64(d.Uvarint(math.MaxInt64))
 	s.aborted = time.Duration(d.Uvarint(uint64(keepOutcomes)))
-	for n := d.Uvarint(core.MaxReceiptBytes / core.ReceiptOverhead); n > 0 && d.Err() == nil; n-- {
+	for n := d.Uvarint(clientop.MaxReceiptBytes / clientop.ReceiptOverhead); n > 0 && d.Err() == nil; n-- {
 		r := receipt{id: d.Uvarint(math.MaxUint64)}
-		for n := d.Uvarint(core.MaxTransactionKeys); n > 0 && d.Err() == nil; n-- {
+		for n := d.Uvarint(clientop.MaxTransactionKeys); n > 0 && d.Err() == nil; n-- {
 			r.held = append(r.held, d.key())
 		}
 		s.receipts = append(s.receipts, r)
@@ -192,9 +193,9 @@ func (d *decoder) transactions(s *state) {
 	}
 	s.hold = &hold{id: d.Uvarint(math.MaxUint64), lastStamp: d.Uvarint(math.MaxInt64), last: d.key(), large: kind == largeHold}
 	if d.Uvarint(1) == 1 {
-		s.hold.value = &core.GuardedValue{
+		s.hold.value = &clientop.GuardedValue{
 			Type: types.Type(d.Uvarint(uint64(types.MaxType))), Expires: int64(d.Uvarint(math.MaxInt64)),
-			TTL: time.Duration(d.Uvarint(math.MaxInt64 / 2)), Time: int64(d.Uvarint(math.MaxInt64)), Data: d.Bytes(core.MaxGuardedBytes),
+			TTL: time.Duration(d.Uvarint(math.MaxInt64 / 2)), Time: int64(d.Uvarint(math.MaxInt64)), Data: d.Bytes(clientop.MaxGuardedBytes),
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -30,7 +31,7 @@ type transaction struct {
 	c         *cluster
 	scheduler *batch.Scheduler
 	attempts  []*batch.Across // they run one after the other
-	pending   []*core.Request
+	pending   []*clientop.Request
 	result    batch.Result // its code is 0 until the script has ended
 }
 
@@ -94,17 +95,17 @@ func (x *transaction) send(i int) *reply {
 }
 
 // do executes one of the pending requests.
-func (x *transaction) do(i int) core.Result { return core.Result(*x.c.await(x.send(i))) }
+func (x *transaction) do(i int) clientop.Result { return clientop.Result(*x.c.await(x.send(i))) }
 
 // answer gives the queue the results of the pending requests.
-func (x *transaction) answer(results ...core.Result) {
+func (x *transaction) answer(results ...clientop.Result) {
 	x.attempts[0].Finish(x.clock(), results)
 	x.next()
 }
 
 // step executes the pending requests.
 func (x *transaction) step() {
-	var results []core.Result
+	var results []clientop.Result
 	for i := range x.pending {
 		results = append(results, x.do(i))
 	}
@@ -112,7 +113,7 @@ func (x *transaction) step() {
 }
 
 // before runs the transaction until a kind of step is pending.
-func (x *transaction) before(kind core.StepKind) *transaction {
+func (x *transaction) before(kind clientop.StepKind) *transaction {
 	for !x.pending[0].Guarded.Step.Is(kind) {
 		x.step()
 	}
@@ -127,8 +128,8 @@ func (x *transaction) finish() batch.Result {
 	return x.result
 }
 
-func unknownOutcome() core.Result {
-	return core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}
+func unknownOutcome() clientop.Result {
+	return clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown}
 }
 
 // mustHave returns a failure unless the keys x and y have these values.
@@ -167,8 +168,8 @@ func missingWithoutStamp(t *testing.T) string {
 func readKeysNotHeld(t *testing.T) string {
 	c := newCluster(t, "abc")
 	c.at("x").set("abc", value("1"))
-	copying := c.begin(copyXToY).before(core.CommitStep)
-	c.at("x").set("abc", core.GuardedValue{})
+	copying := c.begin(copyXToY).before(clientop.CommitStep)
+	c.at("x").set("abc", clientop.GuardedValue{})
 	early := c.mustHave(missing, missing)
 	copying.finish()
 	return cmp.Or(early, c.mustHave(missing, missing))
@@ -178,7 +179,7 @@ func readKeysNotHeld(t *testing.T) string {
 func commitAfterAbort(t *testing.T, delay time.Duration) string {
 	t.Helper()
 	c := newCluster(t, "abc")
-	slow := c.begin(incrementBoth).before(core.CommitStep)
+	slow := c.begin(incrementBoth).before(clientop.CommitStep)
 	early := c.mustHave(missing, missing)
 	c.run("abc", delay)
 	slow.step()
@@ -191,7 +192,7 @@ func commitAnyTime(t *testing.T) string   { return commitAfterAbort(t, keepOutco
 
 func receiptDroppedEarly(t *testing.T) string {
 	c := newCluster(t, "abc")
-	x := c.begin(incrementBoth).before(core.InstallStep)
+	x := c.begin(incrementBoth).before(clientop.InstallStep)
 	x.answer(unknownOutcome())
 	x.finish()
 	return c.mustHave("1", "1")
@@ -203,7 +204,7 @@ func heldValueExpires(t *testing.T) string {
 	lock := value("1")
 	lock.TTL, lock.Expires = 2*time.Second, int64(time.Hour)
 	c.at("x").set("abc", lock)
-	slow := c.begin(incrementBoth).before(core.CommitStep)
+	slow := c.begin(incrementBoth).before(clientop.CommitStep)
 	c.run("abc", 2*time.Second)
 	slow.finish()
 	return c.mustHave(missing, "1")
@@ -211,7 +212,7 @@ func heldValueExpires(t *testing.T) string {
 
 func rerunAfterUnknown(t *testing.T) string {
 	c := newCluster(t, "abc")
-	x := c.begin(incrementBoth).before(core.CommitStep)
+	x := c.begin(incrementBoth).before(clientop.CommitStep)
 	x.do(0)
 	x.answer(unknownOutcome())
 	x.finish()
@@ -223,7 +224,7 @@ func receiptUndecided(t *testing.T) string {
 	c := newCluster(t, "abc")
 	owners := slices.Clone(c.nodes["a"].ownersOf(0))
 	c.run("abc", sweepPause-oldHold/2)
-	c.begin(incrementBoth).before(core.CommitStep).send(0)
+	c.begin(incrementBoth).before(clientop.CommitStep).send(0)
 	c.Deliver(without[*core.Accept]("abc"))
 	c.Deliver(func(e *core.Envelope) bool { return e.To == owners[0] })
 	c.Queue = nil

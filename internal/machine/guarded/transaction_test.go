@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -21,12 +22,12 @@ func (c *cluster) want(x, y string) {
 }
 
 func (c *cluster) get() *reply {
-	return c.submit("a", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
+	return c.submit("a", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}})
 }
 
 func TestRequestsWaitForAHold(t *testing.T) {
 	c := newCluster(t, "abc")
-	x := c.begin(incrementBoth).before(core.InstallStep)
+	x := c.begin(incrementBoth).before(clientop.InstallStep)
 	read, create := c.at("x").get(), c.create("a", "other")
 	if c.run("abc", transactionPatience/2); read.Code != 0 || create.Code != 0 {
 		t.Fatalf("a held key answers %v and %v", read.Code, create.Code)
@@ -43,7 +44,7 @@ func TestRequestsWaitForAHold(t *testing.T) {
 
 // The node of a transaction stops before each of its steps. Then only the sweeper works, or only a list, or the owners change.
 func TestAbandonedTransaction(t *testing.T) {
-	for kind, want := range map[core.StepKind]string{core.CommitStep: missing, core.InstallStep: "1", core.DropReceiptStep: "1"} {
+	for kind, want := range map[clientop.StepKind]string{clientop.CommitStep: missing, clientop.InstallStep: "1", clientop.DropReceiptStep: "1"} {
 		abandon := func() *cluster {
 			c := newCluster(t, "abc")
 			c.begin(incrementBoth).before(kind)
@@ -58,7 +59,7 @@ func TestAbandonedTransaction(t *testing.T) {
 		c.want(want, want)
 
 		c = abandon()
-		list := c.await(c.submit("a", &core.Request{Op: core.OpGuardedList, Guarded: &core.Guarded{}, List: &core.ListOptions{}}))
+		list := c.await(c.submit("a", &clientop.Request{Op: clientop.OpGuardedList, Guarded: &clientop.Guarded{}, List: &clientop.ListOptions{}}))
 		if keys := map[string]int{missing: 0, "1": 2}[want]; !list.won() || len(list.GuardedPage.Items) != keys {
 			t.Errorf("step %d: a list has %v, %+v; want %d keys", kind, list.Code, list.GuardedPage, keys)
 		}
@@ -74,7 +75,7 @@ func TestAbandonedTransaction(t *testing.T) {
 // A transaction has committed, but its last key does not answer the node that wants to end its hold.
 func TestHoldOutlastsAFailedDecision(t *testing.T) {
 	c := newCluster(t, "abc")
-	c.begin(incrementBoth).before(core.InstallStep)
+	c.begin(incrementBoth).before(clientop.InstallStep)
 	a := c.nodes["a"]
 	var code contract.Code
 	c.step("a", func(now core.Now, out *core.Out) {
@@ -91,13 +92,13 @@ func TestHoldOutlastsAFailedDecision(t *testing.T) {
 
 // A copy of a step of the first transaction arrives while the second one holds the key.
 func TestLateStepLeavesAnotherHold(t *testing.T) {
-	for _, kind := range []core.StepKind{core.InstallStep, core.ReleaseStep} {
+	for _, kind := range []clientop.StepKind{clientop.InstallStep, clientop.ReleaseStep} {
 		c := newCluster(t, "abc")
-		first := c.begin(incrementBoth).before(core.InstallStep)
-		late := &core.GuardedStep{Kind: kind, ID: c.stored("a", "x").hold.id}
+		first := c.begin(incrementBoth).before(clientop.InstallStep)
+		late := &clientop.GuardedStep{Kind: kind, ID: c.stored("a", "x").hold.id}
 		first.finish()
-		second := c.begin(incrementBoth).before(core.CommitStep)
-		c.await(c.at("x").submit("a", &core.Request{Op: core.OpGuardedWrite, Guarded: &core.Guarded{Step: late}}))
+		second := c.begin(incrementBoth).before(clientop.CommitStep)
+		c.await(c.at("x").submit("a", &clientop.Request{Op: clientop.OpGuardedWrite, Guarded: &clientop.Guarded{Step: late}}))
 		if c.stored("a", "x").hold == nil {
 			t.Errorf("step %d has ended the hold of another transaction", kind)
 		}
@@ -112,7 +113,7 @@ func TestLockOutlastsTransactions(t *testing.T) {
 	lock.TTL, lock.Expires = time.Minute, int64(time.Minute)
 	version := c.at("x").set("abc", lock)
 	c.begin(copyXToY).finish()
-	c.begin(incrementBoth).before(core.CommitStep)
+	c.begin(incrementBoth).before(clientop.CommitStep)
 	got := c.await(c.at("x").get()).Guarded
 	if got.Version != version || got.Left > lock.TTL-time.Second-transactionPatience || got.Left < lock.TTL-2*time.Second {
 		t.Errorf("after a transaction that reads it and an aborted one, the lock of version %d is %+v", version, got)
@@ -126,7 +127,7 @@ func TestTransactionWinsAtBusyKeys(t *testing.T) {
 		x := c.begin(source)
 		var writes []*reply
 		for steps := 0; len(x.pending) > 0 && steps < 10; steps++ {
-			w := core.GuardedWrite{Value: value("5")}
+			w := clientop.GuardedWrite{Value: value("5")}
 			writes = append(writes, c.at("x").write("a", w), c.at("y").write("a", w))
 			c.Deliver(among("abc"))
 			x.step()
@@ -169,9 +170,9 @@ func TestOverlappingTransactionsTakeTurns(t *testing.T) {
 			case len(x.replies) < len(x.pending):
 				x.replies = append(x.replies, x.send(len(x.replies)))
 			case !slices.ContainsFunc(x.replies, func(r *reply) bool { return r.Code == 0 }):
-				var results []core.Result
+				var results []clientop.Result
 				for _, r := range x.replies {
-					results = append(results, core.Result(*r))
+					results = append(results, clientop.Result(*r))
 				}
 				x.replies = nil
 				x.answer(results...)
@@ -187,7 +188,7 @@ func TestOverlappingTransactionsTakeTurns(t *testing.T) {
 
 func TestUnusedReservationEnds(t *testing.T) {
 	c := newCluster(t, "abc")
-	c.await(c.submit("a", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{Step: &core.GuardedStep{ID: 1, Losses: 1}}}))
+	c.await(c.submit("a", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{Step: &clientop.GuardedStep{ID: 1, Losses: 1}}}))
 	began := c.Now
 	if r := c.await(c.create("a", "x")); !r.won() || c.Now-began < transactionPatience || c.Now-began > transactionPatience+2*maxHold {
 		t.Errorf("a write ends with %v after %v", r.Code, c.Now-began)
@@ -198,14 +199,14 @@ func TestUnusedReservationEnds(t *testing.T) {
 }
 
 func TestFullOwnersEndHolds(t *testing.T) {
-	for kind, want := range map[core.StepKind]string{core.CommitStep: missing, core.InstallStep: "1"} {
+	for kind, want := range map[clientop.StepKind]string{clientop.CommitStep: missing, clientop.InstallStep: "1"} {
 		c := newCluster(t, "abc")
 		c.begin(incrementBoth).before(kind)
 		for _, n := range c.nodes {
 			n.full = true
 		}
 		c.want(want, want)
-		if r := c.begin(incrementBoth).finish(); r.Code != contract.CodeStorageFull || r.Outcome != core.NotWritten {
+		if r := c.begin(incrementBoth).finish(); r.Code != contract.CodeStorageFull || r.Outcome != clientop.NotWritten {
 			t.Errorf("a further transaction ends with %v, %v", r.Code, r.Outcome)
 		}
 		c.want(want, want)
@@ -216,13 +217,13 @@ func TestReceiptsAreLimited(t *testing.T) {
 	c := newCluster(t, "abc")
 	const keys = 127
 	for i, size := range []int{2048, 2048, 8} { // the first two fill the state
-		step := &core.GuardedStep{Kind: core.CommitStep, ID: uint64(i), Held: slices.Repeat([]kvstore.Key{kvstore.NewKey(strings.Repeat("k", size))}, keys)}
-		step.Stamp = c.await(c.at("y").submit("a", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{Step: &core.GuardedStep{}}})).Guarded.Stamp
-		if r := c.await(c.submit("a", &core.Request{Op: core.OpGuardedWrite, Guarded: &core.Guarded{Step: step}})); r.won() != (i < 2) {
+		step := &clientop.GuardedStep{Kind: clientop.CommitStep, ID: uint64(i), Held: slices.Repeat([]kvstore.Key{kvstore.NewKey(strings.Repeat("k", size))}, keys)}
+		step.Stamp = c.await(c.at("y").submit("a", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{Step: &clientop.GuardedStep{}}})).Guarded.Stamp
+		if r := c.await(c.submit("a", &clientop.Request{Op: clientop.OpGuardedWrite, Guarded: &clientop.Guarded{Step: step}})); r.won() != (i < 2) {
 			t.Fatalf("commit %d ends with %v", i, r.Code)
 		}
 	}
-	if r := c.begin(incrementBoth).finish(); r.Code != contract.CodeOverloaded || r.Outcome != core.NotWritten || c.stored("a", "x").hold != nil {
+	if r := c.begin(incrementBoth).finish(); r.Code != contract.CodeOverloaded || r.Outcome != clientop.NotWritten || c.stored("a", "x").hold != nil {
 		t.Errorf("a transaction ends with %v, %v, or leaves its hold", r.Code, r.Outcome)
 	}
 }
@@ -230,9 +231,9 @@ func TestReceiptsAreLimited(t *testing.T) {
 // Plain writes store no stamps, and still change them.
 func TestPlainWritesChangeTheStamp(t *testing.T) {
 	c := newCluster(t, "abc")
-	x := c.begin(incrementBoth).before(core.CommitStep)
+	x := c.begin(incrementBoth).before(clientop.CommitStep)
 	c.at("y").set("bac", value("1"))
-	c.set("bac", core.GuardedValue{})
+	c.set("bac", clientop.GuardedValue{})
 	if s := c.stored("b", "y"); s.format() != formatVersion {
 		t.Errorf("the delete is stored as %+v", s)
 	}
@@ -252,9 +253,9 @@ func TestKeyKeepsTheHighestTime(t *testing.T) {
 		if got := c.begin(seconds).finish().Reply.Number; got != 9 {
 			t.Errorf("TIME is %d s; want 9", got)
 		}
-		c.at(deleted).set("abc", core.GuardedValue{})
+		c.at(deleted).set("abc", clientop.GuardedValue{})
 	}
-	c.at("y").set("abc", core.GuardedValue{})
+	c.at("y").set("abc", clientop.GuardedValue{})
 	if got := c.begin(seconds).finish().Reply.Number; got != int64(c.Now/time.Second) {
 		t.Errorf("TIME of missing keys is %d s at %v", got, c.Now)
 	}

@@ -3,6 +3,7 @@ package guarded
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -42,7 +43,7 @@ func (m *Machine) holds(now core.Now, p *proposal) bool {
 	if t == nil || p.losses() > t.losses || now.Mono >= t.until {
 		return false
 	}
-	if beginsTransaction := p.Step.Is(core.ReadStep) && !m.hasReservation(p); !beginsTransaction && !p.isPlainWrite() {
+	if beginsTransaction := p.Step.Is(clientop.ReadStep) && !m.hasReservation(p); !beginsTransaction && !p.isPlainWrite() {
 		return false
 	}
 	t.held = append(t.held, p)

@@ -4,14 +4,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // lose sends a write whose condition fails, because the key exists. It belongs to a change that has already lost so often.
 func (c *cluster) lose(losses uint32) {
 	c.t.Helper()
-	r := c.write("a", core.GuardedWrite{If: core.IfMissing, Value: value("slow"), Losses: losses})
+	r := c.write("a", clientop.GuardedWrite{If: clientop.IfMissing, Value: value("slow"), Losses: losses})
 	if c.Deliver(among("abc")); r.Code != contract.CodeConditionFailed {
 		c.t.Fatalf("the write with %d losses has the code %v; want %v", losses, r.Code, contract.CodeConditionFailed)
 	}
@@ -24,7 +24,7 @@ func TestUnusedTurnEndsAfterHalfASecond(t *testing.T) {
 	c.lose(1)
 	c.run("abc", 450*time.Millisecond) // without the limit, the turn would last twice as long as this try
 	c.lose(2)
-	other := c.write("a", core.GuardedWrite{Value: value("y")})
+	other := c.write("a", clientop.GuardedWrite{Value: value("y")})
 	if c.run("abc", 400*time.Millisecond); other.Code != 0 {
 		t.Fatalf("during the turn, another write has ended with %v", other.Code)
 	}
@@ -40,7 +40,7 @@ func TestLossesOfDifferentChangesBeginNoTurn(t *testing.T) {
 	c.lose(1)
 	c.run("abc", 200*time.Millisecond)
 	c.lose(3)
-	other := c.write("a", core.GuardedWrite{Value: value("y")})
+	other := c.write("a", clientop.GuardedWrite{Value: value("y")})
 	if c.Deliver(among("abc")); !other.won() {
 		t.Errorf("another write has the code %v; want ok at once", other.Code)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -54,14 +55,14 @@ func (l *waitlist) expire(now core.Now) {
 	l.places = slices.DeleteFunc(l.places, func(p place) bool { return p.until <= now.Mono })
 }
 
-// waitsOnList reports whether a core.WaitStep must wait for other attempts, and then keeps it.
+// waitsOnList reports whether a clientop.WaitStep must wait for other attempts, and then keeps it.
 func (m *Machine) waitsOnList(now core.Now, p *proposal) bool {
-	if !p.Step.Is(core.WaitStep) {
+	if !p.Step.Is(clientop.WaitStep) {
 		return false
 	}
 	b := m.block(now, p.Key)
 	b.list.expire(now)
-	age := time.Duration(p.Step.Losses) * core.TimePerLoss
+	age := time.Duration(p.Step.Losses) * clientop.TimePerLoss
 	isFirst := b.list.join(p.Step.ID, now.Mono-age, now.Mono+b.patience(false))
 	b.list.busy = b.list.busy && b.isReserved(now)
 	if isFirst && !b.list.busy {
@@ -75,7 +76,7 @@ func (m *Machine) waitsOnList(now core.Now, p *proposal) bool {
 // skipsList reports whether a proposal is the read of an attempt that reserves nothing, while other attempts compete for the key.
 // It would lose against them later, or make them lose.
 func (m *Machine) skipsList(now core.Now, p *proposal) bool {
-	if !p.Step.Is(core.ReadStep) || p.Step.Losses > 0 {
+	if !p.Step.Is(clientop.ReadStep) || p.Step.Losses > 0 {
 		return false
 	}
 	b := m.blocked[string(p.Key.Data())]

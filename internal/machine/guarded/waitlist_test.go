@@ -6,16 +6,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
 // sendStep submits a step without a write at node a, and delivers all messages.
-func (c *cluster) sendStep(kind core.StepKind, attempt uint64, losses uint32) *reply {
-	q := &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{Step: &core.GuardedStep{Kind: kind, ID: attempt, Losses: losses}}}
+func (c *cluster) sendStep(kind clientop.StepKind, attempt uint64, losses uint32) *reply {
+	q := &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{Step: &clientop.GuardedStep{Kind: kind, ID: attempt, Losses: losses}}}
 	if q.Guarded.Step.CleansUp() {
-		q.Op = core.OpGuardedWrite
+		q.Op = clientop.OpGuardedWrite
 	}
 	r := c.submit("a", q)
 	c.Deliver(among("abc"))
@@ -27,14 +28,14 @@ func TestAttemptsGetAKeyInTheOrderOfTheirArrival(t *testing.T) {
 	attempts := []uint64{2, 1, 4, 3}
 	var waits []*reply
 	for _, attempt := range attempts {
-		waits = append(waits, c.sendStep(core.WaitStep, attempt, 0))
+		waits = append(waits, c.sendStep(clientop.WaitStep, attempt, 0))
 	}
 	for turn, attempt := range attempts {
-		if r := c.sendStep(core.ReadStep, 9, 0); r.Code != contract.CodeConditionFailed {
+		if r := c.sendStep(clientop.ReadStep, 9, 0); r.Code != contract.CodeConditionFailed {
 			t.Errorf("a read that skips the list ends with %v", r.Code)
 		}
 		if turn != 1 { // this attempt gives up before it reserves the key
-			c.sendStep(core.ReadStep, attempt, 1)
+			c.sendStep(clientop.ReadStep, attempt, 1)
 		}
 		c.run("abc", transactionPatience/2)
 		for i, wait := range waits {
@@ -42,9 +43,9 @@ func TestAttemptsGetAKeyInTheOrderOfTheirArrival(t *testing.T) {
 				t.Errorf("in turn %d, wait %d has the code %v", turn, i, wait.Code)
 			}
 		}
-		c.sendStep(core.ReleaseStep, attempt, 0)
+		c.sendStep(clientop.ReleaseStep, attempt, 0)
 	}
-	if r := c.sendStep(core.ReadStep, 9, 0); r.Code != contract.CodeNotFound {
+	if r := c.sendStep(clientop.ReadStep, 9, 0); r.Code != contract.CodeNotFound {
 		t.Errorf("after all turns a read ends with %v", r.Code)
 	}
 }
@@ -52,11 +53,11 @@ func TestAttemptsGetAKeyInTheOrderOfTheirArrival(t *testing.T) {
 func TestAbandonedTurnEnds(t *testing.T) {
 	for _, reserves := range []bool{false, true} {
 		c := newCluster(t, "abc")
-		c.sendStep(core.WaitStep, 1, 0)
+		c.sendStep(clientop.WaitStep, 1, 0)
 		if reserves {
-			c.sendStep(core.ReadStep, 1, 1)
+			c.sendStep(clientop.ReadStep, 1, 1)
 		}
-		next := c.sendStep(core.WaitStep, 2, 0)
+		next := c.sendStep(clientop.WaitStep, 2, 0)
 		c.run("abc", transactionPatience+2*maxHold)
 		if next.Code != contract.CodeNotFound {
 			t.Errorf("the next attempt has the code %v", next.Code)
@@ -84,8 +85,8 @@ func TestTransactionsReturnToAnAvoidedOwner(t *testing.T) {
 	c.judge("d", "abc", core.Alive)
 	owners := slices.Clone(c.nodes["d"].ownersOf(0))
 	c.nodes["d"].contact(owners[0]).avoided = c.Now + avoidFor
-	for _, step := range []*core.GuardedStep{{Kind: core.WaitStep}, nil} {
-		c.submit("d", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{Step: step}})
+	for _, step := range []*clientop.GuardedStep{{Kind: clientop.WaitStep}, nil} {
+		c.submit("d", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{Step: step}})
 	}
 	if got := c.forwardedTo(); !slices.Equal(got, owners[:2]) {
 		t.Errorf("a step and a plain read go to %v; want %v", got, owners[:2])
@@ -105,7 +106,7 @@ func TestRequestWaitsForANearProposerWithDistantOwners(t *testing.T) {
 			}
 		}
 	})
-	c.submit("d", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
+	c.submit("d", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}})
 	c.Now += 2 * trip
 	c.step("d", d.Tick)
 	if got := c.forwardedTo(); len(got) != 1 {
@@ -115,13 +116,13 @@ func TestRequestWaitsForANearProposerWithDistantOwners(t *testing.T) {
 
 func TestOlderTransactionGetsTheNextTurn(t *testing.T) {
 	c := newCluster(t, "abc")
-	c.sendStep(core.WaitStep, 1, 0)
-	younger, older := c.sendStep(core.WaitStep, 2, 1), c.sendStep(core.WaitStep, 3, 10)
+	c.sendStep(clientop.WaitStep, 1, 0)
+	younger, older := c.sendStep(clientop.WaitStep, 2, 1), c.sendStep(clientop.WaitStep, 3, 10)
 	if older.Code != 0 {
 		t.Fatal("the older transaction takes a turn that another one has got")
 	}
-	c.sendStep(core.ReadStep, 1, 1)
-	c.sendStep(core.ReleaseStep, 1, 0)
+	c.sendStep(clientop.ReadStep, 1, 1)
+	c.sendStep(clientop.ReleaseStep, 1, 0)
 	c.run("abc", transactionPatience/2)
 	if older.Code == 0 || younger.Code != 0 {
 		t.Errorf("the wait of the older transaction has the code %v, and that of the younger one %v", older.Code, younger.Code)
@@ -131,10 +132,10 @@ func TestOlderTransactionGetsTheNextTurn(t *testing.T) {
 // An old transaction joins the list during a turn, when a younger one is already the first that waits.
 func waitlistKeepsFirst(t *testing.T) string {
 	c := newCluster(t, "abc")
-	c.sendStep(core.WaitStep, 1, 0)
-	c.sendStep(core.ReadStep, 1, 1)
-	younger, older := c.sendStep(core.WaitStep, 2, 1), c.sendStep(core.WaitStep, 3, 10)
-	c.sendStep(core.ReleaseStep, 1, 0)
+	c.sendStep(clientop.WaitStep, 1, 0)
+	c.sendStep(clientop.ReadStep, 1, 1)
+	younger, older := c.sendStep(clientop.WaitStep, 2, 1), c.sendStep(clientop.WaitStep, 3, 10)
+	c.sendStep(clientop.ReleaseStep, 1, 0)
 	c.run("abc", transactionPatience/2)
 	if older.Code == 0 || younger.Code != 0 {
 		return fmt.Sprintf("the wait of the older transaction has the code %v, and that of the younger one %v", older.Code, younger.Code)

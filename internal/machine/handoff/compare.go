@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -27,7 +28,7 @@ type listing struct {
 }
 
 // listRequest returns the request for the list of an owner's keys among the items. It is nil if the items must be sent at once.
-func listRequest(v *core.View, after kvstore.Key, items []core.Item) *core.BucketAsk {
+func listRequest(v *core.View, after kvstore.Key, items []clientop.Item) *core.BucketAsk {
 	size := 0
 	for i := range items {
 		size += items[i].Set.Size()

@@ -10,7 +10,7 @@ import (
 
 // After a write with a reduced quorum, fewer than W nodes have the key. The other owners may be
 // down for long. So the first fallbacks that return get copies, as hints for these owners, until
-// W nodes have the key. core.HintOwner.Since lets this node count them: if it is not set for an
+// W nodes have the key. clientop.HintOwner.Since lets this node count them: if it is not set for an
 // owner, that owner has stored the key, or a fallback keeps the key for it.
 //
 // Only the coordinator of a write sets this time, and each copy removes one. Otherwise fallbacks
@@ -22,7 +22,7 @@ type copies struct {
 	fallbacks int // maximum number of fallbacks that have it already
 }
 
-// countCopies counts the nodes that have a key. hasMissed is that of core.HintItem. An owner that
+// countCopies counts the nodes that have a key. hasMissed is that of clientop.HintItem. An owner that
 // accepts its hint counts as if it had the key.
 func (r *router) countCopies(p ring.Partition, hasMissed, accepts func(id.Node) bool) (c copies) {
 	for _, l := range r.view.Layouts.Live {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -54,7 +55,7 @@ type Local interface {
 	// StoreCopies is Apply for the first of some sorted items that Prepare has converted. It returns how many it has stored: at
 	// least one, unless it has refused that one. It may set out.Ingest, but not with less than ingestBytes.
 	StoreCopies(copies []core.Copy, ingestBytes int, out *core.Out) (stored int, batch uint64, refused bool)
-	Prepare(item core.Item) core.Copy
+	Prepare(item clientop.Item) core.Copy
 	// HasSpace reports whether this node accepts data that needs disk space.
 	HasSpace() bool
 	Read(key kvstore.Key, out *core.Out) (set version.Siblings, batch uint64)
@@ -62,15 +63,15 @@ type Local interface {
 	Hash(key kvstore.Key, set version.Siblings) core.TreeHash
 	// Chunk returns the next replicas of a range of positions. done means that there are no
 	// others. Otherwise there is at least one item.
-	Chunk(first, last ring.Position, after kvstore.Key, limit kvstore.Limit, out *core.Out) (items []core.Item, done bool, batch uint64)
+	Chunk(first, last ring.Position, after kvstore.Key, limit kvstore.Limit, out *core.Out) (items []clientop.Item, done bool, batch uint64)
 	// CachedChunk is Chunk for keys that will be read again soon.
-	CachedChunk(first, last ring.Position, after kvstore.Key, limit kvstore.Limit, out *core.Out) (items []core.Item, done bool, batch uint64)
+	CachedChunk(first, last ring.Position, after kvstore.Key, limit kvstore.Limit, out *core.Out) (items []clientop.Item, done bool, batch uint64)
 	// Holds reports whether there are keys in a range of positions.
 	Holds(first, last ring.Position, out *core.Out) (held bool, batch uint64)
 	// Remove removes a key if its set is still the same, and reports whether it did.
 	Remove(key kvstore.Key, set version.Siblings, out *core.Out) bool
 	// List reads the next hints of a range of positions, if m asks for them.
-	List(first, last ring.Position, m *core.List, out *core.Out) (page core.Page, batch uint64)
+	List(first, last ring.Position, m *core.List, out *core.Out) (page clientop.Page, batch uint64)
 	// Content returns the root of a partition's hash tree, or zero if there is none. NextBatch makes all that it covers
 	// durable.
 	Content(p ring.Partition) (root core.TreeHash, built uint64)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -212,7 +213,7 @@ func readGapPull(t *testing.T) string {
 		if e.Partition == p && first == "" {
 			first = e.To // it missed the write, which the second one has
 		} else if e.Partition == p && e.To != first {
-			reply.Items = []core.Item{{Key: newKey(key), Set: setOf("a", "v")}}
+			reply.Items = []clientop.Item{{Key: newKey(key), Set: setOf("a", "v")}}
 		}
 		return reply
 	})
@@ -242,7 +243,7 @@ func TestPullRefusesKeysOfOtherPartitions(t *testing.T) {
 		if e.Partition != p || !slices.Contains(owners, e.To) {
 			return nil
 		}
-		return &core.PullReply{Items: []core.Item{{Key: newKey(foreign), Set: setOf("a", "v")}}, Done: true}
+		return &core.PullReply{Items: []clientop.Item{{Key: newKey(foreign), Set: setOf("a", "v")}}, Done: true}
 	})
 	if n := b.countKeys(); n != 0 {
 		t.Errorf("%d keys of another partition were stored", n)
@@ -275,7 +276,7 @@ func TestRefusedLateChunkEndsNoPull(t *testing.T) {
 		}
 	}
 	deliver := func(e core.Envelope, keyOf ring.Partition) {
-		chunk := &core.PullReply{Items: []core.Item{{Key: newKey(keysIn(old, keyOf, 1)[0]), Set: setOf("a", "v")}}, Done: true}
+		chunk := &core.PullReply{Items: []clientop.Item{{Key: newKey(keysIn(old, keyOf, 1)[0]), Set: setOf("a", "v")}}, Done: true}
 		b.Deliver(b.now, &core.Envelope{From: e.To, To: e.From, Req: e.Req, Reply: true, Msg: chunk}, &b.out)
 	}
 	deliver(asked[2], p)
@@ -329,7 +330,7 @@ func chunkFrom(keys [][]byte, after []byte) *core.PullReply {
 	to := min(from+2, len(sorted))
 	reply := &core.PullReply{Done: to == len(sorted)}
 	for _, k := range sorted[from:to] {
-		reply.Items = append(reply.Items, core.Item{Key: newKey(k), Set: setOf("a", "v")})
+		reply.Items = append(reply.Items, clientop.Item{Key: newKey(k), Set: setOf("a", "v")})
 		reply.Through = newKey(k)
 	}
 	return reply
@@ -405,7 +406,7 @@ func TestPullsWaitForLargeChunks(t *testing.T) {
 				return &core.PullReply{Done: true}
 			}
 			reply := core.Envelope{From: e.To, To: e.From, Req: e.Req, Reply: true}
-			reply.Msg = &core.PullReply{Items: []core.Item{{Key: newKey(key), Set: setOf("a", "large")}}, Done: true}
+			reply.Msg = &core.PullReply{Items: []clientop.Item{{Key: newKey(key), Set: setOf("a", "large")}}, Done: true}
 			slow = append(slow, arrival{b.now.Mono + 10*time.Second, reply})
 			return nil
 		})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -24,7 +25,7 @@ const MarkerAge = 3 * time.Hour
 type Hints interface {
 	// HintChunk returns the hints of a range of positions from a key on, and the key of the
 	// following one.
-	HintChunk(first, last ring.Position, at kvstore.Key, limit kvstore.Limit, out *core.Out) (items []core.HintItem, next kvstore.Key)
+	HintChunk(first, last ring.Position, at kvstore.Key, limit kvstore.Limit, out *core.Out) (items []clientop.HintItem, next kvstore.Key)
 	// NextHinted returns the first partition from p on that has hints, and the owners that
 	// they are for.
 	NextHinted(p ring.Partition) (hinted ring.Partition, pending []core.HintsPending, ok bool)
@@ -54,7 +55,7 @@ type delivery struct {
 
 // deliver adds a key's hint to the window, once for each owner that can take it now. If the
 // key has expired markers, it removes these, and the next sweep reads the rest.
-func (s *sweeper) deliver(now core.Now, item *core.HintItem, out *core.Out) {
+func (s *sweeper) deliver(now core.Now, item *clientop.HintItem, out *core.Out) {
 	if s.hasExpired(now, item) {
 		s.local.ExpireMarkers(now, MarkerAge, item.Key, out)
 		s.route.retryBy(now.Mono + retryPause)
@@ -80,9 +81,9 @@ func (s *sweeper) deliver(now core.Now, item *core.HintItem, out *core.Out) {
 }
 
 // hasExpired reports whether a key has markers that have expired.
-func (s *sweeper) hasExpired(now core.Now, item *core.HintItem) bool {
+func (s *sweeper) hasExpired(now core.Now, item *clientop.HintItem) bool {
 	// Only markers expire. The data of a hint may be the only copy of an acknowledged write.
-	old := slices.ContainsFunc(item.Owners, func(o core.HintOwner) bool { return o.Expired(now, MarkerAge) })
+	old := slices.ContainsFunc(item.Owners, func(o clientop.HintOwner) bool { return o.Expired(now.Wall, MarkerAge) })
 	if !old {
 		return false
 	}

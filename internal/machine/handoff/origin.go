@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -85,7 +86,7 @@ func (o largeHints) read(now core.Now, k *largeKey, out *core.Out) (version.Sibl
 	at := k.key.Position()
 	items, _ := o.local.HintChunk(at, at, k.key, kvstore.Limit{Keys: 1, Bytes: 1}, out)
 	for _, item := range items {
-		exists := slices.ContainsFunc(item.Owners, func(h core.HintOwner) bool { return h.Node == o.owner })
+		exists := slices.ContainsFunc(item.Owners, func(h clientop.HintOwner) bool { return h.Node == o.owner })
 		if exists && item.Key.Equal(k.key) && !item.Set.IsEmpty() {
 			return item.Set, true
 		}

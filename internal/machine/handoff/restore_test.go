@@ -6,25 +6,26 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // restoreBench returns node a as one of the three owners of a single partition, and a slice of keys with the value x.
-func restoreBench(t *testing.T) (*bench, *ring.Layout, []core.Item) {
+func restoreBench(t *testing.T) (*bench, *ring.Layout, []clientop.Item) {
 	t.Helper()
 	b, l := newBench(t, "a"), onePartition(t, 3, "a", "b", "c")
 	b.view(core.PhaseDone, l)
-	var items []core.Item
+	var items []clientop.Item
 	for i := range 5 {
-		items = append(items, core.Item{Key: newKey(fmt.Sprint("k", i)), Set: setOf("b", "x")})
+		items = append(items, clientop.Item{Key: newKey(fmt.Sprint("k", i)), Set: setOf("b", "x")})
 	}
-	slices.SortFunc(items, func(a, b core.Item) int { return a.Key.Compare(b.Key) })
+	slices.SortFunc(items, func(a, b clientop.Item) int { return a.Key.Compare(b.Key) })
 	return b, l, items
 }
 
 // receive delivers a slice that expires in ten seconds.
-func (b *bench) receive(items []core.Item) {
+func (b *bench) receive(items []clientop.Item) {
 	b.Receive(b.now, &core.Envelope{From: "b", Stamp: b.Handoff.view.Stamp(), Deadline: b.now.Mono + 10*time.Second, Msg: &core.Slice{Items: items}}, &b.out)
 	b.collect()
 }
@@ -57,13 +58,13 @@ func TestSliceOfARestore(t *testing.T) {
 }
 
 func TestRefusedSlices(t *testing.T) {
-	for want, send := range map[core.Refusal]func(*bench, []core.Item){
-		core.RefusedInvalid: func(b *bench, items []core.Item) { b.receive(append(items, items[0])) },
-		core.RefusedExpired: func(b *bench, items []core.Item) {
+	for want, send := range map[core.Refusal]func(*bench, []clientop.Item){
+		core.RefusedInvalid: func(b *bench, items []clientop.Item) { b.receive(append(items, items[0])) },
+		core.RefusedExpired: func(b *bench, items []clientop.Item) {
 			b.receive(items)
 			b.tick(time.Minute)
 		},
-		core.RefusedOverloaded: func(b *bench, items []core.Item) {
+		core.RefusedOverloaded: func(b *bench, items []clientop.Item) {
 			for range maxWaitingSlices + 1 {
 				b.receive(items)
 			}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -73,7 +74,7 @@ func (r *router) canCallNow(now core.Now, n id.Node) bool {
 
 // address sets who must acknowledge a hint: its receivers, or other nodes that keep it if some of
 // the receivers cannot be reached. It returns false if the hint must wait.
-func (r *router) address(now core.Now, hint *delivery, o core.HintOwner, known *copies) bool {
+func (r *router) address(now core.Now, hint *delivery, o clientop.HintOwner, known *copies) bool {
 	p := hint.Partition
 	receivers, toSelf := r.receivers(p, hint.owner)
 	if r.canReceive(now, p, hint.owner) {

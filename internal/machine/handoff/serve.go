@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -59,7 +60,7 @@ func (s server) hintsFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk *
 
 // hintList returns the list that answers a pull of hints.
 func hintList(m *core.Pull) *core.List {
-	options := core.ListOptions{Data: true, Limit: kvstore.Limit{Keys: chunkKeys, Bytes: chunkBytes}}
+	options := clientop.ListOptions{Data: true, Limit: kvstore.Limit{Keys: chunkKeys, Bytes: chunkBytes}}
 	return &core.List{After: m.After, Hints: true, ListOptions: options}
 }
 
@@ -109,7 +110,7 @@ func (s server) chunkFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk *
 }
 
 // isAmong reports whether sorted hashes have that of an item. For an empty disk there are none, and nothing is hashed.
-func (s server) isAmong(hashes []uint64, item *core.Item) bool {
+func (s server) isAmong(hashes []uint64, item *clientop.Item) bool {
 	if len(hashes) == 0 {
 		return false
 	}

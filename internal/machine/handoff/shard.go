@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -45,7 +46,7 @@ func (s *shard) liveOwners(p ring.Partition) (owners []id.Node) {
 }
 
 // isChunkOf reports whether items are sorted, and belong to a partition. Only the shard of a key may write it.
-func (s *shard) isChunkOf(p ring.Partition, items []core.Item) bool {
+func (s *shard) isChunkOf(p ring.Partition, items []clientop.Item) bool {
 	for i := range items {
 		sorted := i == 0 || items[i-1].Key.Compare(items[i].Key) < 0
 		if !sorted || s.view.ReadLayout().At(items[i].Key.Position()) != p {

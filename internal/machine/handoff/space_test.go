@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -41,7 +42,7 @@ func TestPullContinuesWithSpace(t *testing.T) {
 	chunk := func(e core.Envelope) core.Message {
 		reply := &core.PullReply{Done: true}
 		if e.Partition == p {
-			reply.Items = []core.Item{{Key: newKey(key), Set: setOf("a", "v")}}
+			reply.Items = []clientop.Item{{Key: newKey(key), Set: setOf("a", "v")}}
 		}
 		return reply
 	}

@@ -3,6 +3,7 @@ package membership
 import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/voting"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -10,13 +11,13 @@ import (
 
 // Change handles an operator's request to change the cluster. The reply comes when the change
 // is decided or refused.
-func (m *Machine) Change(now core.Now, q *core.Request, out *core.Out) {
+func (m *Machine) Change(now core.Now, q *clientop.Request, out *core.Out) {
 	m.gossip.DetectStall(now)
 	st := m.Status()
 	c := m.votingChange(now, &st, q.Change)
 	c.Request = q
 	refuse := func(code contract.Code, why string) {
-		out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.Result{Code: code}, Detail: why})
+		out.Replies = append(out.Replies, clientop.Reply{Request: q, Result: clientop.Result{Code: code}, Detail: why})
 	}
 	switch {
 	case m.roster.Cluster == 0 || len(m.topology.Published.Live) == 0:
@@ -32,15 +33,15 @@ func (m *Machine) Change(now core.Now, q *core.Request, out *core.Out) {
 }
 
 // votingChange returns a change as the voters decide on it.
-func (m *Machine) votingChange(now core.Now, st *core.ClusterStatus, change *core.Change) voting.Change {
-	c := voting.Change{AcceptsLoss: change.Kind == core.AcceptLoss && st.VotersLost}
+func (m *Machine) votingChange(now core.Now, st *core.ClusterStatus, change *clientop.Change) voting.Change {
+	c := voting.Change{AcceptsLoss: change.Kind == clientop.AcceptLoss && st.VotersLost}
 	for _, n := range change.Nodes {
-		if rec, ok := m.roster.Record(n); ok && (change.Kind == core.RemoveNodes || change.Kind == core.ReplaceNode) && m.roster.IsDead(n) && change.Force {
+		if rec, ok := m.roster.Record(n); ok && (change.Kind == clientop.RemoveNodes || change.Kind == clientop.ReplaceNode) && m.roster.IsDead(n) && change.Force {
 			c.Lost = append(c.Lost, rec.Disk())
 		}
 	}
 	c.Apply = func(s decision.State) (decision.State, []string, string) {
-		if change.Kind == core.AcceptLoss { // the next owners may not be decided yet
+		if change.Kind == clientop.AcceptLoss { // the next owners may not be decided yet
 			if next := m.guarding.Next(0); next != nil {
 				s = m.guarding.Change(next)(s)
 			}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
@@ -40,7 +41,7 @@ func tiedClocks(t *testing.T) string {
 func firstLock(t *testing.T) string {
 	for lost := range 3 {
 		w := spread(t, "eu", "us", "ap")
-		w.nodes[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 1}, core.Copies{Datacentre: "us", Replicas: 1}, core.Copies{Datacentre: "ap", Replicas: 1})
+		w.nodes[0].divide(t, clientop.Copies{Datacentre: "eu", Replicas: 1}, clientop.Copies{Datacentre: "us", Replicas: 1}, clientop.Copies{Datacentre: "ap", Replicas: 1})
 		w.run(30 * time.Second)
 		w.nodes[lost].crash()
 		w.run(30 * time.Second)
@@ -95,7 +96,7 @@ func TestAdviceForALostDatacentre(t *testing.T) {
 		us[i].crash()
 		w.run(time.Minute)
 		st := eu[0].machine.Status()
-		_, _, refusal := operator.Preview(&st, 0, &core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{us[0].cfg.Self}})
+		_, _, refusal := operator.Preview(&st, 0, &clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{us[0].cfg.Self}})
 		if notes := eu[0].notes(); !strings.Contains(refusal, want) || strings.Contains(notes, command) != (want == command) {
 			t.Errorf("with %d dead nodes, remove says %q, and the status %s", i+1, refusal, notes)
 		}
@@ -105,7 +106,7 @@ func TestAdviceForALostDatacentre(t *testing.T) {
 func TestLongestNamesOfDatacentres(t *testing.T) {
 	a, b := strings.Repeat("a", 64), strings.Repeat("b", 64)
 	w := spread(t, a, b)
-	w.nodes[0].divide(t, core.Copies{Datacentre: a, Replicas: 1}, core.Copies{Datacentre: b, Replicas: 1})
+	w.nodes[0].divide(t, clientop.Copies{Datacentre: a, Replicas: 1}, clientop.Copies{Datacentre: b, Replicas: 1})
 	w.run(30 * time.Second)
 	for _, n := range w.nodes {
 		n.restart(t)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -31,7 +32,7 @@ func TestDatacentreScenarios(t *testing.T) { coretest.RunScenarios(t, datacentre
 func divided(t *testing.T) (w *world, eu, us []*node) {
 	t.Helper()
 	w, eu, us = stretch(t)
-	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 3})
+	eu[0].divide(t, clientop.Copies{Datacentre: "eu", Replicas: 3}, clientop.Copies{Datacentre: "us", Replicas: 3})
 	w.run(30 * time.Second)
 	return w, eu, us
 }
@@ -80,7 +81,7 @@ func lateVotes(t *testing.T) string {
 func fillMoved(t *testing.T) string {
 	w, eu, us := stretch(t)
 	w.copying = func() time.Duration { return time.Minute }
-	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 2}, core.Copies{Datacentre: "us", Replicas: 2})
+	eu[0].divide(t, clientop.Copies{Datacentre: "eu", Replicas: 2}, clientop.Copies{Datacentre: "us", Replicas: 2})
 	for range 600 { // until us has begun
 		if w.run(time.Second); len(us[0].view.Layouts.Live) == 2 && us[0].view.HomeID != "" {
 			break
@@ -92,7 +93,7 @@ func fillMoved(t *testing.T) string {
 	}
 	cutBetween(w, eu, us, true)
 	w.copying = func() time.Duration { return time.Second }
-	eu[0].request(core.Change{Kind: core.LeaveNode, Nodes: []id.Node{"n3"}})
+	eu[0].request(clientop.Change{Kind: clientop.LeaveNode, Nodes: []id.Node{"n3"}})
 	w.run(10 * time.Minute)
 	if got := eu[0].view.Layouts; got.Live[0].Name() != from || got.Phase == core.PhaseMoved {
 		return fmt.Sprintf("eu goes on to %v, and its former owners may remove what us has not copied", got.Stamp())

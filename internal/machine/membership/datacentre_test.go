@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -54,10 +55,10 @@ func (w *world) join(t *testing.T, name, datacentre, seed string) *node {
 }
 
 // divide gives each datacentre its own copies.
-func (n *node) divide(t *testing.T, copies ...core.Copies) {
+func (n *node) divide(t *testing.T, copies ...clientop.Copies) {
 	t.Helper()
 	n.replies = nil
-	n.request(core.Change{Kind: core.SetReplicas, Copies: copies})
+	n.request(clientop.Change{Kind: clientop.SetReplicas, Copies: copies})
 	n.world.run(2 * time.Second)
 	if len(n.replies) != 1 || n.replies[0].Result.Code != contract.CodeOK {
 		t.Fatalf("the cluster is not divided: %+v", n.replies)
@@ -127,7 +128,7 @@ func testDivision(t *testing.T, seed uint64) {
 	t.Helper()
 	w, eu, us := stretch(t)
 	w.rng = rand.New(rand.NewPCG(seed, 1))
-	eu[1].request(core.Change{Kind: core.SetReplicas, Copies: []core.Copies{{Datacentre: "us", Replicas: 3}, {Datacentre: "eu", Replicas: 3}}})
+	eu[1].request(clientop.Change{Kind: clientop.SetReplicas, Copies: []clientop.Copies{{Datacentre: "us", Replicas: 3}, {Datacentre: "eu", Replicas: 3}}})
 	w.run(100 * time.Millisecond)
 	w.disk = func() time.Duration { return time.Duration(w.rng.Int64N(int64(time.Second))) }
 	w.network = func() (time.Duration, int) { return time.Millisecond, min(1, w.rng.IntN(3)) }
@@ -159,7 +160,7 @@ func testDivision(t *testing.T, seed uint64) {
 // While the link is cut, each datacentre replaces a node. Afterwards both changes stand.
 func TestDatacentresChangeAlone(t *testing.T) {
 	w, eu, us := stretch(t)
-	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 3})
+	eu[0].divide(t, clientop.Copies{Datacentre: "eu", Replicas: 3}, clientop.Copies{Datacentre: "us", Replicas: 3})
 	w.run(30 * time.Second)
 	cutBetween(w, eu, us, true)
 	w.run(time.Minute)
@@ -167,8 +168,8 @@ func TestDatacentresChangeAlone(t *testing.T) {
 	cutBetween(w, []*node{n7}, slices.Concat(us, []*node{n8}), true)
 	cutBetween(w, []*node{n8}, eu, true)
 	w.run(10 * time.Second)
-	eu[0].request(core.Change{Kind: core.LeaveNode, Nodes: []id.Node{"n2"}})
-	us[0].request(core.Change{Kind: core.LeaveNode, Nodes: []id.Node{"n5"}})
+	eu[0].request(clientop.Change{Kind: clientop.LeaveNode, Nodes: []id.Node{"n2"}})
+	us[0].request(clientop.Change{Kind: clientop.LeaveNode, Nodes: []id.Node{"n5"}})
 	w.run(30 * time.Second)
 	eu, us = []*node{eu[0], eu[2], n7}, []*node{us[0], us[2], n8}
 	expectDatacentres(t, "during the cut", eu, `"" stable [n1 n3 n7], knows "us" [n4 n5 n6]`)
@@ -188,15 +189,15 @@ func TestRemovedDatacentre(t *testing.T) {
 	for _, lost := range []string{"eu", "us"} {
 		w, eu, us := stretch(t)
 		undivided := maps.Clone(us[2].store.saved)
-		eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 3})
+		eu[0].divide(t, clientop.Copies{Datacentre: "eu", Replicas: 3}, clientop.Copies{Datacentre: "us", Replicas: 3})
 		w.run(30 * time.Second)
 		gone, left := us, eu
 		if lost == "eu" {
 			gone, left = eu, us
 		}
-		remove := func(force bool) core.Reply {
+		remove := func(force bool) clientop.Reply {
 			left[0].replies = nil
-			left[0].request(core.Change{Kind: core.RemoveNodes, Datacentre: lost, Force: force})
+			left[0].request(clientop.Change{Kind: clientop.RemoveNodes, Datacentre: lost, Force: force})
 			w.run(2 * time.Second)
 			return left[0].replies[0]
 		}
@@ -256,7 +257,7 @@ func rebuild(t *testing.T, w *world, lost string, left, gone []*node) {
 		n.beginEmpty(t, left[0])
 	}
 	w.run(10 * time.Second)
-	left[1].divide(t, core.Copies{Datacentre: lost, Replicas: 3})
+	left[1].divide(t, clientop.Copies{Datacentre: lost, Replicas: 3})
 	w.run(30 * time.Second)
 	for _, nodes := range [][]*node{left, gone} {
 		own, other := left, gone
@@ -286,14 +287,14 @@ func namesOf(nodes []*node) string {
 // A third datacentre joins a divided cluster.
 func TestThirdDatacentre(t *testing.T) {
 	w, eu, us := stretch(t)
-	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 3})
+	eu[0].divide(t, clientop.Copies{Datacentre: "eu", Replicas: 3}, clientop.Copies{Datacentre: "us", Replicas: 3})
 	w.run(30 * time.Second)
 	var ap []*node
 	for i := range 2 {
 		ap = append(ap, w.join(t, nodeName(6+i), "ap", "n5"))
 		w.run(time.Second)
 	}
-	eu[1].divide(t, core.Copies{Datacentre: "ap", Replicas: 2})
+	eu[1].divide(t, clientop.Copies{Datacentre: "ap", Replicas: 2})
 	w.run(30 * time.Second)
 	expectDatacentres(t, "with ap", eu[:3], `"" stable [n1 n2 n3], knows "ap" [n7 n8], knows "us" [n4 n5 n6]`)
 	expectDatacentres(t, "with ap", us[:3], `"us" stable [n4 n5 n6], knows "" [n1 n2 n3], knows "ap" [n7 n8]`)
@@ -303,7 +304,7 @@ func TestThirdDatacentre(t *testing.T) {
 // A new datacentre has nobody to go back to while it copies its first data, so this cannot be cancelled.
 func TestFirstCopiesAreNotCancelled(t *testing.T) {
 	w, eu, us := stretch(t)
-	eu[0].request(core.Change{Kind: core.SetReplicas, Copies: []core.Copies{{Datacentre: "eu", Replicas: 3}, {Datacentre: "us", Replicas: 3}}})
+	eu[0].request(clientop.Change{Kind: clientop.SetReplicas, Copies: []clientop.Copies{{Datacentre: "eu", Replicas: 3}, {Datacentre: "us", Replicas: 3}}})
 	copies := func() bool {
 		st := us[0].machine.Status()
 		return st.Decisions.Home == "us" && st.Layouts.Phase == core.PhaseCopy
@@ -317,7 +318,7 @@ func TestFirstCopiesAreNotCancelled(t *testing.T) {
 	if !copies() {
 		t.Fatal("us does not copy")
 	}
-	us[0].request(core.Change{Kind: core.CancelChange})
+	us[0].request(clientop.Change{Kind: clientop.CancelChange})
 	w.run(30 * time.Second)
 	if r := us[0].replies; len(r) != 1 || r[0].Result.Code != contract.CodeRefused {
 		t.Errorf("the answer is %+v", r)
@@ -328,7 +329,7 @@ func TestFirstCopiesAreNotCancelled(t *testing.T) {
 // A node that is started with the name of another datacentre and with MoveFrom moves there.
 func TestNodeMovesToAnotherDatacentre(t *testing.T) {
 	w, eu, us := stretch(t)
-	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 2})
+	eu[0].divide(t, clientop.Copies{Datacentre: "eu", Replicas: 3}, clientop.Copies{Datacentre: "us", Replicas: 2})
 	w.run(30 * time.Second)
 	us[2].cfg.Datacentre, us[2].cfg.MoveFrom = "eu", "us"
 	us[2].restart(t)
@@ -337,7 +338,7 @@ func TestNodeMovesToAnotherDatacentre(t *testing.T) {
 	us[1].cfg.Datacentre, us[1].cfg.MoveFrom = "ap", "us"
 	us[1].restart(t)
 	w.run(time.Minute)
-	eu[0].divide(t, core.Copies{Datacentre: "ap", Replicas: 1})
+	eu[0].divide(t, clientop.Copies{Datacentre: "ap", Replicas: 1})
 	w.run(time.Minute)
 	expectDatacentres(t, "after the move of n5", us[1:2], `"ap" stable [n5], knows "" [n1 n2 n3 n6], knows "us" [n4]`)
 }
@@ -347,7 +348,7 @@ func TestReturnAfterTheDivision(t *testing.T) {
 	w, eu, us := stretch(t)
 	us[2].crash()
 	w.run(time.Minute)
-	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 2})
+	eu[0].divide(t, clientop.Copies{Datacentre: "eu", Replicas: 3}, clientop.Copies{Datacentre: "us", Replicas: 2})
 	w.run(time.Minute)
 	cutBetween(w, eu, us, true)
 	us[2].restart(t)
@@ -359,7 +360,7 @@ func TestReturnAfterTheDivision(t *testing.T) {
 func founding(t *testing.T) (w *world, eu, us []*node) {
 	t.Helper()
 	w, eu, us = stretch(t)
-	eu[0].request(core.Change{Kind: core.SetReplicas, Copies: []core.Copies{{Datacentre: "eu", Replicas: 3}, {Datacentre: "us", Replicas: 3}}})
+	eu[0].request(clientop.Change{Kind: clientop.SetReplicas, Copies: []clientop.Copies{{Datacentre: "eu", Replicas: 3}, {Datacentre: "us", Replicas: 3}}})
 	decided := func() bool {
 		return slices.ContainsFunc(eu, func(n *node) bool {
 			st := n.machine.Status()
@@ -407,7 +408,7 @@ func TestFoundersAreRemoved(t *testing.T) {
 	us[1].crash()
 	us[2].crash()
 	w.run(time.Minute)
-	eu[0].request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n5", "n6"}})
+	eu[0].request(clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{"n5", "n6"}})
 	w.run(2 * time.Second)
 	cutBetween(w, eu, us, false)
 	w.run(time.Minute)

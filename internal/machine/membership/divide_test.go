@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
@@ -19,7 +19,7 @@ func TestNamesOfDatacentres(t *testing.T) {
 		"z\xff":                 `the name of datacentre "z\xff" is not valid UTF-8`,
 	} {
 		eu[0].replies = nil
-		eu[0].request(core.Change{Kind: core.SetReplicas, Copies: []core.Copies{
+		eu[0].request(clientop.Change{Kind: clientop.SetReplicas, Copies: []clientop.Copies{
 			{Datacentre: "eu", Replicas: 1}, {Datacentre: "us", Replicas: 1}, {Datacentre: name, Replicas: 1},
 		}})
 		w.run(2 * time.Second)
@@ -27,8 +27,8 @@ func TestNamesOfDatacentres(t *testing.T) {
 			t.Errorf("%q: %+v; want %q", name, r, want)
 		}
 	}
-	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 1}, core.Copies{Datacentre: "us", Replicas: 1},
-		core.Copies{Datacentre: strings.Repeat("é", 31) + "x", Replicas: 1})
+	eu[0].divide(t, clientop.Copies{Datacentre: "eu", Replicas: 1}, clientop.Copies{Datacentre: "us", Replicas: 1},
+		clientop.Copies{Datacentre: strings.Repeat("é", 31) + "x", Replicas: 1})
 	if len(w.faults) > 0 {
 		t.Error(w.faults)
 	}
@@ -37,7 +37,7 @@ func TestNamesOfDatacentres(t *testing.T) {
 // Tools can read all records of a node in a divided cluster.
 func TestStoredDatacentres(t *testing.T) {
 	w, eu, us := stretch(t)
-	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 3})
+	eu[0].divide(t, clientop.Copies{Datacentre: "eu", Replicas: 3}, clientop.Copies{Datacentre: "us", Replicas: 3})
 	w.run(30 * time.Second)
 	for other, n := range map[string]*node{"us": eu[1], "eu": us[1]} {
 		var s stored.State
@@ -57,10 +57,10 @@ func TestStoredDatacentres(t *testing.T) {
 // The nodes of each datacentre change its number of copies.
 func TestCopiesOfOneDatacentre(t *testing.T) {
 	w, eu, us := stretch(t)
-	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 3})
+	eu[0].divide(t, clientop.Copies{Datacentre: "eu", Replicas: 3}, clientop.Copies{Datacentre: "us", Replicas: 3})
 	w.run(30 * time.Second)
-	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 1})
-	us[0].divide(t, core.Copies{Datacentre: "us", Replicas: 2})
+	eu[0].divide(t, clientop.Copies{Datacentre: "eu", Replicas: 1})
+	us[0].divide(t, clientop.Copies{Datacentre: "us", Replicas: 2})
 	w.run(30 * time.Second)
 	for n, want := range map[*node]int{eu[1]: 1, us[1]: 2} {
 		if got := n.machine.Status().Layouts.Newest().Replicas(); got != want {

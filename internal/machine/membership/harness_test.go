@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -70,7 +71,7 @@ type node struct {
 	redials   []string // addresses for which the transport was told to open a new connection
 	shards    []core.ShardReport
 	statuses  []core.StatusChange // that the node has reported
-	replies   []core.Reply
+	replies   []clientop.Reply
 	failed    error         // why the latest process has ended by itself
 	older     []id.Node     // peers that were logged because of their programs
 	ahead     time.Duration // error of the wall clock
@@ -88,7 +89,7 @@ type node struct {
 type batch struct {
 	number uint64
 	writes []kvstore.Write
-	held   []core.Reply
+	held   []clientop.Reply
 	sends  []core.Envelope
 }
 
@@ -315,7 +316,7 @@ func (n *node) step(input func(core.Now, *core.Out)) {
 	}
 }
 
-func (n *node) reply(replies []core.Reply) {
+func (n *node) reply(replies []clientop.Reply) {
 	n.replies = append(n.replies, replies...)
 	for _, r := range replies {
 		n.world.log("%s %v ended (%v) %s", n.cfg.Self, r.Request.Op, r.Result.Code, strings.Join(append(r.Notes, n.world.anonymous(r.Detail)), "; "))
@@ -330,7 +331,7 @@ func (n *node) tick() {
 
 // synced completes a batch and all earlier ones.
 func (n *node) synced(number uint64) {
-	var held []core.Reply
+	var held []clientop.Reply
 	var sends []core.Envelope
 	for len(n.pending) > 0 && n.pending[0].number <= number {
 		n.store.save(n.pending[0].writes)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -41,12 +42,12 @@ func (n *node) loses(t *testing.T, datacentre string, gone ...*node) {
 func (n *node) removes(t *testing.T, datacentre string) {
 	t.Helper()
 	n.replies = nil
-	n.request(core.Change{Kind: core.RemoveNodes, Datacentre: datacentre, Force: true})
+	n.request(clientop.Change{Kind: clientop.RemoveNodes, Datacentre: datacentre, Force: true})
 	n.world.run(2 * time.Second)
 	if len(n.replies) != 1 || n.replies[0].Result.Code != contract.CodeOK {
 		t.Fatalf("%s is not removed: %+v", datacentre, n.replies)
 	}
-	n.request(core.Change{Kind: core.RemoveNodes, Datacentre: datacentre, Force: true}) // the first answer may be lost
+	n.request(clientop.Change{Kind: clientop.RemoveNodes, Datacentre: datacentre, Force: true}) // the first answer may be lost
 	n.world.run(10 * time.Second)
 	if r := n.replies[len(n.replies)-1]; r.Result.Code != contract.CodeOK || len(r.Notes) != 1 {
 		t.Errorf("the second request to remove %s ends with %+v", datacentre, r)
@@ -108,7 +109,7 @@ func undividedDisk(t *testing.T) string {
 	n6 := us[2]
 	n6.crash()
 	w.run(time.Minute)
-	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 2})
+	eu[0].divide(t, clientop.Copies{Datacentre: "eu", Replicas: 3}, clientop.Copies{Datacentre: "us", Replicas: 2})
 	w.run(time.Minute)
 	us[0].loses(t, "eu", eu...)
 	rebuild(t, w, "eu", us[:2], eu)
@@ -133,7 +134,7 @@ func sameDatacentre(t *testing.T) string {
 		n.beginEmpty(t, eu[0])
 	}
 	w.run(10 * time.Second)
-	eu[1].divide(t, core.Copies{Datacentre: "us", Replicas: 3})
+	eu[1].divide(t, clientop.Copies{Datacentre: "us", Replicas: 3})
 	w.run(30 * time.Second)
 	for _, n := range us {
 		if n.machine == nil {
@@ -148,7 +149,7 @@ func sameDatacentre(t *testing.T) string {
 func removalsEnd(t *testing.T) string {
 	w := spread(t, "eu", "eu", "us", "ap")
 	eu, us, ap := w.nodes[:2:2], w.nodes[2], w.nodes[3]
-	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 1}, core.Copies{Datacentre: "us", Replicas: 1}, core.Copies{Datacentre: "ap", Replicas: 1})
+	eu[0].divide(t, clientop.Copies{Datacentre: "eu", Replicas: 1}, clientop.Copies{Datacentre: "us", Replicas: 1}, clientop.Copies{Datacentre: "ap", Replicas: 1})
 	w.run(time.Minute)
 	us.loses(t, "eu", eu...)
 	ap.loses(t, "us", us)
@@ -167,7 +168,7 @@ func TestWaitingNodesOfALostDatacentre(t *testing.T) {
 	rebuild(t, w, "eu", us, eu)
 	n7.beginEmpty(t, us[0])
 	w.run(10 * time.Second)
-	us[1].divide(t, core.Copies{Datacentre: "ap", Replicas: 1})
+	us[1].divide(t, clientop.Copies{Datacentre: "ap", Replicas: 1})
 	w.run(30 * time.Second)
 	expectDatacentres(t, "with ap", us, `"us" stable [n4 n5 n6], knows "ap" [n7], knows "eu" [n1 n2 n3]`)
 	expectDatacentres(t, "with ap", []*node{n7}, `"ap" stable [n7], knows "eu" [n1 n2 n3], knows "us" [n4 n5 n6]`)
@@ -177,12 +178,12 @@ func TestWaitingNodesOfALostDatacentre(t *testing.T) {
 func TestDatacentreRemovedElsewhere(t *testing.T) {
 	w := spread(t, "eu", "eu", "us", "ap")
 	eu, us, ap := w.nodes[:2:2], w.nodes[2], w.nodes[3]
-	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 1}, core.Copies{Datacentre: "us", Replicas: 1}, core.Copies{Datacentre: "ap", Replicas: 1})
+	eu[0].divide(t, clientop.Copies{Datacentre: "eu", Replicas: 1}, clientop.Copies{Datacentre: "us", Replicas: 1}, clientop.Copies{Datacentre: "ap", Replicas: 1})
 	w.run(time.Minute)
 	ap.loses(t, "us", us)
 	us.beginEmpty(t, ap)
 	w.run(10 * time.Second)
-	eu[0].divide(t, core.Copies{Datacentre: "us", Replicas: 1})
+	eu[0].divide(t, clientop.Copies{Datacentre: "us", Replicas: 1})
 	w.run(30 * time.Second)
 	expectDatacentres(t, "after us was added again", eu, `"" stable [n1 n2], knows "ap" [n4], knows "us" [n3]`)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/upkeep"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/voting"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -259,7 +260,7 @@ func (m *Machine) ConnectFailed(addr string) { m.health.ConnectFailed(addr) }
 
 // Join makes this node a member of its seeds' cluster. The reply comes when the node has
 // stored the cluster, members and layouts durably, or has failed to join.
-func (m *Machine) Join(now core.Now, q *core.Request, out *core.Out) {
+func (m *Machine) Join(now core.Now, q *clientop.Request, out *core.Out) {
 	m.gossip.DetectStall(now)
 	m.joiner.Join(now, q, out)
 	m.finishStep(now, out)

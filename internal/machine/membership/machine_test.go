@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -310,7 +311,7 @@ func TestJoinStopsNodeIfStoreFails(t *testing.T) {
 	_, n := formCluster(t)
 	n.store.fails = errStore
 	var out core.Out
-	n.machine.Join(n.now(), &core.Request{Seeds: []string{"n2:1"}, Deadline: time.Minute}, &out)
+	n.machine.Join(n.now(), &clientop.Request{Seeds: []string{"n2:1"}, Deadline: time.Minute}, &out)
 	if !errors.Is(out.Failed, errStore) {
 		t.Errorf("Failed = %v", out.Failed)
 	}
@@ -333,7 +334,7 @@ func TestInvalidJoinsAreRefused(t *testing.T) {
 	}
 	join := func(seeds ...string) (contract.Code, string) {
 		var out core.Out
-		n.machine.Join(n.now(), &core.Request{Seeds: seeds, Deadline: time.Hour}, &out)
+		n.machine.Join(n.now(), &clientop.Request{Seeds: seeds, Deadline: time.Hour}, &out)
 		if len(out.Replies) == 0 {
 			return 0, ""
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -26,7 +27,7 @@ func (m *Machine) recoverInMemory(now core.Now, out *core.Out) {
 	}
 	if self.AcceptsLoss && !slices.ContainsFunc(m.roster.Peers, objectsOrPrecedes) {
 		st := m.Status()
-		m.voting.Interpose(now, m.votingChange(now, &st, &core.Change{Kind: core.AcceptLoss, Force: true}), out)
+		m.voting.Interpose(now, m.votingChange(now, &st, &clientop.Change{Kind: clientop.AcceptLoss, Force: true}), out)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -75,10 +76,10 @@ func twoLines(t *testing.T) string {
 	c := newMisled(t)
 	n2 := c.others[0]
 	before := n2.machine.Status()
-	c.n1.request(core.Change{Kind: core.AcceptLoss, Force: true})
+	c.n1.request(clientop.Change{Kind: clientop.AcceptLoss, Force: true})
 	for i := range 5 { // so that the new line has the higher numbers
 		c.run(10 * time.Second)
-		c.n1.request(core.Change{Kind: core.SetReplicas, Replicas: 1 + i%2})
+		c.n1.request(clientop.Change{Kind: clientop.SetReplicas, Replicas: 1 + i%2})
 	}
 	c.separate(false)
 	c.run(time.Minute)
@@ -107,7 +108,7 @@ func twoLines(t *testing.T) string {
 // TestAcceptLostVoters checks when the loss is refused, and that two nodes which accept it at once begin the same line.
 func TestAcceptLostVoters(t *testing.T) {
 	c := newMisled(t)
-	expect := func(change core.Change, code contract.Code, text string) {
+	expect := func(change clientop.Change, code contract.Code, text string) {
 		t.Helper()
 		c.n1.request(change)
 		c.run(time.Second)
@@ -115,9 +116,9 @@ func TestAcceptLostVoters(t *testing.T) {
 			t.Fatalf("%v ends with %v %q; want %v with %q", change.Kind, r.Result.Code, r.Detail, code, text)
 		}
 	}
-	accept := core.Change{Kind: core.AcceptLoss, Force: true}
-	expect(core.Change{Kind: core.SetReplicas, Replicas: 1}, contract.CodeQuorum, "have lost their disks")
-	expect(core.Change{Kind: core.AcceptLoss}, contract.CodeRefused, "creates a second cluster")
+	accept := clientop.Change{Kind: clientop.AcceptLoss, Force: true}
+	expect(clientop.Change{Kind: clientop.SetReplicas, Replicas: 1}, contract.CodeQuorum, "have lost their disks")
+	expect(clientop.Change{Kind: clientop.AcceptLoss}, contract.CodeRefused, "creates a second cluster")
 	c.spare.crash()
 	c.run(30 * time.Second)
 	expect(accept, contract.CodeRefused, "may know of further voters: spare")
@@ -147,7 +148,7 @@ func TestDatacentreLosesAllVoters(t *testing.T) {
 	if !us[0].view.VotersLost || eu[0].view.VotersLost {
 		t.Fatalf("voters are lost in us: %v, in eu: %v", us[0].view.VotersLost, eu[0].view.VotersLost)
 	}
-	us[0].request(core.Change{Kind: core.AcceptLoss, Force: true})
+	us[0].request(clientop.Change{Kind: clientop.AcceptLoss, Force: true})
 	w.run(10 * time.Second)
 	eu[0].crash()
 	eu[0].restart(t)
@@ -166,7 +167,7 @@ func TestForcedRemovalWithoutVoters(t *testing.T) {
 	c := newMisled(t)
 	c.spare.crash()
 	c.run(30 * time.Second)
-	c.n1.request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"spare"}, Force: true})
+	c.n1.request(clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{"spare"}, Force: true})
 	c.run(5 * time.Second)
 	if st := c.n1.machine.Status(); c.n1.latestCode() != contract.CodeOK || st.VotersLost || len(st.Decisions.Line) != 1 {
 		t.Errorf("the removal ends with %v and %+v", c.n1.latestCode(), st.Decisions)
@@ -240,7 +241,7 @@ func TestGuardAfterLossExceedsLostGuards(t *testing.T) {
 		n1.beginEmpty(t, spare)
 		for range 2 { // the voters, and then the guarded keys
 			w.run(time.Minute)
-			n1.request(core.Change{Kind: core.AcceptLoss, Force: true})
+			n1.request(clientop.Change{Kind: clientop.AcceptLoss, Force: true})
 		}
 		n1.needGuard(1)
 		if got := n1.machine.Status().Guard.NameOrZero().Number; got <= lost {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -187,7 +188,7 @@ func TestDatacentresAgreeAfterTrialPeriod(t *testing.T) {
 			w, eu, us := stretch(t)
 			upgrade(t, w.nodes)
 			w.run(5 * time.Second)
-			eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 3})
+			eu[0].divide(t, clientop.Copies{Datacentre: "eu", Replicas: 3}, clientop.Copies{Datacentre: "us", Replicas: 3})
 			w.run(20 * time.Second)
 			us[2].cfg.Format = core.FormatOldest
 			us[2].restart(t)
@@ -262,7 +263,7 @@ func TestOlderProgramDuringTheDecision(t *testing.T) {
 	if m := nodes[0].machine.Status(); !m.Member("n4").Older || m.Member("n4").Status != core.Dead {
 		t.Errorf("n4 is %+v", m.Member("n4"))
 	}
-	nodes[0].request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n4"}})
+	nodes[0].request(clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{"n4"}})
 	w.run(time.Second)
 	if code := nodes[0].latestCode(); code != contract.CodeOK {
 		t.Errorf("the removal of n4 ends with %v", code)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -16,9 +17,9 @@ import (
 )
 
 // request sends a node an operator's change.
-func (n *node) request(c core.Change) {
+func (n *node) request(c clientop.Change) {
 	n.step(func(now core.Now, out *core.Out) {
-		n.machine.Change(now, &core.Request{Req: 1, Op: core.OpChange, Change: &c, Deadline: now.Mono + 5*time.Second}, out)
+		n.machine.Change(now, &clientop.Request{Req: 1, Op: clientop.OpChange, Change: &c, Deadline: now.Mono + 5*time.Second}, out)
 	})
 }
 
@@ -42,7 +43,7 @@ func removedReturns(t *testing.T) string {
 	w, nodes := growCluster(t, 4)
 	nodes[3].crash()
 	w.run(15 * time.Second)
-	nodes[0].request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n4"}})
+	nodes[0].request(clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{"n4"}})
 	w.run(3 * time.Second)
 	if code := nodes[0].latestCode(); code != contract.CodeOK || nodes[1].lists("n4") {
 		t.Fatalf("n4 is not removed: %v", code)
@@ -68,7 +69,7 @@ func removedStops(t *testing.T) string {
 	w, nodes := growCluster(t, 4)
 	nodes[3].crash()
 	w.run(15 * time.Second)
-	nodes[0].request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n4"}})
+	nodes[0].request(clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{"n4"}})
 	w.run(3 * time.Second)
 	if err := nodes[3].begin(); err != nil {
 		t.Fatal(err)
@@ -91,7 +92,7 @@ func earlierDisk(t *testing.T) string {
 	w.run(5 * time.Second)
 	nodes[3].crash()
 	w.run(15 * time.Second)
-	nodes[0].request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n4"}, Force: true})
+	nodes[0].request(clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{"n4"}, Force: true})
 	w.run(3 * time.Second)
 	if code := nodes[0].latestCode(); code != contract.CodeOK {
 		t.Fatalf("n4 is not removed: %v", code)
@@ -129,7 +130,7 @@ func earlierVoter(t *testing.T) string {
 	nodes[2].crash()
 	w.run(15 * time.Second)
 	for _, n := range []id.Node{"n3", "n4"} {
-		nodes[0].request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{n}, Force: true})
+		nodes[0].request(clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{n}, Force: true})
 		w.run(10 * time.Second)
 		if code := nodes[0].latestCode(); code != contract.CodeOK {
 			return fmt.Sprintf("the removal of %s ends with %v", n, code)
@@ -157,8 +158,8 @@ func removeEachOther(t *testing.T) string {
 		}
 	}
 	w.run(30 * time.Second)
-	nodes[0].request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n3"}})
-	nodes[2].request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n1"}})
+	nodes[0].request(clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{"n3"}})
+	nodes[2].request(clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{"n1"}})
 	w.run(10 * time.Second)
 	if !nodes[0].lists("n3") && !nodes[2].lists("n1") {
 		return "n1 has removed n3, and n3 has removed n1"
@@ -174,7 +175,7 @@ func lastCopyWarning(t *testing.T) string {
 	nodes[3].crash()
 	nodes[4].crash()
 	w.run(15 * time.Second)
-	remove := core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n4", "n5"}}
+	remove := clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{"n4", "n5"}}
 	nodes[0].request(remove)
 	w.run(time.Second)
 	if nodes[0].latestCode() == contract.CodeOK {
@@ -202,7 +203,7 @@ func cancelAfterReads(t *testing.T) string {
 	for _, m := range next.Members() {
 		st.Members = append(st.Members, core.MemberStatus{Member: record(string(m.ID)), Status: core.Alive})
 	}
-	cancel := &core.Change{Kind: core.CancelChange}
+	cancel := &clientop.Change{Kind: clientop.CancelChange}
 	if after, _, refusal := operator.Apply(st, 0, cancel, decision.State{Number: 1}); after.Cancelled != next.Name() {
 		t.Fatalf("a change that copies is not cancelled: %q", refusal)
 	}
@@ -264,7 +265,7 @@ func TestNodeStaysLeft(t *testing.T) {
 	}
 	left := false
 	for i, leave := range []id.Node{"n5", "n4"} {
-		nodes[0].request(core.Change{Kind: core.LeaveNode, Nodes: []id.Node{leave}})
+		nodes[0].request(clientop.Change{Kind: clientop.LeaveNode, Nodes: []id.Node{leave}})
 		for range 1000 {
 			w.run(10 * time.Millisecond)
 			switch s := state(); {
@@ -318,7 +319,7 @@ func removeOnlyVoter(t *testing.T, w *world, left []*node) {
 	if s := left[0].machine.Status(); s.Layouts.Phase != core.PhaseCopy || len(s.Decisions.Voters) != 1 {
 		t.Fatalf("the layouts are %v, and the voters %v", s.Layouts.Stamp(), s.Decisions.Voters)
 	}
-	remove := core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n1"}}
+	remove := clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{"n1"}}
 	left[0].request(remove)
 	w.run(6 * time.Second)
 	if code := left[0].latestCode(); code == contract.CodeOK {

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -89,7 +90,7 @@ func (w *world) begin(t *rapid.T, i int) {
 
 func (n *node) join(seeds []string) {
 	n.step(func(now core.Now, out *core.Out) {
-		n.machine.Join(now, &core.Request{Req: 1, Seeds: seeds, Deadline: now.Mono + 10*time.Minute}, out)
+		n.machine.Join(now, &clientop.Request{Req: 1, Seeds: seeds, Deadline: now.Mono + 10*time.Minute}, out)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -117,7 +118,7 @@ func TestMemberThatJoinsAgainRemembersANewStamp(t *testing.T) {
 	w.run(time.Minute)
 	again.crash()
 	w.run(time.Minute)
-	n.request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n4"}})
+	n.request(clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{"n4"}})
 	w.run(3 * time.Second)
 	if n.lists("n4") {
 		t.Fatal("n4 is not removed")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -22,7 +23,7 @@ import (
 //	duplicate NAME OTHER addr=          copy the node's data directory to a new process OTHER
 //	crash NAME
 //	join NAME seeds=(…) [timeout=]      send a Join request; run shows its result
-//	change NAME KIND [NODE…] [with=] [replicas=] [force]   send a Change request, KIND as in core.ChangeKind
+//	change NAME KIND [NODE…] [with=] [replicas=] [force]   send a Change request, KIND as in clientop.ChangeKind
 //	run DURATION [quiet] [messages]     advance the time; show views, results of joins, and messages
 //	cut a=(…) b=(…) [one-way], heal     break connections, with one-way only from a to b; restore all
 //	stall NAME DURATION                 stop the process for a while
@@ -315,13 +316,13 @@ func (p *player) join(d *datadriven.TestData) {
 		}
 	}
 	n.step(func(now core.Now, out *core.Out) {
-		n.machine.Join(now, &core.Request{Req: 1, Op: core.OpJoin, Seeds: seeds, Deadline: now.Mono + timeout}, out)
+		n.machine.Join(now, &clientop.Request{Req: 1, Op: clientop.OpJoin, Seeds: seeds, Deadline: now.Mono + timeout}, out)
 	})
 }
 
 func (p *player) change(d *datadriven.TestData) {
-	c := &core.Change{}
-	for k := core.LeaveNode; k <= core.AcceptLoss; k++ {
+	c := &clientop.Change{}
+	for k := clientop.LeaveNode; k <= clientop.AcceptLoss; k++ {
 		if k.String() == d.CmdArgs[1].Key {
 			c.Kind = k
 		}
@@ -340,7 +341,7 @@ func (p *player) change(d *datadriven.TestData) {
 	}
 	n := p.node(d)
 	n.step(func(now core.Now, out *core.Out) {
-		n.machine.Change(now, &core.Request{Req: 1, Op: core.OpChange, Change: c, Deadline: now.Mono + 5*time.Second}, out)
+		n.machine.Change(now, &clientop.Request{Req: 1, Op: clientop.OpChange, Change: c, Deadline: now.Mono + 5*time.Second}, out)
 	})
 }
 

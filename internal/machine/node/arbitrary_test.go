@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -57,8 +58,8 @@ func TestAcceptedIsNoPromise(t *testing.T) {
 	var out, later core.Out
 	n.SetView(c.now, &v, &out)
 	out.Reset()
-	n.Submit(c.now, &core.Request{
-		Op: core.OpGuardedGet, Key: c.key(), Deadline: c.now.Mono + time.Second, Guarded: &core.Guarded{Database: kvstore.DefaultDatabase},
+	n.Submit(c.now, &clientop.Request{
+		Op: clientop.OpGuardedGet, Key: c.key(), Deadline: c.now.Mono + time.Second, Guarded: &clientop.Guarded{Database: kvstore.DefaultDatabase},
 	}, &out)
 	for _, e := range out.Sends {
 		answer := stableView(e.To, v.ReadLayout()).Answer(&e, c.now.Mono+time.Second, &core.Accepted{Disk: 1, Granted: true})
@@ -347,31 +348,31 @@ func (c *chaos) state() []byte {
 	return oneOf(c, nil, []byte{1, 0, 0, 0, 0}, []byte{1, 1, 7, 0, 0, 'v'}, []byte{2, 9, 7, 1, 7, 0, 0, 'v'}, []byte{9})
 }
 
-func (c *chaos) guardedWrite() core.GuardedWrite {
-	w := core.GuardedWrite{If: oneOf(c, core.Always, core.IfMissing, core.IfExists), Losses: c.Uint32N(4)}
+func (c *chaos) guardedWrite() clientop.GuardedWrite {
+	w := clientop.GuardedWrite{If: oneOf(c, clientop.Always, clientop.IfMissing, clientop.IfExists), Losses: c.Uint32N(4)}
 	if c.chance(70) {
-		w.Value = core.GuardedValue{Type: types.Value, Data: c.value(), TTL: oneOf(c, 0, time.Second)}
+		w.Value = clientop.GuardedValue{Type: types.Value, Data: c.value(), TTL: oneOf(c, 0, time.Second)}
 	}
 	return w
 }
 
-func (c *chaos) clientRequest() *core.Request {
-	q := &core.Request{Key: c.key(), Arrived: c.now.Mono, Deadline: c.now.Mono + time.Second}
+func (c *chaos) clientRequest() *clientop.Request {
+	q := &clientop.Request{Key: c.key(), Arrived: c.now.Mono, Deadline: c.now.Mono + time.Second}
 	if c.chance(30) {
-		q.Options.WriteID, q.Options.Repeat = c.writeID(), core.RepeatNamed
+		q.Options.WriteID, q.Options.Repeat = c.writeID(), clientop.RepeatNamed
 	}
-	switch q.Op = oneOf(c, core.OpGet, core.OpPut, core.OpPut, core.OpDelete, core.OpUpdate, core.OpGuardedGet, core.OpGuardedWrite); q.Op {
-	case core.OpPut:
+	switch q.Op = oneOf(c, clientop.OpGet, clientop.OpPut, clientop.OpPut, clientop.OpDelete, clientop.OpUpdate, clientop.OpGuardedGet, clientop.OpGuardedWrite); q.Op {
+	case clientop.OpPut:
 		q.Value, q.Options.Expires, q.Options.Overwrite = c.value(), c.expiry(), c.chance(50)
 		if !q.Options.Overwrite {
 			q.Context, q.HasContext = c.set().Clock, true
 		}
-	case core.OpDelete:
+	case clientop.OpDelete:
 		q.Options.Overwrite = true
-	case core.OpUpdate:
+	case clientop.OpUpdate:
 		q.Update = &types.Update{Type: types.Value, Changes: []types.Change{{Action: types.Add, Number: 1}}}
-	case core.OpGuardedGet, core.OpGuardedWrite:
-		q.Guarded = &core.Guarded{Database: kvstore.DefaultDatabase, Write: c.guardedWrite()}
+	case clientop.OpGuardedGet, clientop.OpGuardedWrite:
+		q.Guarded = &clientop.Guarded{Database: kvstore.DefaultDatabase, Write: c.guardedWrite()}
 	default:
 	}
 	return q
@@ -383,7 +384,7 @@ func (c *chaos) forgeRequest(n *chaosNode) {
 	guarded := kvstore.NewGuardedKey(kvstore.DefaultDatabase, key)
 	m := oneOf[core.Message](c,
 		&core.Apply{Key: key, Set: c.set(), Compare: c.chance(50)},
-		&core.Slice{Items: []core.Item{{Key: key, Set: c.set()}, {Key: c.key(), Set: c.set()}}[:c.IntN(3)]},
+		&core.Slice{Items: []clientop.Item{{Key: key, Set: c.set()}, {Key: c.key(), Set: c.set()}}[:c.IntN(3)]},
 		&core.Hint{Key: key, Set: c.set(), Owner: oneOf(c, c.nodes...).id},
 		&core.Read{Key: key, Hints: c.chance(50), Write: c.writeID()},
 		&core.Pull{Layout: n.view.Stamp().Layout, After: c.key(), Until: c.key(), Hints: c.chance(50)},
@@ -410,12 +411,12 @@ func (c *chaos) forgeRequest(n *chaosNode) {
 
 // forgeStep returns a step of a transaction that nobody runs.
 func (c *chaos) forgeStep(key kvstore.GuardedKey) *core.Propose {
-	step := &core.GuardedStep{
-		Kind: core.StepKind(c.IntN(int(core.WaitStep) + 1)), ID: c.Uint64N(2), Losses: c.Uint32N(2), Stamp: oneOf(c, 0, uint64(c.ballot())),
+	step := &clientop.GuardedStep{
+		Kind: clientop.StepKind(c.IntN(int(clientop.WaitStep) + 1)), ID: c.Uint64N(2), Losses: c.Uint32N(2), Stamp: oneOf(c, 0, uint64(c.ballot())),
 		Writes: c.chance(50), Last: c.key(), Held: []kvstore.Key{c.key()},
 	}
 	m := &core.Propose{Key: key, Step: step, Serial: c.Uint64N(9)}
-	if step.Kind == core.HoldStep || step.Kind == core.CommitStep {
+	if step.Kind == clientop.HoldStep || step.Kind == clientop.CommitStep {
 		m.Write = new(c.guardedWrite())
 	}
 	return m
@@ -426,7 +427,7 @@ func (c *chaos) forgeAnswer(request core.Message) core.Message {
 	key := c.key()
 	answers := []core.Message{
 		&core.ReadReply{Set: c.set(), Unfilled: c.chance(20)},
-		&core.PullReply{Items: []core.Item{{Key: key, Set: c.set()}}[:c.IntN(2)], Done: c.chance(50), Through: key, Unfilled: c.chance(20)},
+		&core.PullReply{Items: []clientop.Item{{Key: key, Set: c.set()}}[:c.IntN(2)], Done: c.chance(50), Through: key, Unfilled: c.chance(20)},
 		&core.Prepared{Disk: 1, Granted: c.chance(70), Promised: c.ballot(), Accepted: c.ballot(), State: c.state(), Age: oneOf(c, 0, time.Hour)},
 		&core.Postponed{Bytes: oneOf(c, 0, core.MaxGuardedStateBytes)},
 		&core.Accepted{Disk: 1, Granted: c.chance(70), Promised: c.ballot(), Lived: oneOf(c, 0, time.Hour)},

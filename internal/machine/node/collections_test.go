@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
@@ -24,7 +25,7 @@ func collectionsLostPage(t *testing.T) string {
 	s.store.Commit([]kvstore.Write{{Key: kvstore.RowIndexKey(s.layout.Partition(name), kvstore.RowPage, 0), Value: []byte("damaged")}})
 	s.start()
 	for range 2 { // the first list finds the damage
-		sent, held := s.ask("k", &core.List{ListOptions: core.ListOptions{Collections: true}.Bounded()})
+		sent, held := s.ask("k", &core.List{ListOptions: clientop.ListOptions{Collections: true}.Bounded()})
 		answer := append(sent, held...)[0].Msg
 		if _, refused := answer.(*core.Refused); !refused {
 			return fmt.Sprintf("the node answers %+v", answer)

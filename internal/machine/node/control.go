@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
@@ -77,8 +78,8 @@ func NewControl(o Options, store kvstore.Store) (*Control, error) {
 }
 
 // Submit starts a request to join a cluster or to change it.
-func (c *Control) Submit(now core.Now, q *core.Request, out *core.Out) {
-	if q.Op == core.OpChange {
+func (c *Control) Submit(now core.Now, q *clientop.Request, out *core.Out) {
+	if q.Op == clientop.OpChange {
 		c.Change(now, q, out)
 		return
 	}

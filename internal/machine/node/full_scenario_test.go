@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -104,17 +105,17 @@ func (p *fullNode) measure(t *testing.T, d *datadriven.TestData) {
 
 func (p *fullNode) submit(op, key string, size int) {
 	p.writes++
-	r := &core.Request{
-		Req: 1, Op: core.OpGet, Key: newKey(key), Deadline: p.now.Mono + time.Second,
-		Options: core.Options{R: 1, WriteID: version.WriteID{p.writes}},
+	r := &clientop.Request{
+		Req: 1, Op: clientop.OpGet, Key: newKey(key), Deadline: p.now.Mono + time.Second,
+		Options: clientop.Options{R: 1, WriteID: version.WriteID{p.writes}},
 	}
 	switch op {
 	case "put":
-		r.Op, r.Value = core.OpPut, make([]byte, size)
+		r.Op, r.Value = clientop.OpPut, make([]byte, size)
 	case "delete":
 		var out core.Out
-		p.Submit(p.now, &core.Request{Req: 2, Op: core.OpInspect, Key: r.Key}, &out)
-		r.Op, r.Context, r.HasContext = core.OpDelete, out.Replies[0].Result.Context, true
+		p.Submit(p.now, &clientop.Request{Req: 2, Op: clientop.OpInspect, Key: r.Key}, &out)
+		r.Op, r.Context, r.HasContext = clientop.OpDelete, out.Replies[0].Result.Context, true
 	}
 	p.Submit(p.now, r, &p.out)
 }
@@ -130,7 +131,7 @@ func (p *fullNode) answer(t *testing.T, n id.Node, how string) {
 	case "stored":
 		m = &core.Applied{}
 	case "done":
-		m = &core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written, Acknowledged: 1, Required: 1}}
+		m = &core.Forwarded{Result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Acknowledged: 1, Required: 1}}
 	}
 	p.Deliver(p.now, &core.Envelope{
 		From: n, To: "a", Cluster: cluster, Req: e.Req, Start: e.Start, Reply: true,

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -110,9 +111,9 @@ func TestHintOfAnotherPartitionIsRefused(t *testing.T) {
 
 func TestInspectHint(t *testing.T) {
 	s := newFallback(t, 1<<20)
-	inspect := func(key string) (now, held []core.Reply) {
+	inspect := func(key string) (now, held []clientop.Reply) {
 		s.out.Reset()
-		s.Submit(s.now, &core.Request{Req: 1, Op: core.OpInspectHint, Key: newKey(key)}, &s.out)
+		s.Submit(s.now, &clientop.Request{Req: 1, Op: clientop.OpInspectHint, Key: newKey(key)}, &s.out)
 		return s.out.Replies, s.out.RepliesHeld
 	}
 	if now, _ := inspect("k"); len(now) != 1 || now[0].Result.Code != contract.CodeNotFound || now[0].Result.Hint != nil {
@@ -131,7 +132,7 @@ func TestInspectHint(t *testing.T) {
 func TestInspectHintWithoutLayout(t *testing.T) {
 	s := node.NewShard(node.Options{Self: "f", Start: 1, Shards: 1, N: 3, Coordinator: coordinator.Config{R: 2, W: 2}}, 0, coretest.NewStore())
 	var out core.Out
-	s.Submit(core.Now{}, &core.Request{Req: 1, Op: core.OpInspectHint, Key: newKey("k")}, &out)
+	s.Submit(core.Now{}, &clientop.Request{Req: 1, Op: clientop.OpInspectHint, Key: newKey("k")}, &out)
 	if len(out.Replies) != 1 || out.Replies[0].Result.Code != contract.CodeNotReady {
 		t.Errorf("answered %+v; want CodeNotReady", out.Replies)
 	}

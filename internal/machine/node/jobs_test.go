@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -30,7 +31,7 @@ type owners struct {
 
 	missWrites []id.Node // they get no Apply
 	successes  int       // since the latest deliverAll
-	latest     core.Result
+	latest     clientop.Result
 }
 
 // countedStore counts the lookups of records.
@@ -65,7 +66,7 @@ func newOwners(t *testing.T) *owners {
 }
 
 // run submits some requests to n1, and delivers messages until all have succeeded.
-func (c *owners) run(requests ...core.Request) {
+func (c *owners) run(requests ...clientop.Request) {
 	c.submit("n1", requests...)
 	if successes := c.deliverAll(); successes != len(requests) {
 		c.t.Fatalf("%d of %d requests have succeeded", successes, len(requests))
@@ -73,7 +74,7 @@ func (c *owners) run(requests ...core.Request) {
 }
 
 // submit submits some requests in one drain.
-func (c *owners) submit(to id.Node, requests ...core.Request) {
+func (c *owners) submit(to id.Node, requests ...clientop.Request) {
 	s := c.shards[to]
 	for i := range requests {
 		requests[i].Arrived, requests[i].Deadline = s.now.Mono, s.now.Mono+time.Second
@@ -135,11 +136,11 @@ func (c *owners) send(e core.Envelope) {
 const jobKeys = 180
 
 // measure returns the cost of a request. Each drain has copies of one request, for another key.
-func (c *owners) measure(prefix string, r core.Request, copies int) jobCost {
-	drains := make([][]core.Request, jobKeys)
+func (c *owners) measure(prefix string, r clientop.Request, copies int) jobCost {
+	drains := make([][]clientop.Request, jobKeys)
 	for i := range drains {
 		r.Key = newKey(fmt.Sprint(prefix, i))
-		drains[i] = slices.Repeat([]core.Request{r}, copies)
+		drains[i] = slices.Repeat([]clientop.Request{r}, copies)
 	}
 	var before, after runtime.MemStats
 	c.cost = jobCost{}
@@ -159,27 +160,27 @@ func (c jobCost) per(n int, before, after *runtime.MemStats) jobCost {
 	}
 }
 
-func changeRequest(typ types.Type, field string) core.Request {
-	return core.Request{Op: core.OpUpdate, Update: &types.Update{Type: typ, Changes: []types.Change{{Action: types.Add, Field: []byte(field), Number: 1}}}}
+func changeRequest(typ types.Type, field string) clientop.Request {
+	return clientop.Request{Op: clientop.OpUpdate, Update: &types.Update{Type: typ, Changes: []types.Change{{Action: types.Add, Field: []byte(field), Number: 1}}}}
 }
 
 // TestCostOfJobs limits what the requests of sessions, rate limits and carts cost. They are those that the server for Redis sends.
 func TestCostOfJobs(t *testing.T) {
 	c, expires := newOwners(t), int64(2*time.Hour)
-	save := core.Request{Op: core.OpPut, Value: make([]byte, 1<<10), Options: core.Options{Overwrite: true, Expires: expires}}
-	extend := core.Request{Op: core.OpUpdate, Update: types.ExpireUpdate(), Options: core.Options{IfExists: true, Expires: expires + 1}}
-	remove := core.Request{Op: core.OpDelete, Options: core.Options{Overwrite: true, Previous: true, IfExists: true}}
+	save := clientop.Request{Op: clientop.OpPut, Value: make([]byte, 1<<10), Options: clientop.Options{Overwrite: true, Expires: expires}}
+	extend := clientop.Request{Op: clientop.OpUpdate, Update: types.ExpireUpdate(), Options: clientop.Options{IfExists: true, Expires: expires + 1}}
+	remove := clientop.Request{Op: clientop.OpDelete, Options: clientop.Options{Overwrite: true, Previous: true, IfExists: true}}
 	for i := range 20 {
 		c.measure("cart", changeRequest(types.Map, fmt.Sprint("item", i)), 1)
 	}
 	for _, job := range []struct {
 		name, keys string
-		request    core.Request
+		request    clientop.Request
 		copies     int
 		most       jobCost
 	}{
 		{"login", "session", save, 1, jobCost{3, 6, 2200, 3500, 30, 9600}},
-		{"get", "session", core.Request{Op: core.OpGet}, 1, jobCost{0, 2, 10, 0, 4, 400}},
+		{"get", "session", clientop.Request{Op: clientop.OpGet}, 1, jobCost{0, 2, 10, 0, 4, 400}},
 		{"visit", "session", extend, 1, jobCost{0, 6, 150, 3700, 39, 7200}},
 		{"save", "session", save, 1, jobCost{0, 6, 2300, 3700, 31, 6400}},
 		{"logout", "session", remove, 1, jobCost{0, 6, 200, 600, 30, 2900}},

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -37,31 +38,31 @@ func upTo(n int) (all []int) {
 	return all
 }
 
-func (m largeMap) change(a types.Action, fields ...int) core.Request {
+func (m largeMap) change(a types.Action, fields ...int) clientop.Request {
 	u := &types.Update{Type: types.Map}
 	for _, f := range fields {
 		u.Changes = append(u.Changes, types.Change{Action: a, Field: fmt.Append(nil, f), Value: []byte("1"), Number: 1})
 	}
-	return core.Request{Op: core.OpUpdate, Key: m.key, Update: u}
+	return clientop.Request{Op: clientop.OpUpdate, Key: m.key, Update: u}
 }
 
-func (m largeMap) expire(at time.Duration) core.Request {
-	return core.Request{Op: core.OpUpdate, Key: m.key, Update: types.ExpireUpdate(), Options: core.Options{Expires: int64(at)}}
+func (m largeMap) expire(at time.Duration) clientop.Request {
+	return clientop.Request{Op: clientop.OpUpdate, Key: m.key, Update: types.ExpireUpdate(), Options: clientop.Options{Expires: int64(at)}}
 }
 
-func (m largeMap) get(field int) core.Request {
-	return core.Request{Op: core.OpGet, Key: m.key, Names: types.NamesOf(fmt.Sprint(field)), Options: core.Options{Typed: true}}
+func (m largeMap) get(field int) clientop.Request {
+	return clientop.Request{Op: clientop.OpGet, Key: m.key, Names: types.NamesOf(fmt.Sprint(field)), Options: clientop.Options{Typed: true}}
 }
 
-func (m largeMap) transaction(field int) core.Request {
+func (m largeMap) transaction(field int) clientop.Request {
 	steps := []types.Step{{Update: m.change(types.Add, field).Update}, {Update: types.ExpireUpdate(), Expires: int64(3*time.Hour) + int64(field)}}
-	return core.Request{Op: core.OpUpdate, Key: m.key, Update: &types.Update{Transaction: &types.Transaction{Steps: steps, Reads: types.NoNames()}}}
+	return clientop.Request{Op: clientop.OpUpdate, Key: m.key, Update: &types.Update{Transaction: &types.Transaction{Steps: steps, Reads: types.NoNames()}}}
 }
 
 // at runs a request at a node, and returns its result. The writes do not reach the nodes that miss them.
-func (m largeMap) at(n id.Node, q core.Request, missedBy ...id.Node) core.Result {
+func (m largeMap) at(n id.Node, q clientop.Request, missedBy ...id.Node) clientop.Result {
 	m.missWrites = missedBy
-	if q.Op == core.OpGet {
+	if q.Op == clientop.OpGet {
 		q.Options.R = len(m.shards)
 	} else {
 		q.Options.W = len(m.shards) - len(missedBy)
@@ -78,7 +79,7 @@ func (m largeMap) shows(field int, at time.Duration) (types.Type, bool) {
 }
 
 // costOf returns the cost of a request while all three owners get such requests at once.
-func (m largeMap) costOf(fields int, request func(field int) core.Request) jobCost {
+func (m largeMap) costOf(fields int, request func(field int) clientop.Request) jobCost {
 	const requests = 3000 // so many that the record is written anew some times
 	var before, after runtime.MemStats
 	m.cost = jobCost{}
@@ -102,11 +103,11 @@ func TestCostOfLargeKeys(t *testing.T) {
 		m := newLargeMap(t, fields)
 		for _, job := range []struct {
 			name    string
-			request func(field int) core.Request
+			request func(field int) clientop.Request
 			most    jobCost
 		}{
-			{"put", func(f int) core.Request { return m.change(types.Put, f) }, jobCost{0, 6, 650, 2500, 120, 27000}},
-			{"add", func(f int) core.Request { return m.change(types.Add, f) }, jobCost{0, 6, 650, 2700, 120, 32000}},
+			{"put", func(f int) clientop.Request { return m.change(types.Put, f) }, jobCost{0, 6, 650, 2500, 120, 27000}},
+			{"add", func(f int) clientop.Request { return m.change(types.Add, f) }, jobCost{0, 6, 650, 2700, 120, 32000}},
 			{"transaction", m.transaction, jobCost{0, 6, 1000, 3100, 200, 50000}},
 			{"get", m.get, jobCost{0, 2, 10, 0, 12, 6000}},
 		} {
@@ -118,7 +119,7 @@ func TestCostOfLargeKeys(t *testing.T) {
 func TestLargeKeyKeepsItsLimit(t *testing.T) {
 	m := newLargeMap(t, types.MaxFields-1)
 	for i, step := range []struct {
-		request core.Request
+		request clientop.Request
 		want    contract.Code
 	}{
 		{m.change(types.Put, -1, -2), contract.CodeSetTooLarge},
@@ -138,7 +139,7 @@ func TestLargeKeyKeepsItsLimit(t *testing.T) {
 func TestLargeKeyRecognizesRepeatedWrite(t *testing.T) {
 	m := newLargeMap(t, 100)
 	q := m.change(types.Add, 0)
-	q.Options.WriteID[0], q.Options.Repeat = 1, core.RepeatUnanswered
+	q.Options.WriteID[0], q.Options.Repeat = 1, clientop.RepeatUnanswered
 	got := []int64{m.at("n1", q, "n2").Number, m.at("n2", q).Number, m.at("n1", m.change(types.Add, 0)).Number, m.at("n3", q).Number}
 	if want := []int64{2, 2, 3, 3}; !slices.Equal(got, want) {
 		t.Errorf("the numbers are %v, want %v", got, want)
@@ -146,7 +147,7 @@ func TestLargeKeyRecognizesRepeatedWrite(t *testing.T) {
 }
 
 func (m largeMap) storesField(n id.Node, field int) bool {
-	set := m.at(n, core.Request{Op: core.OpInspect, Key: m.key}).Set
+	set := m.at(n, clientop.Request{Op: clientop.OpInspect, Key: m.key}).Set
 	_, fields := types.ReadOnly(set, int64(time.Hour), [][]byte{fmt.Append(nil, field)})
 	return len(fields) > 0
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -16,7 +17,7 @@ func TestListIsAnsweredWhenDurable(t *testing.T) {
 		TombstoneTTL: time.Hour, TombstoneInterval: time.Minute,
 		Coordinator: coordinator.Config{R: 2, W: 2, PeerTimeout: time.Second},
 	}, newLayout(t, "a", "b", "c"))
-	list := &core.List{ListOptions: core.ListOptions{}.Bounded()}
+	list := &core.List{ListOptions: clientop.ListOptions{}.Bounded()}
 	s.deliver("a", []byte("k"), &core.Apply{Key: newKey("k"), Set: someSet("v")})
 	s.deliver("a", []byte("k"), list)
 	held := s.out.SendsHeld

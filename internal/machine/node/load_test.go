@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -226,14 +227,14 @@ func TestExpiredRequestsAreRefused(t *testing.T) {
 	for i, arrived := range []time.Duration{4 * time.Second, time.Second, 9 * time.Second} {
 		deadline := []time.Duration{11 * time.Second, 10900 * time.Millisecond, 10 * time.Second}[i]
 		out.Reset()
-		s.Submit(s.now, &core.Request{
-			Op: core.OpPut, Key: newKey("k"), Value: []byte("v"), Arrived: arrived, Deadline: deadline,
+		s.Submit(s.now, &clientop.Request{
+			Op: clientop.OpPut, Key: newKey("k"), Value: []byte("v"), Arrived: arrived, Deadline: deadline,
 		}, out)
 		late := i > 0
 		if late != (len(out.Writes) == 0) || late != (len(out.Replies) == 1) {
 			t.Fatalf("request %d: %d writes, answers %+v", i, len(out.Writes), out.Replies)
 		}
-		if late && (out.Replies[0].Result.Code != contract.CodeOverloaded || out.Replies[0].Result.Outcome != core.NotWritten) {
+		if late && (out.Replies[0].Result.Code != contract.CodeOverloaded || out.Replies[0].Result.Outcome != clientop.NotWritten) {
 			t.Errorf("request %d: %+v", i, out.Replies[0].Result)
 		}
 	}

@@ -2,23 +2,24 @@ package node
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // PrefetchForClient returns what Submit would probably read from the engine, or nil. It changes nothing.
-func (s *Shard) PrefetchForClient(q *core.Request) core.Prefetch {
+func (s *Shard) PrefetchForClient(q *clientop.Request) core.Prefetch {
 	l := s.view.ReadLayout()
 	switch {
-	case l == nil, q.Guarded != nil, q.Op == core.OpLease, coordinator.PrefetchesItself(q):
+	case l == nil, q.Guarded != nil, q.Op == clientop.OpLease, coordinator.PrefetchesItself(q):
 		return nil
 	case q.Op.IsWrite():
 		return s.prefetchWrite(q.Key)
-	case q.Op != core.OpRange && q.Op != core.OpWatch:
+	case q.Op != clientop.OpRange && q.Op != clientop.OpWatch:
 		return s.prefetchKey(q.Key, false)
 	case q.Collection().Partitions() != l.Partitions():
 		return nil
-	case q.Op == core.OpRange:
+	case q.Op == clientop.OpRange:
 		return s.replica.PrefetchRange(*q.List.Rows, q.List.Bounded().Limit.Keys)
 	}
 	if m := s.coordinator.OwnQuestion(q.Watch); m != nil {

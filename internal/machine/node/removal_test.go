@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -19,9 +20,9 @@ func newSingleNode(t *testing.T) *testShard {
 // deleteAndRemove deletes a key, and advances the time until its tombstone is removed.
 func (b *testShard) deleteAndRemove(t *testing.T, key []byte) {
 	t.Helper()
-	b.Submit(b.now, &core.Request{
-		Req: 1, Op: core.OpDelete, Key: newKey(key), Deadline: b.now.Mono + time.Second,
-		Options: core.Options{Overwrite: true, WriteID: version.WriteID{1}},
+	b.Submit(b.now, &clientop.Request{
+		Req: 1, Op: clientop.OpDelete, Key: newKey(key), Deadline: b.now.Mono + time.Second,
+		Options: clientop.Options{Overwrite: true, WriteID: version.WriteID{1}},
 	}, &b.out)
 	b.commit()
 	if b.store.Len() != 2 {

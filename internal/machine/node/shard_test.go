@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -20,9 +21,9 @@ func startPut(t *testing.T, start uint64, w int) (*testShard, []core.Envelope) {
 	o := controlOptions("a:1")
 	o.Start = start
 	b := newTestShard(o, newLayout(t, "n1", "n2", "n3"))
-	b.Submit(b.now, &core.Request{
-		Req: 5, Op: core.OpPut, Key: newKey("k"), Value: []byte("v"), Deadline: b.now.Mono + time.Second,
-		Options: core.Options{W: w, WriteID: version.WriteID{1}},
+	b.Submit(b.now, &clientop.Request{
+		Req: 5, Op: clientop.OpPut, Key: newKey("k"), Value: []byte("v"), Deadline: b.now.Mono + time.Second,
+		Options: clientop.Options{W: w, WriteID: version.WriteID{1}},
 	}, &b.out)
 	sent := slices.Clone(b.out.Sends)
 	b.commit()
@@ -114,9 +115,9 @@ func readGapStamp(t *testing.T) string {
 // An inspection shows this node's replica when it is durable, and asks no other node.
 func TestInspectWaitsUntilDurable(t *testing.T) {
 	b := newTestShard(controlOptions("a:1"), newLayout(t, "n1", "n2", "n3"))
-	inspect := func() (now, held []core.Reply) {
+	inspect := func() (now, held []clientop.Reply) {
 		b.out.Reset()
-		b.Submit(b.now, &core.Request{Req: 1, Op: core.OpInspect, Key: newKey("k")}, &b.out)
+		b.Submit(b.now, &clientop.Request{Req: 1, Op: clientop.OpInspect, Key: newKey("k")}, &b.out)
 		if len(b.out.Sends) > 0 {
 			t.Errorf("an inspection sends %+v", b.out.Sends)
 		}
@@ -125,7 +126,7 @@ func TestInspectWaitsUntilDurable(t *testing.T) {
 	if now, _ := inspect(); len(now) != 1 || now[0].Result.Code != contract.CodeNotFound {
 		t.Errorf("a missing key is answered with %+v", now)
 	}
-	b.Submit(b.now, &core.Request{Req: 5, Op: core.OpPut, Key: newKey("k"), Value: []byte("v"), Deadline: b.now.Mono + time.Second}, &b.out)
+	b.Submit(b.now, &clientop.Request{Req: 5, Op: clientop.OpPut, Key: newKey("k"), Value: []byte("v"), Deadline: b.now.Mono + time.Second}, &b.out)
 	if now, held := inspect(); len(now) != 0 || len(held) != 1 || len(held[0].Result.Set.Versions) != 1 {
 		t.Errorf("before the batch a key is answered with %+v, held %+v; want one held answer", now, held)
 	}

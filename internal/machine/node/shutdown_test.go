@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -115,7 +116,7 @@ func TestShardReportsItsForwards(t *testing.T) {
 	b := newTestShard(controlOptions("a:1"), l)
 	b.deliver("n2", key, &core.Forward{
 		Start: 7, BeginBy: b.now.Mono + time.Second, Timeout: time.Second, Attempt: 1,
-		Op: core.OpPut, Key: kvstore.NewKey(key), Options: core.Options{WriteID: version.WriteID{1}},
+		Op: clientop.OpPut, Key: kvstore.NewKey(key), Options: clientop.Options{WriteID: version.WriteID{1}},
 	})
 	v := stableView("n1", l)
 	v.Shutdown = core.ShutdownFinishing

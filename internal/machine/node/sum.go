@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -19,9 +20,9 @@ const (
 // sum computes a hash over the keys of a range, which is a partition or a part of one. It returns the
 // root of the partition's hash tree if that is possible, and otherwise reads the keys. The answer waits
 // for the next batch, because the data may not be durable yet.
-func (s *Shard) sum(r *core.Request, out *core.Out) {
-	answer := new(core.RangeSum)
-	reply := core.Reply{Request: r, Result: core.Result{Code: contract.CodeOK}, Sum: answer}
+func (s *Shard) sum(r *clientop.Request, out *core.Out) {
+	answer := new(clientop.RangeSum)
+	reply := clientop.Reply{Request: r, Result: clientop.Result{Code: contract.CodeOK}, Sum: answer}
 	l := s.view.ReadLayout()
 	switch {
 	case l == nil:
@@ -37,19 +38,19 @@ func (s *Shard) sum(r *core.Request, out *core.Out) {
 
 // sumOfTree uses the hash tree, and returns false if the range is not a whole partition, the keys are
 // requested too, or the tree is not ready.
-func (s *Shard) sumOfTree(l *ring.Layout, of *core.Range, answer *core.RangeSum) bool {
+func (s *Shard) sumOfTree(l *ring.Layout, of *clientop.Range, answer *clientop.RangeSum) bool {
 	p := l.At(of.First)
 	first, last := l.Range(p)
 	tree := s.replica.Tree(p)
 	if of.Keys || !of.After.IsZero() || of.First != first || of.Last != last || tree == nil {
 		return false
 	}
-	answer.Sum = core.TreeHash(tree.Root())
+	answer.Sum = tree.Root()
 	return true
 }
 
 // sumOfKeys reads the next keys of the range.
-func (s *Shard) sumOfKeys(of *core.Range, answer *core.RangeSum, out *core.Out) {
+func (s *Shard) sumOfKeys(of *clientop.Range, answer *clientop.RangeSum, out *core.Out) {
 	items, done, _ := s.replica.Chunk(of.First, of.Last, of.After, kvstore.Limit{Keys: sumKeys, Bytes: sumBytes}, out)
 	answer.After, answer.More = of.After, !done
 	var sum merkle.Hash
@@ -64,5 +65,5 @@ func (s *Shard) sumOfKeys(of *core.Range, answer *core.RangeSum, out *core.Out) 
 			answer.Keys = append(answer.Keys, it.Key)
 		}
 	}
-	answer.Sum = core.TreeHash(sum)
+	answer.Sum = sum
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
@@ -23,17 +24,17 @@ func (b *testShard) applyKeys(keys int) {
 }
 
 // sum requests the sum of a range until it is complete, and returns how many requests this took.
-func (b *testShard) sum(t *testing.T, r core.Range) (total core.RangeSum, steps int) {
+func (b *testShard) sum(t *testing.T, r clientop.Range) (total clientop.RangeSum, steps int) {
 	t.Helper()
 	for {
 		ask := r
 		b.out.Reset()
-		b.Submit(b.now, &core.Request{Req: 1, Op: core.OpSum, Range: &ask}, &b.out)
+		b.Submit(b.now, &clientop.Request{Req: 1, Op: clientop.OpSum, Range: &ask}, &b.out)
 		if len(b.out.Replies) > 0 || len(b.out.RepliesHeld) != 1 || len(b.out.Sends) > 0 || b.out.RepliesHeld[0].Sum == nil {
 			t.Fatalf("a sum is answered with %+v, held %+v; want one held answer", b.out.Replies, b.out.RepliesHeld)
 		}
 		got := b.out.RepliesHeld[0].Sum
-		total.Sum = core.TreeHash(merkle.Hash(total.Sum).Plus(merkle.Hash(got.Sum)))
+		total.Sum = total.Sum.Plus(got.Sum)
 		total.Keys = append(total.Keys, got.Keys...)
 		steps++
 		if !got.More {
@@ -50,7 +51,7 @@ func TestSumIsTheRootOfTheTree(t *testing.T) {
 	s.applyKeys(5000)
 	s.start() // there are no saved trees
 	first, last := s.layout.Range(3)
-	whole := core.Range{First: first, Last: last}
+	whole := clientop.Range{First: first, Last: last}
 	before, steps := s.sum(t, whole)
 	if steps < 2 {
 		t.Errorf("%d requests for hundreds of keys without a tree; want several", steps)
@@ -63,12 +64,13 @@ func TestSumIsTheRootOfTheTree(t *testing.T) {
 		s.Tick(s.now, &s.out)
 		s.commit()
 	}
-	root, _ := s.Root(3)
+	sent, _ := s.Root(3)
+	root := merkle.Hash(sent)
 	after, steps := s.sum(t, whole)
 	if before.Sum != root || after.Sum != root || steps != 1 {
 		t.Errorf("the root is %x; the sum is %x without the tree, and %x in %d requests with it", root, before.Sum, after.Sum, steps)
 	}
-	listed, _ := s.sum(t, core.Range{First: first, Last: last, Keys: true})
+	listed, _ := s.sum(t, clientop.Range{First: first, Last: last, Keys: true})
 	if listed.Sum != root || len(listed.Keys) < 300 || len(after.Keys) > 0 {
 		t.Errorf("the sum with a list of %d keys is %x; want %x. Without a list there are %d keys", len(listed.Keys), listed.Sum, root, len(after.Keys))
 	}
@@ -78,12 +80,12 @@ func TestSumIsTheRootOfTheTree(t *testing.T) {
 		}
 	}
 	middle := first + (last-first)/3
-	left, _ := s.sum(t, core.Range{First: first, Last: middle})
-	right, _ := s.sum(t, core.Range{First: middle + 1, Last: last})
-	if got := merkle.Hash(left.Sum).Plus(merkle.Hash(right.Sum)); core.TreeHash(got) != root {
+	left, _ := s.sum(t, clientop.Range{First: first, Last: middle})
+	right, _ := s.sum(t, clientop.Range{First: middle + 1, Last: last})
+	if got := left.Sum.Plus(right.Sum); got != root {
 		t.Errorf("the sum of both parts is %x; want %x", got, root)
 	}
-	if empty, _ := s.sum(t, core.Range{First: first, Last: first}); empty.Sum != (core.TreeHash{}) {
+	if empty, _ := s.sum(t, clientop.Range{First: first, Last: first}); empty.Sum != (merkle.Hash{}) {
 		t.Errorf("the sum of one position without a key is %x; want 0", empty.Sum)
 	}
 }
@@ -91,7 +93,7 @@ func TestSumIsTheRootOfTheTree(t *testing.T) {
 func TestSumWithoutALayout(t *testing.T) {
 	s := node.NewShard(controlOptions("a:1"), 0, coretest.NewStore())
 	var out core.Out
-	s.Submit(core.Now{}, &core.Request{Req: 1, Op: core.OpSum, Range: &core.Range{}, Deadline: time.Second}, &out)
+	s.Submit(core.Now{}, &clientop.Request{Req: 1, Op: clientop.OpSum, Range: &clientop.Range{}, Deadline: time.Second}, &out)
 	if len(out.RepliesHeld) != 1 || out.RepliesHeld[0].Result.Code != contract.CodeNotReady {
 		t.Errorf("answered with %+v; want CodeNotReady", out.RepliesHeld)
 	}

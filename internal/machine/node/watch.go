@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -13,8 +14,8 @@ import (
 
 const (
 	// leaseTime is the least time for which a lease lasts. It ends within twice this time.
-	leaseTime = 2 * core.WatchInterval
-	// maxTopics limits the topics that get leases in that time. Further watchers see changes after core.WatchInterval.
+	leaseTime = 2 * clientop.WatchInterval
+	// maxTopics limits the topics that get leases in that time. Further watchers see changes after clientop.WatchInterval.
 	maxTopics = 1 << 16
 )
 
@@ -90,7 +91,7 @@ func (s *Shard) notifyOf(now core.Now, topic ring.Position, out *core.Out) {
 }
 
 // lease asks the owners of a key for notices. The answer does not wait for them, because a read follows on the same connections.
-func (s *Shard) lease(now core.Now, r *core.Request, out *core.Out) {
+func (s *Shard) lease(now core.Now, r *clientop.Request, out *core.Out) {
 	code := contract.CodeNotReady
 	if l := s.view.ReadLayout(); l != nil {
 		code = contract.CodeOK
@@ -99,7 +100,7 @@ func (s *Shard) lease(now core.Now, r *core.Request, out *core.Out) {
 			s.tell(now, n, topic, &core.Lease{Topic: topic}, out)
 		}
 	}
-	out.Replies = append(out.Replies, core.Reply{Request: r, Result: core.Result{Code: code}})
+	out.Replies = append(out.Replies, clientop.Reply{Request: r, Result: clientop.Result{Code: code}})
 }
 
 // tell sends a Lease or a Changed to a node, which may be this one, unless it is dead.
@@ -107,7 +108,7 @@ func (s *Shard) tell(now core.Now, n id.Node, topic ring.Position, m core.Messag
 	v := s.view
 	e := core.Envelope{
 		From: v.Self, To: n, Cluster: v.Cluster, Req: core.NewReqID(s.load.shard, core.MachineLease, 0, 0), Start: s.start,
-		Partition: v.ReadLayout().At(topic), Stamp: v.Stamp(), Deadline: now.Mono + core.WatchInterval, Msg: m,
+		Partition: v.ReadLayout().At(topic), Stamp: v.Stamp(), Deadline: now.Mono + clientop.WatchInterval, Msg: m,
 	}
 	if p, known := v.Peer(n); n == v.Self {
 		s.hear(now, &e, out)

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -43,8 +44,8 @@ func (t Tally) Verdict() Verdict {
 func (t Tally) Missing() int { return max(0, t.Need-t.Yes) }
 
 // Result returns a result with these votes.
-func (t Tally) Result(code contract.Code, outcome core.Outcome) core.Result {
-	return core.Result{Code: code, Outcome: outcome, Acknowledged: t.Yes, Fallbacks: t.Fallbacks, Unfilled: t.Unfilled, Required: t.Need}
+func (t Tally) Result(code contract.Code, outcome clientop.Outcome) clientop.Result {
+	return clientop.Result{Code: code, Outcome: outcome, Acknowledged: t.Yes, Fallbacks: t.Fallbacks, Unfilled: t.Unfilled, Required: t.Need}
 }
 
 // Count counts the votes of the owners in l.

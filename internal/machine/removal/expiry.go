@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
@@ -116,7 +117,7 @@ func (x *Expiry) Tick(now core.Now, out *core.Out) {
 	until := droppableUntil(now)
 	switch {
 	case x.records.BuildsRows():
-		x.budget.charge(now.Mono, admission.MessageCost+x.records.BuildRows(kvstore.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes}, out))
+		x.budget.charge(now.Mono, admission.MessageCost+x.records.BuildRows(kvstore.Limit{Keys: clientop.MaxListKeys, Bytes: clientop.MaxListBytes}, out))
 	case x.records.BuildsDue():
 		x.budget.charge(now.Mono, admission.MessageCost+x.records.BuildDue(limit, out))
 	case !x.clock.MayDestroyAt(now):

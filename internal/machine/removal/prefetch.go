@@ -3,6 +3,7 @@ package removal
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
@@ -12,7 +13,7 @@ func (x *Expiry) prefetch(now core.Now) core.Prefetch {
 	until, limit := droppableUntil(now), kvstore.Limit{Keys: dropKeys, Bytes: dropBytes}
 	switch {
 	case x.records.BuildsRows():
-		return x.records.PrefetchBuildRows(kvstore.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes})
+		return x.records.PrefetchBuildRows(kvstore.Limit{Keys: clientop.MaxListKeys, Bytes: clientop.MaxListBytes})
 	case x.records.BuildsDue():
 		return x.records.PrefetchBuildDue(limit)
 	case !x.clock.MayDestroyAt(now):

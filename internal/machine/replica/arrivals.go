@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decode"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
@@ -78,15 +79,15 @@ func (a *arrivals) decode(kind kvstore.RowIndexKind, value []byte) error {
 }
 
 // latest returns the place after all changes.
-func (a *arrivals) latest() core.Arrival {
+func (a *arrivals) latest() clientop.Arrival {
 	if len(a.runs) == 0 {
-		return core.Arrival{}
+		return clientop.Arrival{}
 	}
-	return core.Arrival{Run: a.runs[len(a.runs)-1].start, Number: a.last}
+	return clientop.Arrival{Run: a.runs[len(a.runs)-1].start, Number: a.last}
 }
 
 // continues reports whether the entries have all changes of a collection after a place.
-func (a *arrivals) continues(c kvstore.Collection, at core.Arrival) bool {
+func (a *arrivals) continues(c kvstore.Collection, at clientop.Arrival) bool {
 	if at.Number < a.base {
 		return false
 	}
@@ -95,7 +96,7 @@ func (a *arrivals) continues(c kvstore.Collection, at core.Arrival) bool {
 		// A later tombstone was removed with its entry. The watcher could miss that delete, and keep the row.
 		return false
 	}
-	if at == (core.Arrival{}) {
+	if at == (clientop.Arrival{}) {
 		return true
 	}
 
@@ -115,7 +116,7 @@ func (a *arrivals) resumes(m *core.Follow) bool {
 	}
 	// A comparison has relied on this node's changes up to m.Reached. An older copy of the disk can fit the cursor and
 	// still lack some of them. The watcher would then keep rows that differ from those of its new source.
-	reached := core.Arrival{Run: m.After.Run, Number: max(m.After.Number, m.Reached)}
+	reached := clientop.Arrival{Run: m.After.Run, Number: max(m.After.Number, m.Reached)}
 	return a.continues(m.Collection, reached)
 }
 
@@ -252,7 +253,7 @@ func (r *Replica) Follow(now core.Now, m *core.Follow, out *core.Out) (answer *c
 	case lists:
 		r.followList(rows, answer, out)
 	case resends:
-		answer.Items = r.namedRows(m, core.MaxListBytes, out)
+		answer.Items = r.namedRows(m, clientop.MaxListBytes, out)
 	case m.After.Number < a.last:
 		r.followChanges(p, m, answer, out)
 	}
@@ -301,7 +302,7 @@ func (a *arrivals) rowsFor(m *core.Follow) (rows kvstore.RowRange, lists, reset 
 }
 
 func followLimit() kvstore.Limit {
-	return kvstore.Limit{Keys: core.MaxRangeRows, Bytes: core.MaxListBytes}
+	return kvstore.Limit{Keys: clientop.MaxRangeRows, Bytes: clientop.MaxListBytes}
 }
 
 // followList adds the first rows of a range to an answer.
@@ -344,10 +345,10 @@ func (r *Replica) followChanges(p ring.Partition, m *core.Follow, answer *core.F
 			return
 		}
 		number := numberOfEntry(e)
-		answer.Through = core.Arrival{Run: latest.Run, Number: number}
+		answer.Through = clientop.Arrival{Run: latest.Run, Number: number}
 		if key, err := kvstore.ParseRow(e.Value); err == nil && rows.Has(key) {
 			if rec, _, _, _ := r.load(key.Data(), out); rec.arrival == number { // otherwise it has changed again
-				answer.Items, limit.Bytes = append(answer.Items, core.Item{Key: key, Set: rec.set}), limit.Bytes-rec.set.Size()
+				answer.Items, limit.Bytes = append(answer.Items, clientop.Item{Key: key, Set: rec.set}), limit.Bytes-rec.set.Size()
 			}
 		}
 	}

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 )
@@ -269,7 +270,7 @@ func (r *Replica) CacheRecord(key string, value []byte) {
 	}
 	c.lends = true
 	c.fitPacked()
-	if len(value) > core.SmallGuardedBytes {
+	if len(value) > clientop.SmallGuardedBytes {
 		c.packed.share(key, value)
 		return
 	}

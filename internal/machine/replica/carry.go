@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -22,7 +22,7 @@ const scanKeysBytes = 1 << 20
 // After core.ErrFormerHolder it must not be called, because then even the new versions may have been deleted, and the tombstones removed.
 func CarryOver(old kvstore.Store, self id.Node, start uint64, layouts []*ring.Layout, put func([]kvstore.Write) error) error {
 	// The node has acknowledged writes since its start. They would lose a copy, perhaps the only one, with the old store.
-	return ScanKeys(old, func(items []core.Item) error {
+	return ScanKeys(old, func(items []clientop.Item) error {
 		var batch []kvstore.Write
 		for _, item := range items {
 			// A key with older versions stays behind. These may have been deleted since, and the tombstones removed.
@@ -40,12 +40,12 @@ func CarryOver(old kvstore.Store, self id.Node, start uint64, layouts []*ring.La
 }
 
 // appendCarriedHint appends the writes that store a key as a hint for all its owners.
-func appendCarriedHint(batch []kvstore.Write, item core.Item, layouts []*ring.Layout) []kvstore.Write {
+func appendCarriedHint(batch []kvstore.Write, item clientop.Item, layouts []*ring.Layout) []kvstore.Write {
 	hint := record{set: item.Set}
 	at := item.Key.Position()
 	for _, l := range layouts {
 		for _, n := range l.Owners(l.At(at)) {
-			hint.owners = withOwner(hint.owners, n, func(o *core.HintOwner) { o.Data = true })
+			hint.owners = withOwner(hint.owners, n, func(o *clientop.HintOwner) { o.Data = true })
 		}
 	}
 	stored, _ := hint.encode()
@@ -60,13 +60,13 @@ func appendCarriedHint(batch []kvstore.Write, item core.Item, layouts []*ring.La
 
 // ScanKeys calls each with all keys of a store that no node uses, page by page. A key has all that the store has of it, as
 // an owner and as a fallback.
-func ScanKeys(store kvstore.Store, each func([]core.Item) error) error {
+func ScanKeys(store kvstore.Store, each func([]clientop.Item) error) error {
 	for _, area := range []func() (from, to []byte){kvstore.AllData, kvstore.AllHints} {
 		for from, to := area(); from != nil; {
-			var items []core.Item
+			var items []clientop.Item
 			var itemErr error
 			next, err := store.Scan(from, to, kvstore.Limit{Keys: recountKeys, Bytes: scanKeysBytes}, func(key, value []byte) bool {
-				var item core.Item
+				var item clientop.Item
 				if item, itemErr = wholeItem(store, slices.Clone(key), slices.Clone(value)); !item.Set.IsEmpty() {
 					items = append(items, item)
 				}
@@ -86,7 +86,7 @@ func ScanKeys(store kvstore.Store, each func([]core.Item) error) error {
 
 // wholeItem merges the data record and the hint record of a key, one of which is given. If the key has both, the result
 // for the hint record is empty.
-func wholeItem(store kvstore.Store, storeKey, value []byte) (item core.Item, err error) {
+func wholeItem(store kvstore.Store, storeKey, value []byte) (item clientop.Item, err error) {
 	rec, err := decodeRecord(value)
 	if err != nil {
 		return item, err

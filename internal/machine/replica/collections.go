@@ -4,13 +4,14 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // listCollections is List for the collections of a partition. It reads one record of each.
-func (r *Replica) listCollections(p ring.Partition, m *core.List, out *core.Out) (page core.Page, batch uint64) {
+func (r *Replica) listCollections(p ring.Partition, m *core.List, out *core.Out) (page clientop.Page, batch uint64) {
 	search := collectionSearch{&r.rows.trees, p, replicaEntry, string(m.Prefix)}
 	storeKey := kvstore.Key.Data
 	if m.Hints {
@@ -34,7 +35,7 @@ func (r *Replica) listCollections(p ring.Partition, m *core.List, out *core.Out)
 
 		// A deleted last row is sent too. Otherwise the list would lack a collection that still has earlier rows, or
 		// show an empty one because another owner has missed the delete.
-		item := core.Item{Key: row, Set: rec.set}
+		item := clientop.Item{Key: row, Set: rec.set}
 		if !m.Data {
 			item.Set = rec.set.Shape()
 		}

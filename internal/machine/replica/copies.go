@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -14,13 +15,13 @@ import (
 const maxOwnKeys, maxOwnBytes = 512, 512 << 10
 
 // Prepare encodes an item for StoreCopies, so that a step can store many thousands of them.
-func (*Replica) Prepare(item core.Item) core.Copy {
+func (*Replica) Prepare(item clientop.Item) core.Copy {
 	set, err := version.Merge(version.Siblings{}, item.Set)
 	if err != nil || set.IsEmpty() {
 		return core.Copy{Item: item}
 	}
 	value, rec := record{set: set}.encode()
-	return core.Copy{Item: core.Item{Key: item.Key, Set: rec.set}, Record: value}
+	return core.Copy{Item: clientop.Item{Key: item.Key, Set: rec.set}, Record: value}
 }
 
 // StoreCopies is Apply for the first of some sorted copies of one partition. It returns how many it has stored: at least

@@ -9,7 +9,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -28,18 +28,18 @@ func newGrowingHarness(t *testing.T) *treeHarness {
 }
 
 // items returns n keys of the growing partition with a set, in the order of the store.
-func (h *treeHarness) items(n int) (items []core.Item) {
+func (h *treeHarness) items(n int) (items []clientop.Item) {
 	set, _ := version.Siblings{}.Put(version.Clock{}, peerActor("b", 1), version.Write{Data: []byte("x")})
 	for i := 0; len(items) < n; i++ {
 		if key := newKey(fmt.Sprint("key-", i)); h.layout.At(key.Position()) == growing {
-			items = append(items, core.Item{Key: key, Set: set})
+			items = append(items, clientop.Item{Key: key, Set: set})
 		}
 	}
-	slices.SortFunc(items, func(a, b core.Item) int { return a.Key.Compare(b.Key) })
+	slices.SortFunc(items, func(a, b clientop.Item) int { return a.Key.Compare(b.Key) })
 	return items
 }
 
-func (h *treeHarness) applyEach(items []core.Item) {
+func (h *treeHarness) applyEach(items []clientop.Item) {
 	for _, it := range items {
 		h.Apply(it.Key, it.Set, &h.out)
 		h.commit(true)
@@ -66,7 +66,7 @@ func TestGrowingTreeSurvivesACrash(t *testing.T) {
 	h := newGrowingHarness(t)
 	items := h.items(40)
 	for _, it := range items[:10] {
-		h.applyEach([]core.Item{it})
+		h.applyEach([]clientop.Item{it})
 		requireSavedCorrect(t, h.log, h.layout)
 	}
 	h.BuildTrees(kvstore.Limit{Keys: 3, Bytes: 1 << 20}, &h.out)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -191,7 +192,7 @@ func (r *Replica) putHint(key kvstore.Key, before, after record, out *core.Out) 
 // tooManyOwners reports whether a partition would have hints for more owners than a
 // cluster can have. Only forged hints do that. The stored tally could not be decoded
 // any more.
-func (h *hints) tooManyOwners(p ring.Partition, owners []core.HintOwner) bool {
+func (h *hints) tooManyOwners(p ring.Partition, owners []clientop.HintOwner) bool {
 	var pending []core.HintsPending
 	if i, found := h.find(p); found {
 		pending = h.tallies[i].pending
@@ -209,7 +210,7 @@ func (h *hints) tooManyOwners(p ring.Partition, owners []core.HintOwner) bool {
 // The actor is removed too, because its counter is in the clock of the siblings
 // (scenario two-hint-records).
 func withoutUnneededSet(rec record) record {
-	if !slices.ContainsFunc(rec.owners, func(o core.HintOwner) bool { return o.Data }) {
+	if !slices.ContainsFunc(rec.owners, func(o clientop.HintOwner) bool { return o.Data }) {
 		rec.epoch, rec.set = version.Epoch{}, version.Siblings{}
 	}
 	return rec
@@ -217,7 +218,7 @@ func withoutUnneededSet(rec record) record {
 
 // updateTally adds a change of a hint record to the partition's tally and to the
 // report, and stores the tally.
-func (h *hints) updateTally(p ring.Partition, before, after []core.HintOwner, bytes int, out *core.Out) {
+func (h *hints) updateTally(p ring.Partition, before, after []clientop.HintOwner, bytes int, out *core.Out) {
 	i, found := h.find(p)
 	if !found {
 		h.tallies = slices.Insert(h.tallies, i, tally{partition: p})
@@ -294,7 +295,7 @@ func (r *Replica) Hint(now core.Now, m *core.Hint, owned bool, out *core.Out) (b
 		after.epoch = version.Epoch{}
 	}
 	after.set = merged
-	after.owners = withOwner(before.owners, m.Owner, func(o *core.HintOwner) { o.Data = true })
+	after.owners = withOwner(before.owners, m.Owner, func(o *clientop.HintOwner) { o.Data = true })
 	if why := r.putHint(m.Key, before, after, out); why != 0 {
 		return 0, why
 	}
@@ -328,8 +329,8 @@ func (r *Replica) hintAtOwner(now core.Now, m *core.Hint, before record, batch u
 
 // setMarker returns a change for withOwner that adds a marker with this time, unless there
 // is one already.
-func setMarker(wall int64) func(o *core.HintOwner) {
-	return func(o *core.HintOwner) {
+func setMarker(wall int64) func(o *clientop.HintOwner) {
+	return func(o *clientop.HintOwner) {
 		if o.Since == 0 {
 			o.Since = max(1, wall)
 		}
@@ -338,9 +339,9 @@ func setMarker(wall int64) func(o *core.HintOwner) {
 
 // addHints returns owners with those for which a fallback mints a version. It is the
 // coordinator of the write, so their entries also have the time.
-func addHints(owners []core.HintOwner, w *core.LocalWrite) []core.HintOwner {
+func addHints(owners []clientop.HintOwner, w *core.LocalWrite) []clientop.HintOwner {
 	for _, n := range w.For {
-		owners = withOwner(owners, n, func(o *core.HintOwner) {
+		owners = withOwner(owners, n, func(o *clientop.HintOwner) {
 			o.Data = true
 			setMarker(w.Wall)(o)
 		})
@@ -417,7 +418,7 @@ func (r *Replica) HintsFor(key kvstore.Key, n id.Node) bool {
 // It has the siblings of the hint, and this node's replica if an owner has a marker.
 // ok is false if the store fails.
 func (r *Replica) deliverySet(key kvstore.Key, rec record, out *core.Out) (set version.Siblings, ok bool) {
-	if !slices.ContainsFunc(rec.owners, func(o core.HintOwner) bool { return o.Since != 0 }) {
+	if !slices.ContainsFunc(rec.owners, func(o clientop.HintOwner) bool { return o.Since != 0 }) {
 		return rec.set, true
 	}
 	replica, _, _, ok := r.load(key.Data(), out)
@@ -436,7 +437,7 @@ func (r *Replica) RemoveHint(key kvstore.Key, n id.Node, set version.Siblings, o
 	before, ok := r.storedHint(key, n, set, out)
 	if ok && before.owners != nil {
 		invariant.Require(set.Clock.Dominates(before.set.Clock), "a hint is removed only if the acknowledged set covers its clock")
-		r.reduceHint(key, before, n, func(o *core.HintOwner) { *o = core.HintOwner{Node: o.Node} }, out)
+		r.reduceHint(key, before, n, func(o *clientop.HintOwner) { *o = clientop.HintOwner{Node: o.Node} }, out)
 		r.hints.report.Delivered++
 	}
 	return ok
@@ -448,7 +449,7 @@ func (r *Replica) RemoveHint(key kvstore.Key, n id.Node, set version.Siblings, o
 func (r *Replica) PassedOn(key kvstore.Key, n id.Node, set version.Siblings, out *core.Out) bool {
 	before, ok := r.storedHint(key, n, set, out)
 	if ok && before.owners != nil {
-		r.reduceHint(key, before, n, func(o *core.HintOwner) { o.Since = 0 }, out)
+		r.reduceHint(key, before, n, func(o *clientop.HintOwner) { o.Since = 0 }, out)
 	}
 	return ok
 }
@@ -480,14 +481,14 @@ func (r *Replica) ExpireMarkers(now core.Now, age time.Duration, key kvstore.Key
 		return
 	}
 	for _, o := range rec.owners {
-		if !o.Expired(now, age) {
+		if !o.Expired(now.Wall, age) {
 			continue
 		}
 		current, _, ok := r.getHint(key, out)
 		if !ok {
 			return
 		}
-		r.reduceHint(key, current, o.Node, func(o *core.HintOwner) {
+		r.reduceHint(key, current, o.Node, func(o *clientop.HintOwner) {
 			// Only the marker expires. The siblings of a hint stay, because they may be the only copy of an
 			// acknowledged write (scenario expired-hint).
 			o.Since = 0
@@ -499,7 +500,7 @@ func (r *Replica) ExpireMarkers(now core.Now, age time.Duration, key kvstore.Key
 
 // reduceHint removes data or a marker of owner n from a hint. The smaller hint always
 // has space. It stays as it is if a damaged tally names too many other owners.
-func (r *Replica) reduceHint(key kvstore.Key, before record, n id.Node, change func(o *core.HintOwner), out *core.Out) {
+func (r *Replica) reduceHint(key kvstore.Key, before record, n id.Node, change func(o *clientop.HintOwner), out *core.Out) {
 	// All owners share one record, whose set stays while another owner needs it. If the set went with one owner, the
 	// others would not get it, and the record's actor would lose its counter and mint a dot again.
 	after := before
@@ -561,7 +562,7 @@ func (r *Replica) repeatHintWrite(w core.LocalWrite, before, after record, minte
 // beginning with the key at, or with the first one if at is zero. next is the key at
 // which to continue, or zero at the end. The limit applies to the sets to deliver, of
 // which the last one may exceed it.
-func (r *Replica) HintChunk(first, last ring.Position, at kvstore.Key, limit kvstore.Limit, out *core.Out) (items []core.HintItem, next kvstore.Key) {
+func (r *Replica) HintChunk(first, last ring.Position, at kvstore.Key, limit kvstore.Limit, out *core.Out) (items []clientop.HintItem, next kvstore.Key) {
 	from, to := kvstore.HintRange(first, last)
 	if !at.IsZero() {
 		from = at.Hint()
@@ -580,7 +581,7 @@ func (r *Replica) HintChunk(first, last ring.Position, at kvstore.Key, limit kvs
 		if !ok {
 			return nil, kvstore.Key{}
 		}
-		items = append(items, core.HintItem{Key: key, Owners: e.record.owners, Set: set})
+		items = append(items, clientop.HintItem{Key: key, Owners: e.record.owners, Set: set})
 		size += set.Size()
 	}
 	if more == nil {

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -68,7 +69,7 @@ func (h *harness) fallbackPut(key, value string, owners ...id.Node) core.LocalRe
 }
 
 // onlyHint returns the hint, if there is exactly one.
-func (h *harness) onlyHint() core.HintItem {
+func (h *harness) onlyHint() clientop.HintItem {
 	h.t.Helper()
 	items := h.allHints()
 	if len(items) != 1 {
@@ -77,7 +78,7 @@ func (h *harness) onlyHint() core.HintItem {
 	return items[0]
 }
 
-func (h *harness) allHints() []core.HintItem {
+func (h *harness) allHints() []clientop.HintItem {
 	h.t.Helper()
 	items, next := h.HintChunk(0, ^ring.Position(0), kvstore.Key{}, kvstore.Limit{Keys: 1000, Bytes: 1 << 20}, &h.out)
 	if !next.IsZero() || h.out.Failed != nil {
@@ -154,7 +155,7 @@ func TestMarkersDeliverTheReplica(t *testing.T) {
 	h.Mark(core.Now{Wall: 7}, newKey("k"), []id.Node{"b", "c"}, &h.out)
 	h.Mark(core.Now{Wall: 9}, newKey("k"), []id.Node{"b"}, &h.out)
 	item := h.onlyHint()
-	if !item.Set.Equal(first.Set) || len(item.Owners) != 2 || item.Owners[0] != (core.HintOwner{Node: "b", Since: 7}) {
+	if !item.Set.Equal(first.Set) || len(item.Owners) != 2 || item.Owners[0] != (clientop.HintOwner{Node: "b", Since: 7}) {
 		t.Errorf("%+v", item)
 	}
 	if held, _ := h.HoldsHint(newKey("k"), &h.out); !held {
@@ -460,7 +461,7 @@ func TestHintChunkLimitIncludesReplicas(t *testing.T) {
 	var at kvstore.Key
 	seen, chunks := 0, 0
 	for ok := true; ok; ok = !at.IsZero() {
-		var items []core.HintItem
+		var items []clientop.HintItem
 		items, at = h.HintChunk(0, ^ring.Position(0), at, kvstore.Limit{Keys: 100, Bytes: 1500}, &h.out)
 		if len(items) > 2 {
 			t.Errorf("a chunk has %d sets of 1000 bytes, and the limit is 1500 bytes", len(items))

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -15,7 +16,7 @@ func StoredSet(value []byte) (version.Siblings, error) {
 
 // StoredHint decodes a stored hint record. It returns the owners, and the siblings that
 // the record has for some of them. They share the memory of value.
-func StoredHint(value []byte) ([]core.HintOwner, version.Siblings, error) {
+func StoredHint(value []byte) ([]clientop.HintOwner, version.Siblings, error) {
 	r, err := decodeRecord(value)
 	return r.owners, r.set, err
 }
@@ -30,10 +31,10 @@ func StoredTally(value []byte) (records, bytes uint64, err error) {
 // InspectHint returns the hint record of a key for status output, or nil, and the batch
 // that makes it durable. Unlike the set of HintChunk, its set does not include this
 // node's replica.
-func (r *Replica) InspectHint(key kvstore.Key, out *core.Out) (hint *core.HintItem, batch uint64) {
+func (r *Replica) InspectHint(key kvstore.Key, out *core.Out) (hint *clientop.HintItem, batch uint64) {
 	rec, batch, ok := r.getHint(key, out)
 	if !ok || len(rec.owners) == 0 {
 		return nil, batch
 	}
-	return &core.HintItem{Key: key, Owners: rec.owners, Set: rec.set}, batch
+	return &clientop.HintItem{Key: key, Owners: rec.owners, Set: rec.set}, batch
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -11,7 +12,7 @@ import (
 
 // List returns the next replicas at the positions first to last, or the next hints, up to the limit of m.
 // The batch makes them durable. They include rows, and are only those if m has a range of them.
-func (r *Replica) List(first, last ring.Position, m *core.List, out *core.Out) (page core.Page, batch uint64) {
+func (r *Replica) List(first, last ring.Position, m *core.List, out *core.Out) (page clientop.Page, batch uint64) {
 	if m.Rows != nil {
 		return r.listRows(m.Rows, m.Hints, m.Limit, out)
 	}
@@ -22,7 +23,7 @@ func (r *Replica) List(first, last ring.Position, m *core.List, out *core.Out) (
 	storeKey := kvstore.Key.Data
 	if m.Hints {
 		if _, found := r.hints.find(r.hints.partitionAt(first)); !found {
-			return core.Page{Done: true}, 0
+			return clientop.Page{Done: true}, 0
 		}
 		from, to = kvstore.HintRange(first, last)
 		storeKey = kvstore.Key.Hint
@@ -39,8 +40,8 @@ func (r *Replica) List(first, last ring.Position, m *core.List, out *core.Out) (
 }
 
 // listed returns the records that a list asks for.
-func listed(found []keyedRecord, o *core.ListOptions) []core.Item {
-	items := make([]core.Item, 0, len(found))
+func listed(found []keyedRecord, o *clientop.ListOptions) []clientop.Item {
+	items := make([]clientop.Item, 0, len(found))
 	for i := range found {
 		set := found[i].record.set
 		if set.IsEmpty() || !bytes.HasPrefix(kvstore.ClientKey(found[i].key), o.Prefix) {
@@ -49,7 +50,7 @@ func listed(found []keyedRecord, o *core.ListOptions) []core.Item {
 		if !o.Data {
 			set = set.Shape()
 		}
-		items = append(items, core.Item{Key: kvstore.KeyAt(found[i].key), Set: set})
+		items = append(items, clientop.Item{Key: kvstore.KeyAt(found[i].key), Set: set})
 	}
 	return items
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -14,9 +15,9 @@ import (
 )
 
 // listed lists a partition in pages of this many keys.
-func (h *harness) listed(p ring.Partition, keys int, m core.List) (items []core.Item, batch uint64) {
+func (h *harness) listed(p ring.Partition, keys int, m core.List) (items []clientop.Item, batch uint64) {
 	h.t.Helper()
-	m.Limit = kvstore.Limit{Keys: keys, Bytes: core.MaxListBytes}
+	m.Limit = kvstore.Limit{Keys: keys, Bytes: clientop.MaxListBytes}
 	first, last := h.hints.span(p)
 	for {
 		page, f := h.List(first, last, &m, &h.out)
@@ -73,8 +74,8 @@ func TestList(t *testing.T) {
 			data string
 		}{
 			{core.List{}, replicas, ""},
-			{core.List{ListOptions: core.ListOptions{Prefix: []byte("a")}}, some, ""},
-			{core.List{ListOptions: core.ListOptions{Data: true}}, replicas, "value"},
+			{core.List{ListOptions: clientop.ListOptions{Prefix: []byte("a")}}, some, ""},
+			{core.List{ListOptions: clientop.ListOptions{Data: true}}, replicas, "value"},
 			{core.List{Hints: true}, hints, ""},
 		} {
 			items, _ := h.listed(p, keys, c.m)

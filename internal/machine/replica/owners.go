@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
@@ -21,7 +21,7 @@ const (
 )
 
 // appendOwners appends the encoding of owners to b.
-func appendOwners(b []byte, owners []core.HintOwner) []byte {
+func appendOwners(b []byte, owners []clientop.HintOwner) []byte {
 	b = binary.AppendUvarint(b, uint64(len(owners)))
 	for i := range owners {
 		o := &owners[i]
@@ -44,14 +44,14 @@ func appendOwners(b []byte, owners []core.HintOwner) []byte {
 
 // decodeOwners decodes the owners at the start of b. There must be at least one. They
 // must be sorted by node, without duplicates.
-func decodeOwners(b []byte) (owners []core.HintOwner, rest []byte, err error) {
+func decodeOwners(b []byte) (owners []clientop.HintOwner, rest []byte, err error) {
 	count, n := binary.Uvarint(b)
 	if n <= 0 || count < 1 || count > maxOwners || n > 1 && b[n-1] == 0 {
 		return nil, nil, fmt.Errorf("stored hint has a damaged number of owners; 1 to %d are allowed", maxOwners)
 	}
 	b = b[n:]
 	for range count {
-		var o core.HintOwner
+		var o clientop.HintOwner
 		if o, b, err = decodeOwner(b); err != nil {
 			return nil, nil, err
 		}
@@ -63,7 +63,7 @@ func decodeOwners(b []byte) (owners []core.HintOwner, rest []byte, err error) {
 	return owners, b, nil
 }
 
-func decodeOwner(b []byte) (o core.HintOwner, rest []byte, err error) {
+func decodeOwner(b []byte) (o clientop.HintOwner, rest []byte, err error) {
 	name, b, ok := cutName(b)
 	if !ok || len(b) == 0 {
 		return o, nil, fmt.Errorf("stored hint ends within its owners")
@@ -98,17 +98,17 @@ func cutName(b []byte) (name string, rest []byte, ok bool) {
 }
 
 // findOwner returns the index of n in owners, or the index at which to insert it.
-func findOwner(owners []core.HintOwner, n id.Node) (i int, found bool) {
-	return slices.BinarySearchFunc(owners, n, func(o core.HintOwner, n id.Node) int { return cmp.Compare(o.Node, n) })
+func findOwner(owners []clientop.HintOwner, n id.Node) (i int, found bool) {
+	return slices.BinarySearchFunc(owners, n, func(o clientop.HintOwner, n id.Node) int { return cmp.Compare(o.Node, n) })
 }
 
 // withOwner returns a copy of owners with a changed entry for n. An entry that has
 // neither data nor a marker after the change is removed.
-func withOwner(owners []core.HintOwner, n id.Node, change func(o *core.HintOwner)) []core.HintOwner {
+func withOwner(owners []clientop.HintOwner, n id.Node, change func(o *clientop.HintOwner)) []clientop.HintOwner {
 	out := slices.Clone(owners)
 	i, found := findOwner(out, n)
 	if !found {
-		out = slices.Insert(out, i, core.HintOwner{Node: n})
+		out = slices.Insert(out, i, clientop.HintOwner{Node: n})
 	}
 	change(&out[i])
 	if !out[i].Data && out[i].Since == 0 {
@@ -118,7 +118,7 @@ func withOwner(owners []core.HintOwner, n id.Node, change func(o *core.HintOwner
 }
 
 // areValidOwners reports whether owners may be stored in a hint.
-func areValidOwners(owners []core.HintOwner) bool {
+func areValidOwners(owners []clientop.HintOwner) bool {
 	for i, o := range owners {
 		if !o.Data && o.Since == 0 || i > 0 && owners[i-1].Node >= o.Node {
 			return false
@@ -128,7 +128,7 @@ func areValidOwners(owners []core.HintOwner) bool {
 }
 
 // hasDataFor reports whether the siblings of a hint are for each of the nodes.
-func hasDataFor(owners []core.HintOwner, nodes []id.Node) bool {
+func hasDataFor(owners []clientop.HintOwner, nodes []id.Node) bool {
 	return !slices.ContainsFunc(nodes, func(n id.Node) bool {
 		i, found := findOwner(owners, n)
 		return !found || !owners[i].Data

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
@@ -43,14 +44,14 @@ func (r *Replica) PrefetchRange(of kvstore.RowRange, most int) core.Prefetch {
 		for _, row := range rows {
 			keys = append(keys, row.Data())
 		}
-		store.GetAll(keys, core.MaxListBytes)
+		store.GetAll(keys, clientop.MaxListBytes)
 	}
 }
 
 // PrefetchFollow returns what Follow needs if it answers with a list. It leaves changes out, because most of them are in memory.
 func (r *Replica) PrefetchFollow(m *core.Follow) core.Prefetch {
 	if rows, lists, _ := r.rows.arrivals[r.hints.partitionAt(m.Collection.Position())].rowsFor(m); lists {
-		return r.PrefetchRange(rows, core.MaxRangeRows)
+		return r.PrefetchRange(rows, clientop.MaxRangeRows)
 	}
 	return nil
 }

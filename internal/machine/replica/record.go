@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
@@ -20,7 +20,7 @@ type record struct {
 	// epoch is that of the actor that mints versions of this record, or zero.
 	epoch version.Epoch
 	// owners are those that missed a write, sorted by node. Only a hint record has any.
-	owners []core.HintOwner
+	owners []clientop.HintOwner
 	// arrival is the number of a row's latest change, or 0; see arrivals.
 	arrival uint64
 	set     version.Siblings

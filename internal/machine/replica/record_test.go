@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -30,7 +30,7 @@ func TestRecordFormat(t *testing.T) {
 			record{epoch: epoch}, "01" + "00" + "01" + "0102030405060708" + "09" + "01" + "00" + "00" + "00",
 		},
 		"a hint": {
-			record{owners: []core.HintOwner{{Node: "n2", Data: true}, {Node: "n3", Since: 5}}},
+			record{owners: []clientop.HintOwner{{Node: "n2", Data: true}, {Node: "n3", Since: 5}}},
 			"01" + "00" + "02" + "02" + "02" + "6e32" + "01" + "02" + "6e33" + "02" + "0000000000000005" + "01" + "00" + "00" + "00",
 		},
 	} {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/machine/forest"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -372,13 +373,13 @@ func (r *Replica) Remove(key kvstore.Key, set version.Siblings, out *core.Out) b
 // Chunk returns the replicas at the positions first to last, up to the limit. It starts
 // behind the key after, or at first if after is zero. done is true if there are no
 // more; otherwise there is at least one item. batch makes the items durable.
-func (r *Replica) Chunk(first, last ring.Position, after kvstore.Key, limit kvstore.Limit, out *core.Out) (items []core.Item, done bool, batch uint64) {
+func (r *Replica) Chunk(first, last ring.Position, after kvstore.Key, limit kvstore.Limit, out *core.Out) (items []clientop.Item, done bool, batch uint64) {
 	found, done, batch := r.scanChunk(first, last, after, limit, out)
 	return itemsOf(found), done, batch
 }
 
 // CachedChunk is Chunk, and adds the records to the cache. So Remove need not read each of them again.
-func (r *Replica) CachedChunk(first, last ring.Position, after kvstore.Key, limit kvstore.Limit, out *core.Out) (items []core.Item, done bool, batch uint64) {
+func (r *Replica) CachedChunk(first, last ring.Position, after kvstore.Key, limit kvstore.Limit, out *core.Out) (items []clientop.Item, done bool, batch uint64) {
 	found, done, batch := r.scanChunk(first, last, after, limit, out)
 	for _, e := range found {
 		if r.store.cache.find(e.key) == nil {
@@ -398,10 +399,10 @@ func (r *Replica) scanChunk(first, last ring.Position, after kvstore.Key, limit 
 	return found, done, batch
 }
 
-func itemsOf(found []keyedRecord) (items []core.Item) {
+func itemsOf(found []keyedRecord) (items []clientop.Item) {
 	items = slices.Grow(items, len(found))
 	for _, e := range found {
-		items = append(items, core.Item{Key: kvstore.KeyAt(e.key), Set: e.record.set})
+		items = append(items, clientop.Item{Key: kvstore.KeyAt(e.key), Set: e.record.set})
 	}
 	return items
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -361,7 +362,7 @@ func TestChunksIncludePendingWrites(t *testing.T) {
 	}
 	var after kvstore.Key
 	for done := false; !done; {
-		var items []core.Item
+		var items []clientop.Item
 		items, done, _ = h.Chunk(0, ^ring.Position(0), after, kvstore.Limit{Keys: 7, Bytes: 1 << 20}, &h.out)
 		for _, item := range items {
 			if !want[item.Key.String()] {

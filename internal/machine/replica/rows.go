@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -147,7 +148,7 @@ func (t *rowTrees) firstRows(p ring.Partition, of *kvstore.RowRange, hints bool,
 }
 
 // listRows is List for a range of rows.
-func (r *Replica) listRows(of *kvstore.RowRange, hints bool, limit kvstore.Limit, out *core.Out) (page core.Page, batch uint64) {
+func (r *Replica) listRows(of *kvstore.RowRange, hints bool, limit kvstore.Limit, out *core.Out) (page clientop.Page, batch uint64) {
 	p := r.hints.partitionAt(of.Collection.Position())
 	storeKey := kvstore.Key.Data
 	if hints {
@@ -157,7 +158,7 @@ func (r *Replica) listRows(of *kvstore.RowRange, hints bool, limit kvstore.Limit
 	if !r.checkIndex(p, err, out) {
 		return page, 0
 	}
-	page.Items = make([]core.Item, 0, len(rows))
+	page.Items = make([]clientop.Item, 0, len(rows))
 	for i, row := range rows {
 		if i == limit.Keys || limit.Bytes <= 0 || out.Failed != nil {
 			return page, batch
@@ -169,7 +170,7 @@ func (r *Replica) listRows(of *kvstore.RowRange, hints bool, limit kvstore.Limit
 		// The page has deleted rows too. Another owner may have missed the delete, and without the tombstone the merged
 		// range would show its row.
 		if !rec.set.IsEmpty() {
-			page.Items = append(page.Items, core.Item{Key: row, Set: rec.set})
+			page.Items = append(page.Items, clientop.Item{Key: row, Set: rec.set})
 			limit.Bytes -= row.Len() + rec.set.Size()
 		}
 	}

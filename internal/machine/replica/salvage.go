@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -60,7 +60,7 @@ func (k *KeptRecord) Merged() (value []byte, err error) {
 		return nil, err
 	}
 	for _, kept := range k.kept.owners {
-		merged.owners = withOwner(merged.owners, kept.Node, func(o *core.HintOwner) { o.Data = o.Data || kept.Data })
+		merged.owners = withOwner(merged.owners, kept.Node, func(o *clientop.HintOwner) { o.Data = o.Data || kept.Data })
 	}
 	value, _ = merged.encode()
 	return value, nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -14,7 +15,7 @@ import (
 )
 
 // maxSurveyBytes limits the rows that a survey reads for its keys. It is several pages, because the keys come from several.
-const maxSurveyBytes = 8 * core.MaxListBytes
+const maxSurveyBytes = 8 * clientop.MaxListBytes
 
 // mergeRepairs merges what a quorum has of the next rows of a list, and reports whether this node then has all of it.
 func (r *Replica) mergeRepairs(m *core.Follow, out *core.Out) bool {
@@ -30,14 +31,14 @@ func (r *Replica) mergeRepairs(m *core.Follow, out *core.Out) bool {
 }
 
 // namedRows returns the first rows of m.Keys, up to about a size. A row without a record has an empty set.
-func (r *Replica) namedRows(m *core.Follow, bytes int, out *core.Out) (items []core.Item) {
+func (r *Replica) namedRows(m *core.Follow, bytes int, out *core.Out) (items []clientop.Item) {
 	for _, sortKey := range m.Keys {
 		if bytes <= 0 {
 			break
 		}
 		row := m.Collection.Row([]byte(sortKey))
 		set, _ := r.Read(row, out)
-		items = append(items, core.Item{Key: row, Set: set})
+		items = append(items, clientop.Item{Key: row, Set: set})
 		bytes -= row.Len() + set.Size()
 	}
 	return items

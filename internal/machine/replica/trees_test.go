@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/forest"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -545,20 +546,20 @@ func BenchmarkTreeUpdate(b *testing.B) {
 }
 
 // chunk returns sets of a peer for the keys of one partition, in the order of the store.
-func (h *treeHarness) chunk() (items []core.Item) {
+func (h *treeHarness) chunk() (items []clientop.Item) {
 	keys := h.keys()
 	for _, k := range keys {
 		if h.layout.Partition([]byte(k)) == h.layout.Partition([]byte(keys[0])) {
 			set, _ := version.Siblings{}.Put(version.Clock{}, peerActor("b", 1), version.Write{Data: []byte(k)})
-			items = append(items, core.Item{Key: newKey(k), Set: set})
+			items = append(items, clientop.Item{Key: newKey(k), Set: set})
 		}
 	}
-	slices.SortFunc(items, func(a, b core.Item) int { return a.Key.Compare(b.Key) })
+	slices.SortFunc(items, func(a, b clientop.Item) int { return a.Key.Compare(b.Key) })
 	return items
 }
 
 // storeCopies stores all items, and completes their ingests.
-func (h *treeHarness) storeCopies(items []core.Item, ingestBytes int) (batch uint64) {
+func (h *treeHarness) storeCopies(items []clientop.Item, ingestBytes int) (batch uint64) {
 	var copies []core.Copy
 	for _, item := range items {
 		copies = append(copies, h.Prepare(item))
@@ -595,7 +596,7 @@ func TestStoreCopiesIsApplyForEachItem(t *testing.T) {
 		for range rapid.IntRange(0, 60).Draw(t, "steps") {
 			h.randomStep(t, keys)
 		}
-		items := slices.DeleteFunc(h.chunk(), func(core.Item) bool { return rapid.Bool().Draw(t, "left out") })
+		items := slices.DeleteFunc(h.chunk(), func(clientop.Item) bool { return rapid.Bool().Draw(t, "left out") })
 		var want []version.Siblings
 		for i := range items {
 			items[i].Set, _ = version.Siblings{}.Put(version.Clock{}, peerActor("c", 1), version.Write{Data: []byte("y")})

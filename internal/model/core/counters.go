@@ -1,6 +1,7 @@
 package core
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 )
@@ -11,7 +12,7 @@ import (
 type Counters struct {
 	// Requests counts answered client requests by Op and Code, except those that a full queue
 	// refused.
-	Requests [Ops][contract.Codes]uint64
+	Requests [clientop.Ops][contract.Codes]uint64
 	// Quorums counts the quorums that this node has run as a coordinator. Fallbacks counts the
 	// votes of fallbacks in the quorums that were met.
 	Quorums   [QuorumKinds][QuorumResults]uint64
@@ -53,7 +54,7 @@ type Counters struct {
 	// The shell fills Durations and Drains. Durations has the time from the arrival of a
 	// request until its answer leaves the event loop, by Op. Drains has the time that the loop
 	// took for each batch of inputs. Both include reads of the disk.
-	Durations [Ops]histogram.Histogram
+	Durations [clientop.Ops]histogram.Histogram
 	Drains    histogram.Histogram
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -50,8 +51,8 @@ type Out struct {
 	Sync        bool
 	Sends       []Envelope
 	SendsHeld   []Envelope
-	Replies     []Reply
-	RepliesHeld []Reply
+	Replies     []clientop.Reply
+	RepliesHeld []clientop.Reply
 	Changed     []ring.Position // from a shard to those who wait for these topics
 	Reports     []PeerReport    // from a shard to Control
 	Shards      []ShardReport   // from a shard to Control

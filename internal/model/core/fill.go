@@ -8,6 +8,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -80,7 +81,7 @@ func DisksDigest(l *ring.Layout, instance func(id.Node) uint64) uint64 {
 
 // Copy is an item that a node has pulled, and prepared for its store.
 type Copy struct {
-	Item
+	clientop.Item
 	// Record is what the store gets if it lacks the key, and the set shares its memory. It is nil if the set is not valid.
 	Record []byte
 }

@@ -3,6 +3,7 @@ package core
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -23,7 +24,7 @@ func (b Ballot) Guard() uint64 { return uint64(b >> ballotBits) }
 
 // MaxGuardedStateBytes limits the encoded state of a guarded key: its value and that of a hold, the outcomes of recent writes, and
 // receipts.
-const MaxGuardedStateBytes = 2*MaxGuardedBytes + 2<<20
+const MaxGuardedStateBytes = 2*clientop.MaxGuardedBytes + 2<<20
 
 // The messages about guarded keys. Package guarded encodes each State. Guard is the name of the sender's decision.Guard: a
 // receiver with another one refuses the request, as RefusedStale or RefusedBehind. Disk is the Member.Acceptor of the node
@@ -33,8 +34,8 @@ type (
 	// Reply: Proposed.
 	Propose struct {
 		Key   kvstore.GuardedKey
-		Write *GuardedWrite // nil: a read, or a step that cleans up
-		Step  *GuardedStep  // nil unless the request is part of a transaction
+		Write *clientop.GuardedWrite // nil: a read, or a step that cleans up
+		Step  *clientop.GuardedStep  // nil unless the request is part of a transaction
 		// Serial names a write among those of the sender's process, Envelope.Start. All its writes of this key with a serial
 		// below Open have ended.
 		Serial, Open uint64
@@ -46,7 +47,7 @@ type (
 	// Proposed has the result of a Propose, as in Guarded. With any other code, another node may still succeed.
 	Proposed struct {
 		Code  contract.Code
-		Value GuardedValue
+		Value clientop.GuardedValue
 		// Again says that the request waits for the turn of a write, or for a transaction. The sender should repeat it here.
 		Again bool
 		// Clock is the Mono of the answering process, and Start its start.
@@ -132,14 +133,14 @@ type (
 		Guard    ring.Name
 		After    kvstore.GuardedKey // zero: from the beginning
 		Database uint8              // 0: all
-		ListOptions
+		clientop.ListOptions
 		// Spans, unless it is empty, limits the scan to these parts of the partition. They ascend.
 		Spans []TreeSpan
 		// Parts, unless it is 0, asks for the hash tree's sums over so many equal parts of each span, instead of states. It is a
 		// power of two up to MaxSpanParts.
 		Parts uint8
 	}
-	// Scanned answers a Scan, with at most MaxListKeys states. Without ListOptions.Data they lack the data of their values.
+	// Scanned answers a Scan, with at most clientop.MaxListKeys states. Without clientop.ListOptions.Data they lack the data of their values.
 	Scanned struct {
 		Disk    uint64
 		States  []AcceptedState

@@ -3,6 +3,7 @@ package core
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -48,7 +49,7 @@ type Envelope struct {
 	// CanWait lets the transport wait a moment for more envelopes to the same node. It is not sent.
 	CanWait bool
 	// Trace is the position in the trace of a traced request, otherwise nil. Replies have none.
-	Trace *Trace
+	Trace *clientop.Trace
 	Msg   Message
 }
 
@@ -88,9 +89,9 @@ type (
 		Rate int64
 	}
 
-	// Slice is an Apply for up to MaxSliceKeys keys of a partition, in the order of the store. The receiver may refuse it
+	// Slice is an Apply for up to clientop.MaxSliceKeys keys of a partition, in the order of the store. The receiver may refuse it
 	// after it has stored some of them. Reply: Applied.
-	Slice struct{ Items []Item }
+	Slice struct{ Items []clientop.Item }
 
 	// Hint asks a fallback to store a sibling set for an owner that cannot be reached, and to
 	// make it durable. It may be repeated. Reply: Hinted.
@@ -159,17 +160,17 @@ type (
 		Timeout  time.Duration // time that the receiver may take for the execution
 		Attempt  uint32        // grows with each try; an attempt that was refused is never executed
 		Fallback bool          // no owner can be reached: the receiver mints the version into its hints
-		Op       Op            // OpPut, OpDelete, OpRestore or OpUpdate
+		Op       clientop.Op   // clientop.OpPut, clientop.OpDelete, clientop.OpRestore or clientop.OpUpdate
 		Key      kvstore.Key
-		Value    []byte        // of OpPut
-		Update   *types.Update // of OpUpdate
-		Restore  *Restore      // of OpRestore
+		Value    []byte            // of clientop.OpPut
+		Update   *types.Update     // of clientop.OpUpdate
+		Restore  *clientop.Restore // of clientop.OpRestore
 		Context  version.Clock
-		Options  Options // WriteID is set
+		Options  clientop.Options // WriteID is set
 	}
 	// Forwarded has the result of a Forward.
 	Forwarded struct {
-		Result Result
+		Result clientop.Result
 		Clock  time.Duration // the Mono of the node that answers
 	}
 
@@ -191,7 +192,7 @@ type (
 	}
 	// PullReply has durable sibling sets in the order of the store.
 	PullReply struct {
-		Items []Item
+		Items []clientop.Item
 		Done  bool // the partition has no more keys
 		// Through is the last key that the reply covers. It need not be among the items.
 		Through  kvstore.Key
@@ -264,7 +265,7 @@ func KeyOf(m Message) kvstore.Key {
 
 // EachKey calls f for each Key in a message, also for zero ones. The order is part of the protocol.
 func EachKey(m Message, f func(*kvstore.Key)) {
-	each := func(items []Item) {
+	each := func(items []clientop.Item) {
 		for i := range items {
 			f(&items[i].Key)
 		}
@@ -324,12 +325,6 @@ func RateOf(m Message) int64 {
 		return m.Rate
 	}
 	return 0
-}
-
-// Item is one key with its sibling set.
-type Item struct {
-	Key kvstore.Key
-	Set version.Siblings
 }
 
 // MaxKnownKeys limits the hashes in a Pull, to 16 KiB.
@@ -405,7 +400,7 @@ func (r Refusal) String() string {
 }
 
 // Size returns the length of Argument.
-func (m *Forward) Size() int { return sizeOf(m.Value, m.Update, m.Restore) }
+func (m *Forward) Size() int { return clientop.ArgumentSize(m.Value, m.Update, m.Restore) }
 
 // Argument returns the value, the update or the siblings of the write as bytes.
 func (m *Forward) Argument() []byte {
@@ -421,11 +416,11 @@ func (m *Forward) Argument() []byte {
 // SetArgument is the reverse of Argument for the message's Op. It keeps references to b.
 func (m *Forward) SetArgument(b []byte) (err error) {
 	switch m.Op {
-	case OpUpdate:
+	case clientop.OpUpdate:
 		m.Update = new(types.Update)
 		*m.Update, err = types.DecodeUpdate(b)
-	case OpRestore:
-		m.Restore, err = DecodeRestore(b)
+	case clientop.OpRestore:
+		m.Restore, err = clientop.DecodeRestore(b)
 	default:
 		m.Value = b
 	}

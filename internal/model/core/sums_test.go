@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
@@ -168,7 +169,7 @@ func TestNamesAreUnique(t *testing.T) {
 		}
 		all = append(all, names)
 	}
-	named(1, core.Ops, func(i int) fmt.Stringer { return core.Op(i) })
+	named(1, clientop.Ops, func(i int) fmt.Stringer { return clientop.Op(i) })
 	named(1, contract.Codes, func(i int) fmt.Stringer { return contract.Code(i) })
 	named(0, core.QuorumKinds, func(i int) fmt.Stringer { return core.QuorumKind(i) })
 	named(0, core.QuorumResults, func(i int) fmt.Stringer { return core.QuorumResult(i) })
@@ -179,10 +180,10 @@ func TestNamesAreUnique(t *testing.T) {
 	named(1, int(core.Left)+1, func(i int) fmt.Stringer { return core.State(i) })
 	named(0, int(core.PhaseDone)+1, func(i int) fmt.Stringer { return core.Phase(i) })
 	named(1, int(core.RefusedStorageFull)+1, func(i int) fmt.Stringer { return core.Refusal(i) })
-	named(1, int(core.Unknown)+1, func(i int) fmt.Stringer { return core.Outcome(i) })
+	named(1, int(clientop.Unknown)+1, func(i int) fmt.Stringer { return clientop.Outcome(i) })
 	for _, names := range all {
 		seen := map[string]bool{"": true, "unknown op": true, "unknown refusal": true}
-		if _, outcome := names[0].(core.Outcome); !outcome {
+		if _, outcome := names[0].(clientop.Outcome); !outcome {
 			seen["unknown"] = true
 		}
 		for i, n := range names {

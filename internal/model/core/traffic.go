@@ -1,9 +1,5 @@
 package core
 
-// Connection identifies the connection of a client at one node. Connections take turns (package admission). Requests that the node
-// makes by itself have 0.
-type Connection uint64
-
 // Traffic says for whom a request runs. The numbers are sent to peers.
 type Traffic uint8
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -23,7 +24,7 @@ type Advice struct {
 }
 
 // AdviceOf returns the advice of a node. allows reports whether operator.Apply allows a change.
-func AdviceOf(st *core.ClusterStatus, allows func(*core.Change) bool) (a Advice) {
+func AdviceOf(st *core.ClusterStatus, allows func(*clientop.Change) bool) (a Advice) {
 	self := st.Member(st.Self)
 	if !st.HasStarted() || self == nil || st.ExpelledBy != "" {
 		return a
@@ -38,18 +39,18 @@ func AdviceOf(st *core.ClusterStatus, allows func(*core.Change) bool) (a Advice)
 	}
 	switch {
 	case len(dead) == 0, a.IsDrained(st.Decisions.Home):
-	case canDecide(st, nil) && allows(&core.Change{Kind: core.RemoveNodes, Nodes: dead}):
+	case canDecide(st, nil) && allows(&clientop.Change{Kind: clientop.RemoveNodes, Nodes: dead}):
 		a.Remove = names
-	case canDecide(st, dead) && allows(&core.Change{Kind: core.RemoveNodes, Nodes: dead, Force: true}):
+	case canDecide(st, dead) && allows(&clientop.Change{Kind: clientop.RemoveNodes, Nodes: dead, Force: true}):
 		a.Remove, a.Force = names, true
 	}
 	for i := range st.OtherDatacentres {
 		name := st.OtherDatacentres[i].Name()
-		if name != "" && canDecide(st, nil) && allows(&core.Change{Kind: core.RemoveNodes, Datacentre: name, Force: true}) {
+		if name != "" && canDecide(st, nil) && allows(&clientop.Change{Kind: clientop.RemoveNodes, Datacentre: name, Force: true}) {
 			a.RemoveDatacentres = append(a.RemoveDatacentres, name)
 		}
 	}
-	a.AcceptLoss = st.Guarded().Lost > 0 && canDecide(st, nil) && allows(&core.Change{Kind: core.AcceptLoss, Force: true})
+	a.AcceptLoss = st.Guarded().Lost > 0 && canDecide(st, nil) && allows(&clientop.Change{Kind: clientop.AcceptLoss, Force: true})
 	return a
 }
 

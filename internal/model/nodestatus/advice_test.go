@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
@@ -55,7 +56,7 @@ func TestNotesAboutAnotherDatacentre(t *testing.T) {
 			st.Members[2].Status = core.Alive
 		}
 		status := nodestatus.Of(*st, time.UTC)
-		status.Advice = nodestatus.AdviceOf(st, func(*core.Change) bool { return !tt.oneRuns })
+		status.Advice = nodestatus.AdviceOf(st, func(*clientop.Change) bool { return !tt.oneRuns })
 		got := status.Notes(time.Now())
 		if !slices.EqualFunc(got, tt.want, func(n nodestatus.Note, begin string) bool { return strings.HasPrefix(n.Text, begin) }) {
 			t.Errorf("%s: the notes are %+v; want %q", name, got, tt.want)

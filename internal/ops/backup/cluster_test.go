@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
@@ -38,15 +39,15 @@ type cluster struct {
 
 	mu         sync.Mutex // guards the fields below
 	sets       map[string]version.Siblings
-	guarded    map[string]core.GuardedValue // by store key
-	failed     int                          // requests to fail before others succeed
-	noMajority int                          // lists of guarded keys to refuse before others succeed
-	lost       int                          // restored keys that are written, but whose answer is lost
-	lostSlices int                          // the same for slices
-	repeats    int                          // restored keys that have the versions of a failed slice
-	partial    int                          // from the list with this number on, an owner that is not filled answers; 0: never
-	above      uint64                       // the highest GuardedWrite.Above of the writes without a value
-	asked      map[core.Op]int
+	guarded    map[string]clientop.GuardedValue // by store key
+	failed     int                              // requests to fail before others succeed
+	noMajority int                              // lists of guarded keys to refuse before others succeed
+	lost       int                              // restored keys that are written, but whose answer is lost
+	lostSlices int                              // the same for slices
+	repeats    int                              // restored keys that have the versions of a failed slice
+	partial    int                              // from the list with this number on, an owner that is not filled answers; 0: never
+	above      uint64                           // the highest GuardedWrite.Above of the writes without a value
+	asked      map[clientop.Op]int
 	said       []string
 	// meanwhile has values that clients write in place of those that they have read, just before a
 	// restoration writes the key.
@@ -59,7 +60,7 @@ func newCluster(t testing.TB, number uint64, partitions int) *cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &cluster{t: t, page: 7, sets: map[string]version.Siblings{}, guarded: map[string]core.GuardedValue{}, asked: map[core.Op]int{}}
+	c := &cluster{t: t, page: 7, sets: map[string]version.Siblings{}, guarded: map[string]clientop.GuardedValue{}, asked: map[clientop.Op]int{}}
 	c.status = core.ClusterStatus{Self: "n1", Cluster: number, Layouts: core.LayoutState{Live: []*ring.Layout{layout}}}
 	var addrs []string
 	for i := range 2 {
@@ -116,48 +117,48 @@ func (c *cluster) fails() bool {
 }
 
 // count returns how many requests of a kind the nodes have had.
-func (c *cluster) count(op core.Op) int {
+func (c *cluster) count(op clientop.Op) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.asked[op]
 }
 
-func (c *cluster) Refuses(core.Connection, core.Op, kvstore.Key, time.Duration) contract.Code {
+func (c *cluster) Refuses(clientop.Connection, clientop.Op, kvstore.Key, time.Duration) contract.Code {
 	return contract.CodeOK
 }
 
 func (c *cluster) Status() core.ClusterStatus { return c.status }
 
-func (c *cluster) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
+func (c *cluster) Do(_ context.Context, q *clientop.Request, _ time.Duration) clientop.Result {
 	if c.fails() {
-		return core.Result{Code: contract.CodeQuorum, Outcome: core.Unknown}
+		return clientop.Result{Code: contract.CodeQuorum, Outcome: clientop.Unknown}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.asked[q.Op]++
 	set := c.sets[q.Key.String()]
 	switch q.Op {
-	case core.OpGet:
+	case clientop.OpGet:
 		set = expiry.ReadAt(set, time.Now().UnixNano())
 		if len(set.Live()) == 0 {
-			return core.Result{Code: contract.CodeNotFound, Set: set, Context: set.Clock}
+			return clientop.Result{Code: contract.CodeNotFound, Set: set, Context: set.Clock}
 		}
-		return core.Result{Code: contract.CodeOK, Set: set, Context: set.Clock}
-	case core.OpRestore:
+		return clientop.Result{Code: contract.CodeOK, Set: set, Context: set.Clock}
+	case clientop.OpRestore:
 		return c.restoreKey(q)
-	case core.OpRestoreSlice:
+	case clientop.OpRestoreSlice:
 		return c.restoreSlice(q)
-	case core.OpList:
-		result := core.Result{Code: contract.CodeOK, Page: c.list(q)}
+	case clientop.OpList:
+		result := clientop.Result{Code: contract.CodeOK, Page: c.list(q)}
 		if c.partial > 0 && c.asked[q.Op] >= c.partial {
 			result.Fallbacks, result.Unfilled = 1, 1
 		}
 		return result
-	case core.OpGuardedGet, core.OpGuardedWrite, core.OpGuardedList:
+	case clientop.OpGuardedGet, clientop.OpGuardedWrite, clientop.OpGuardedList:
 		return c.doGuarded(q)
 	default:
 		c.t.Errorf("unexpected %v", q.Op)
-		return core.Result{Code: contract.CodeRefused}
+		return clientop.Result{Code: contract.CodeRefused}
 	}
 }
 
@@ -174,15 +175,15 @@ func (c *cluster) mint(key kvstore.Key, context version.Clock, writes []version.
 }
 
 // writeResult returns the result of a write that was stored. lost is the number of answers that are still to be lost.
-func writeResult(lost *int) core.Result {
+func writeResult(lost *int) clientop.Result {
 	if *lost > 0 {
 		*lost--
-		return core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}
+		return clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown}
 	}
-	return core.Result{Code: contract.CodeOK, Outcome: core.Written}
+	return clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written}
 }
 
-func (c *cluster) restoreKey(q *core.Request) core.Result {
+func (c *cluster) restoreKey(q *clientop.Request) clientop.Result {
 	if !q.Restore.Minted.IsEmpty() {
 		c.repeats++
 	}
@@ -190,34 +191,34 @@ func (c *cluster) restoreKey(q *core.Request) core.Result {
 	return writeResult(&c.lost)
 }
 
-func (c *cluster) restoreSlice(q *core.Request) core.Result {
+func (c *cluster) restoreSlice(q *clientop.Request) clientop.Result {
 	if !c.slices {
-		return core.NotExecuted(contract.CodeUnsupported)
+		return clientop.NotExecuted(contract.CodeUnsupported)
 	}
-	l, sent := c.status.Layouts.Reading(), new(core.Page)
+	l, sent := c.status.Layouts.Reading(), new(clientop.Page)
 	for i, k := range q.Slice {
 		if l.At(k.Key.Position()) != l.At(q.Position()) || i > 0 && q.Slice[i-1].Key.Compare(k.Key) >= 0 {
 			c.t.Errorf("key %d of a slice is out of order, or of another partition", i)
 		}
 		c.mint(k.Key, version.Clock{}, k.Writes)
-		sent.Items = append(sent.Items, core.Item{Key: k.Key, Set: c.sets[k.Key.String()]})
+		sent.Items = append(sent.Items, clientop.Item{Key: k.Key, Set: c.sets[k.Key.String()]})
 	}
 	result := writeResult(&c.lostSlices)
 	result.Page = sent
 	return result
 }
 
-func (c *cluster) list(q *core.Request) *core.Page {
-	page := &core.Page{Done: true}
+func (c *cluster) list(q *clientop.Request) *clientop.Page {
+	page := &clientop.Page{Done: true}
 	for key, set := range c.sets {
 		if k := kvstore.NewKey(key); k.Position() >= q.Range.First && k.Position() <= q.Range.Last && k.Compare(q.Range.After) > 0 {
 			if !q.List.Data {
 				set = set.Shape()
 			}
-			page.Items = append(page.Items, core.Item{Key: k, Set: set})
+			page.Items = append(page.Items, clientop.Item{Key: k, Set: set})
 		}
 	}
-	slices.SortFunc(page.Items, func(a, b core.Item) int { return a.Key.Compare(b.Key) })
+	slices.SortFunc(page.Items, func(a, b clientop.Item) int { return a.Key.Compare(b.Key) })
 	if len(page.Items) > c.page {
 		page.Items, page.Done = page.Items[:c.page], false
 		page.Through = page.Items[c.page-1].Key

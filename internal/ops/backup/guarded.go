@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -39,7 +39,7 @@ func (n Name) Compare(o Name) int {
 func (r *Record) Name() Name { return Name{r.Database, r.Key} }
 
 // GuardedRecord returns the record of a guarded key that exists. Its digest is the key's version.
-func GuardedRecord(item *core.GuardedItem) Record {
+func GuardedRecord(item *clientop.GuardedItem) Record {
 	name, v := GuardedName(item.Key), Value{Type: item.Value.Type, Data: item.Value.Data, Expires: item.Value.Expires}
 	if v.Type == types.Value {
 		v.Type = types.None
@@ -48,8 +48,8 @@ func GuardedRecord(item *core.GuardedItem) Record {
 }
 
 // Guarded returns v as the value of a guarded key, without a version.
-func (v *Value) Guarded() core.GuardedValue {
-	return core.GuardedValue{Type: cmp.Or(v.Type, types.Value), Data: v.Data, Expires: v.Expires}
+func (v *Value) Guarded() clientop.GuardedValue {
+	return clientop.GuardedValue{Type: cmp.Or(v.Type, types.Value), Data: v.Data, Expires: v.Expires}
 }
 
 // HasGuarded reports whether a block names guarded keys, which need a newer format than ordinary ones.

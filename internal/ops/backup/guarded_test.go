@@ -16,8 +16,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -26,43 +26,43 @@ import (
 )
 
 // doGuarded executes a request for guarded keys. The caller holds c.mu.
-func (c *cluster) doGuarded(q *core.Request) core.Result {
-	if q.Op == core.OpGuardedList && c.noMajority > 0 {
+func (c *cluster) doGuarded(q *clientop.Request) clientop.Result {
+	if q.Op == clientop.OpGuardedList && c.noMajority > 0 {
 		c.noMajority--
-		return core.Result{Code: contract.CodeNoMajority}
+		return clientop.Result{Code: contract.CodeNoMajority}
 	}
-	if q.Op == core.OpGuardedList {
-		return core.Result{Code: contract.CodeOK, GuardedPage: c.listGuarded(q)}
+	if q.Op == clientop.OpGuardedList {
+		return clientop.Result{Code: contract.CodeOK, GuardedPage: c.listGuarded(q)}
 	}
 	key, w := string(kvstore.NewGuardedKey(q.Guarded.Database, q.Key).Data()), q.Guarded.Write
 	v := c.guarded[key]
 	switch {
-	case q.Op == core.OpGuardedGet && v.Exists():
-		return core.Result{Code: contract.CodeOK, Guarded: &v}
-	case q.Op == core.OpGuardedGet:
-		return core.Result{Code: contract.CodeNotFound, Guarded: &v}
+	case q.Op == clientop.OpGuardedGet && v.Exists():
+		return clientop.Result{Code: contract.CodeOK, Guarded: &v}
+	case q.Op == clientop.OpGuardedGet:
+		return clientop.Result{Code: contract.CodeNotFound, Guarded: &v}
 	}
 	if !w.Value.Exists() {
 		c.above = max(c.above, w.Above)
 	}
 	if value, ok := c.meanwhile[q.Key.String()]; ok {
-		v = core.GuardedValue{Type: types.Value, Data: []byte(value), Version: v.Version + 1}
+		v = clientop.GuardedValue{Type: types.Value, Data: []byte(value), Version: v.Version + 1}
 		c.guarded[key] = v
 	}
 	if !w.Holds(&v) {
-		return core.Result{Code: contract.CodeConditionFailed, Guarded: &v}
+		return clientop.Result{Code: contract.CodeConditionFailed, Guarded: &v}
 	}
 	w.Value.Version = max(v.Version, w.Above) + 1
 	c.guarded[key] = w.Value
 	if c.lost > 0 {
 		c.lost--
-		return core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}
+		return clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown}
 	}
-	return core.Result{Code: contract.CodeOK, Guarded: &core.GuardedValue{Version: w.Value.Version}}
+	return clientop.Result{Code: contract.CodeOK, Guarded: &clientop.GuardedValue{Version: w.Value.Version}}
 }
 
-func (c *cluster) listGuarded(q *core.Request) *core.GuardedPage {
-	page := &core.GuardedPage{Done: true}
+func (c *cluster) listGuarded(q *clientop.Request) *clientop.GuardedPage {
+	page := &clientop.GuardedPage{Done: true}
 	for _, stored := range slices.Sorted(maps.Keys(c.guarded)) {
 		key := kvstore.GuardedKeyAt([]byte(stored))
 		if key.Position() < q.Range.First || key.Position() > q.Range.Last || key.Compare(q.Guarded.After) <= 0 {
@@ -72,7 +72,7 @@ func (c *cluster) listGuarded(q *core.Request) *core.GuardedPage {
 			page.Done, page.Through = false, page.Items[c.page-1].Key
 			break
 		}
-		page.Items = append(page.Items, core.GuardedItem{Key: key, Value: c.guarded[stored]})
+		page.Items = append(page.Items, clientop.GuardedItem{Key: key, Value: c.guarded[stored]})
 	}
 	return page
 }
@@ -82,7 +82,7 @@ func guardedKey(database uint8, key string) string {
 }
 
 // putGuarded writes a guarded key, and gives the cluster a guard.
-func (c *cluster) putGuarded(database uint8, key string, v core.GuardedValue) {
+func (c *cluster) putGuarded(database uint8, key string, v clientop.GuardedValue) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v.Version = 1<<60 + c.guarded[guardedKey(database, key)].Version%1000 + 1
@@ -92,25 +92,27 @@ func (c *cluster) putGuarded(database uint8, key string, v core.GuardedValue) {
 	}
 }
 
-func text(s string) core.GuardedValue { return core.GuardedValue{Type: types.Value, Data: []byte(s)} }
+func text(s string) clientop.GuardedValue {
+	return clientop.GuardedValue{Type: types.Value, Data: []byte(s)}
+}
 
 // fillGuarded writes guarded keys of all kinds, also with the names of ordinary ones.
 func (c *cluster) fillGuarded() {
 	for i := range 60 {
 		c.putGuarded(uint8(1+i%kvstore.MaxDatabase), fmt.Sprint("key-", i/2), text(fmt.Sprint("guarded-", i)))
 	}
-	c.putGuarded(1, "\xff\x00", core.GuardedValue{Type: types.Value})
-	c.putGuarded(2, "set", core.GuardedValue{Type: types.Set, Data: []byte("only Redis reads this")})
-	c.putGuarded(3, "map", core.GuardedValue{Type: types.Map, Data: []byte{1}, Expires: time.Now().Add(time.Hour).UnixNano()})
+	c.putGuarded(1, "\xff\x00", clientop.GuardedValue{Type: types.Value})
+	c.putGuarded(2, "set", clientop.GuardedValue{Type: types.Set, Data: []byte("only Redis reads this")})
+	c.putGuarded(3, "map", clientop.GuardedValue{Type: types.Map, Data: []byte{1}, Expires: time.Now().Add(time.Hour).UnixNano()})
 	for i := range 4 {
-		c.putGuarded(uint8(4+i), "large", core.GuardedValue{Type: types.Value, Data: make([]byte, core.SmallGuardedBytes)})
+		c.putGuarded(uint8(4+i), "large", clientop.GuardedValue{Type: types.Value, Data: make([]byte, clientop.SmallGuardedBytes)})
 	}
 }
 
 // wantRestored checks that got has the guarded keys of want, with higher versions.
 func wantRestored(t *testing.T, want, got *cluster) {
 	t.Helper()
-	if diff := cmp.Diff(want.guarded, got.guarded, cmpopts.IgnoreFields(core.GuardedValue{}, "Version"), cmp.Comparer(bytes.Equal)); diff != "" {
+	if diff := cmp.Diff(want.guarded, got.guarded, cmpopts.IgnoreFields(clientop.GuardedValue{}, "Version"), cmp.Comparer(bytes.Equal)); diff != "" {
 		t.Error(diff)
 	}
 	for key, v := range got.guarded {
@@ -145,7 +147,7 @@ func TestGuardedKeysAreRestored(t *testing.T) {
 	}
 	wantCounts(t, to.restore(&backup.RestoreOptions{Paths: []string{path}, DryRun: true}), info.Keys, 0, 0)
 	wantCounts(t, to.restore(&backup.RestoreOptions{Paths: []string{path}, SkipGuarded: true}), info.Keys-info.Guarded, 0, 0)
-	if n := to.count(core.OpGuardedGet) + to.count(core.OpGuardedWrite); n > 0 {
+	if n := to.count(clientop.OpGuardedGet) + to.count(clientop.OpGuardedWrite); n > 0 {
 		t.Errorf("a cluster without a guard has got %d requests for guarded keys", n)
 	}
 	wantCounts(t, to.restore(&backup.RestoreOptions{Paths: []string{path}}), info.Guarded, info.Keys-info.Guarded, 0)
@@ -159,7 +161,7 @@ func TestRestoreKeepsLocks(t *testing.T) {
 	for _, key := range []string{"held", "taken meanwhile", "free"} {
 		from.putGuarded(1, key, text("old"))
 	}
-	from.putGuarded(1, "ended", core.GuardedValue{Type: types.Value, Expires: 1})
+	from.putGuarded(1, "ended", clientop.GuardedValue{Type: types.Value, Expires: 1})
 	paths := []string{filepath.Join(t.TempDir(), "all")}
 	from.take(paths[0])
 	want := func(values map[string]string) {
@@ -210,7 +212,7 @@ func TestBackupsWithoutGuardedKeysKeepTheirFormat(t *testing.T) {
 	c, dir := newCluster(t, 1, 2), t.TempDir()
 	c.overwrite("key", "value")
 	c.take(filepath.Join(dir, "never"))
-	if n := c.count(core.OpGuardedList); n > 0 {
+	if n := c.count(clientop.OpGuardedList); n > 0 {
 		t.Errorf("a cluster without a guard has listed guarded keys %d times", n)
 	}
 	c.putGuarded(1, "lock", text("held"))

@@ -13,15 +13,15 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // The limits of a request to restore. A larger key has a request of its own. The keys of a request that share a partition
 // become one table at each owner, so it must not be small.
 const (
-	maxBatchKeys  = core.MaxSliceKeys
+	maxBatchKeys  = clientop.MaxSliceKeys
 	maxBatchBytes = 4 << 20
 	// Records in no order hardly share partitions, and may come from a slow pipe. So they have smaller requests.
 	maxUnorderedKeys  = 1024
@@ -318,7 +318,7 @@ func (r *restoring) sort(addr string, b *batch, done *Restored) error {
 			continue
 		}
 		again[f.Name().ID()] = true
-		if f.Outcome == core.Unknown.String() {
+		if f.Outcome == clientop.Unknown.String() {
 			b.unsure++
 		}
 		if why == nil || isFinal(&answerError{code: f.Code}) {

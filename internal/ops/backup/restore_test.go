@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 )
@@ -86,7 +86,7 @@ func TestRestoreInSlices(t *testing.T) {
 		to.remove("more-2")
 		wantCounts(t, to.restore(&backup.RestoreOptions{Paths: []string{path}}), keys-1, 1, 0)
 		wantEqual(t, from, to)
-		if single := to.count(core.OpRestore); lost == 0 && single >= 100 || (to.repeats > 0) != (lost > 0) {
+		if single := to.count(clientop.OpRestore); lost == 0 && single >= 100 || (to.repeats > 0) != (lost > 0) {
 			t.Errorf("with %d lost answers, %d keys are written alone, and %d as repeats", lost, single, to.repeats)
 		}
 	}
@@ -100,7 +100,7 @@ func TestLaterBackups(t *testing.T) {
 	files := []string{filepath.Join(t.TempDir(), "all")}
 	from.take(files[0])
 	for day := range 3 {
-		before := from.count(core.OpGet)
+		before := from.count(clientop.OpGet)
 		for i := range 5 {
 			from.overwrite(fmt.Sprint("key-", 10*day+i), fmt.Sprint("changed on day ", day))
 			from.remove(fmt.Sprint("key-", 50+10*day+i))
@@ -117,7 +117,7 @@ func TestLaterBackups(t *testing.T) {
 		if info.Keys != changed || info.Gone != gone {
 			t.Errorf("day %d: the backup has %d keys, and %d are gone; want %d and %d", day, info.Keys, info.Gone, changed, gone)
 		}
-		if n := from.count(core.OpGet) - before; n > 3*int(changed) {
+		if n := from.count(clientop.OpGet) - before; n > 3*int(changed) {
 			t.Errorf("day %d: %d keys were read", day, n)
 		}
 		files = append(files, path)
@@ -243,9 +243,9 @@ func TestLookups(t *testing.T) {
 		{"", 2000, 20, 30},
 		{"key-199", 11, 11, 2},
 	} {
-		gets, lists := c.count(core.OpGet), c.count(core.OpList)
+		gets, lists := c.count(clientop.OpGet), c.count(clientop.OpList)
 		wantCounts(t, c.restore(&backup.RestoreOptions{Paths: []string{path}, Prefix: []byte(tt.prefix)}), 0, tt.keys, 0)
-		gets, lists = c.count(core.OpGet)-gets, c.count(core.OpList)-lists
+		gets, lists = c.count(clientop.OpGet)-gets, c.count(clientop.OpList)-lists
 		if gets > tt.mostGets || lists > tt.mostLists {
 			t.Errorf("%d keys need %d gets and %d lists; want at most %d and %d", tt.keys, gets, lists, tt.mostGets, tt.mostLists)
 		}
@@ -263,7 +263,7 @@ func TestSlicesBesideOtherKeys(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "all")
 	from.take(path)
 	wantCounts(t, to.restore(&backup.RestoreOptions{Paths: []string{path}}), 2000, 0, 0)
-	if n := to.count(core.OpRestoreSlice); n < 1 || n > 2 {
+	if n := to.count(clientop.OpRestoreSlice); n < 1 || n > 2 {
 		t.Errorf("the restore has %d slices", n)
 	}
 }
@@ -286,9 +286,9 @@ func TestInterruptedBackup(t *testing.T) {
 	if _, err := backup.Check(t.Context(), []string{path}, func(int64, int64) {}); err == nil || !strings.Contains(err.Error(), "not complete") {
 		t.Errorf("the check says %v", err)
 	}
-	before := from.count(core.OpList)
+	before := from.count(clientop.OpList)
 	info := from.take(path)
-	if lists := from.count(core.OpList) - before; int(info.Keys) != len(from.values()) || lists > len(from.values())/from.page+8 {
+	if lists := from.count(clientop.OpList) - before; int(info.Keys) != len(from.values()) || lists > len(from.values())/from.page+8 {
 		t.Errorf("the backup has %d keys after %d lists", info.Keys, lists)
 	}
 	to.restore(&backup.RestoreOptions{Paths: []string{path}})

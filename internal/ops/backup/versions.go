@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
@@ -18,7 +19,7 @@ const skipShare = 512
 
 // farAbove returns a version that a cluster is unlikely to reach after a backup with this highest version.
 func farAbove(highest uint64) uint64 {
-	guard, last := core.Ballot(highest).Guard(), core.Ballot(core.MaxRestoredVersion).Guard()
+	guard, last := core.Ballot(highest).Guard(), core.Ballot(clientop.MaxRestoredVersion).Guard()
 	if guard >= last {
 		return highest
 	}
@@ -66,7 +67,7 @@ func (r *restoring) raiseVersions(ctx context.Context, cluster string, highest u
 	if highest == 0 || r.DryRun || r.SkipGuarded || cluster == r.Nodes.cluster && highest <= r.Nodes.highestVersion {
 		return nil
 	}
-	if highest > core.MaxRestoredVersion {
+	if highest > clientop.MaxRestoredVersion {
 		return invalid(fmt.Errorf("the versions of guarded keys in the backup are too high to keep growing (%d); use --skip-guarded", highest))
 	}
 	query := url.Values{"above": {strconv.FormatUint(farAbove(highest), 10)}}

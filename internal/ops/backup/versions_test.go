@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -83,7 +84,7 @@ func TestRestoreRaisesVersionsOfOlderBackups(t *testing.T) {
 	}
 	full, later := filepath.Join(dir, "full"), filepath.Join(dir, "later")
 	from.setGuard(9)
-	from.guarded[guardedKey(1, "lock")] = core.GuardedValue{Type: types.Value, Expires: 1, Version: uint64(core.FirstBallot(7)) + 1}
+	from.guarded[guardedKey(1, "lock")] = clientop.GuardedValue{Type: types.Value, Expires: 1, Version: uint64(core.FirstBallot(7)) + 1}
 	take(full)
 	clear(from.guarded)
 	take(later, full)

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -44,7 +45,7 @@ const (
 
 // The functions below encode records in the formats of packages replica and membership.
 
-func record(set version.Siblings, owners ...core.HintOwner) []byte {
+func record(set version.Siblings, owners ...clientop.HintOwner) []byte {
 	b := []byte{1, 0, 0}
 	if len(owners) > 0 {
 		b[2] = 2
@@ -146,7 +147,7 @@ func completeStore(t testing.TB) store {
 	}
 	s.data("two", newSiblings("one", "another"))
 	s.data("gone", newSiblings(""))
-	kept, marked := core.HintOwner{Node: "n2", Data: true}, core.HintOwner{Node: "n3", Since: 5}
+	kept, marked := clientop.HintOwner{Node: "n2", Data: true}, clientop.HintOwner{Node: "n3", Since: 5}
 	s[string(kvstore.NewKey("kept").Hint())] = record(newSiblings("for n2"), kept, marked)
 	s[string(kvstore.NewKey("marked").Hint())] = record(version.Siblings{}, marked)
 	s.addDerived()
@@ -224,7 +225,7 @@ func TestDividedCluster(t *testing.T) {
 	s := completeStore(t)
 	decided := decision.State{Number: 1, Format: uint32(core.FormatOldest), Home: "us", Replicas: 1, Quorums: ring.Majority(1)}
 	s.control("sites", "", 1, "us", string(s[string(kvstore.ControlKey("layouts"))]), string(decided.AppendBinary(nil)), 0)
-	s[string(kvstore.NewKey("missed").Hint())] = record(version.Siblings{}, core.HintOwner{Node: core.DatacentreOwner("us"), Since: 5})
+	s[string(kvstore.NewKey("missed").Hint())] = record(version.Siblings{}, clientop.HintOwner{Node: core.DatacentreOwner("us"), Since: 5})
 	s.addDerived()
 	r := runCheck(t, s)
 	if want := (doctor.Pending{Target: "datacentre us", Keys: 1, Marked: 1}); !r.Healthy || !slices.Contains(r.Hints.Pending, want) {
@@ -267,7 +268,7 @@ func TestDamage(t *testing.T) {
 		{"a hint among the data", func(s store) { s[key0] = s[kept] }, `the key "key 0"`, "like a hint", doctor.CostStore},
 		{"a hint without an owner", func(s store) { s[kept] = record(newSiblings("x")); s.addDerived() }, `the hint of the key "kept"`, "no owner", doctor.CostStore},
 		{"a hint without a sibling set", func(s store) {
-			s[kept] = record(version.Siblings{}, core.HintOwner{Node: "n2", Data: true})
+			s[kept] = record(version.Siblings{}, clientop.HintOwner{Node: "n2", Data: true})
 			s.addDerived()
 		}, `the hint of the key "kept"`, "without a sibling set", doctor.CostStore},
 		{"a missing hint", func(s store) { delete(s, kept) }, "the hint tally", "but there are 0 of 0", doctor.CostStore},

@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -108,7 +108,7 @@ func TestAnyRecordSurvives(t *testing.T) {
 		r := backup.Record{Key: kvstore.NewKey(data.Draw(t, "key") + "k")}
 		typ, siblings := rapid.SampledFrom([]types.Type{types.None, types.Set, types.Map}).Draw(t, "type"), 1
 		if rapid.Bool().Draw(t, "guarded") {
-			r.Database, r.Digest = rapid.Uint8Range(1, kvstore.MaxDatabase).Draw(t, "db"), rapid.Uint64Max(core.MaxRestoredVersion).Draw(t, "version")
+			r.Database, r.Digest = rapid.Uint8Range(1, kvstore.MaxDatabase).Draw(t, "db"), rapid.Uint64Max(clientop.MaxRestoredVersion).Draw(t, "version")
 		} else if typ == types.None {
 			siblings = rapid.IntRange(1, 3).Draw(t, "siblings")
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -97,7 +97,7 @@ func (p *parser) readField(name string, first json.Token) {
 	case "db":
 		p.record.Database = uint8(p.number(name, first, kvstore.MaxDatabase))
 	case "version":
-		p.record.Digest = p.number(name, first, core.MaxRestoredVersion)
+		p.record.Digest = p.number(name, first, clientop.MaxRestoredVersion)
 	case "siblings":
 		p.array(name, first, p.readSibling)
 	case "members", "members_base64":

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -18,7 +18,7 @@ import (
 func ReadAside(ctx context.Context, store kvstore.Store, since time.Time, each func(*backup.Block) error) error {
 	now := time.Now().UnixNano()
 	isRecent := func(v version.Version) bool { return !time.Unix(0, v.Timestamp).Before(since) }
-	return replica.ScanKeys(store, func(items []core.Item) error {
+	return replica.ScanKeys(store, func(items []clientop.Item) error {
 		var block backup.Block
 		for _, item := range items {
 			if !slices.ContainsFunc(item.Set.Versions, isRecent) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -12,7 +13,7 @@ import (
 )
 
 // maxSharedReceipt is the largest receipt that goes to a shared key, which must also store those of the following attempts.
-const maxSharedReceipt = core.MaxReceiptBytes / 8
+const maxSharedReceipt = clientop.MaxReceiptBytes / 8
 
 // Across makes one attempt to run some jobs with several guarded keys, as a single transaction on all their keys. The README of
 // package guarded has the protocol. A Scheduler creates it, and says how to run it.
@@ -50,7 +51,7 @@ type handover struct {
 }
 
 // Next returns the next requests with their timeout, or none if the attempt has ended. The user must set their Arrived.
-func (q *Across) Next(clock func() core.Now) ([]*core.Request, time.Duration) {
+func (q *Across) Next(clock func() core.Now) ([]*clientop.Request, time.Duration) {
 	a := &q.attempt
 	for !a.isDecided() {
 		switch now := clock(); {
@@ -79,7 +80,7 @@ func (q *Across) dropLateJobs(now core.Now) {
 		q.noteTimeout(now)
 	}
 	for q.hasLateJob(now) {
-		q.endLate(core.NotExecuted(contract.CodeTimeout))
+		q.endLate(clientop.NotExecuted(contract.CodeTimeout))
 	}
 }
 
@@ -147,9 +148,9 @@ func (q *Across) priority(now core.Now) (losses uint32) {
 	return losses + q.age(now)
 }
 
-// age returns the age of the oldest job, in units of core.TimePerLoss.
+// age returns the age of the oldest job, in units of clientop.TimePerLoss.
 func (q *Across) age(now core.Now) uint32 {
-	return uint32((now.Mono - q.jobs[0].Arrived) / core.TimePerLoss)
+	return uint32((now.Mono - q.jobs[0].Arrived) / clientop.TimePerLoss)
 }
 
 // sortKeys puts the keys that most jobs share first, and otherwise orders them by name. It gives them to the attempt.
@@ -193,7 +194,7 @@ func (q *Across) orderWrites() {
 	for i := range a.values {
 		if a.values[i].Used {
 			a.used = append(a.used, i)
-			receipt += core.ReceiptOverhead + a.keys[i].Len()
+			receipt += clientop.ReceiptOverhead + a.keys[i].Len()
 		}
 	}
 	if len(a.used) == 0 {
@@ -241,7 +242,7 @@ func (q *Across) run(clock func() core.Now, now core.Now) {
 	q.orderWrites()
 	a.plan()
 	if a.isDecided() { // the jobs have used no key
-		q.reply(core.NotExecuted(contract.CodeOK))
+		q.reply(clientop.NotExecuted(contract.CodeOK))
 	}
 }
 
@@ -270,7 +271,7 @@ func (q *Across) runJob(j *Job, env onekey.Env) {
 
 // Finish takes the results of the requests in their order, and ends the jobs that they decide. It returns the pause before the
 // next call of Next.
-func (q *Across) Finish(now core.Now, results []core.Result) time.Duration {
+func (q *Across) Finish(now core.Now, results []clientop.Result) time.Duration {
 	a := &q.attempt
 	failure, failed := firstFailure(results)
 	if a.isDecided() {
@@ -289,7 +290,7 @@ func (q *Across) Finish(now core.Now, results []core.Result) time.Duration {
 		q.stall(a.keysWith(noResult, results))
 		return q.giveUp(now, failure, a.keysWith(failure.Code, results))
 	case a.lacksReceiptSpace(results):
-		return q.giveUp(now, core.NotExecuted(contract.CodeOverloaded), a.asked)
+		return q.giveUp(now, clientop.NotExecuted(contract.CodeOverloaded), a.asked)
 	}
 	if lost := a.lostKeys(results); len(lost) > 0 {
 		q.lose(now, lost)
@@ -314,7 +315,7 @@ func (q *Across) stall(keys []int) {
 }
 
 // firstFailure returns the first result that does not say what the owners have decided. It prefers an error to a missing result.
-func firstFailure(results []core.Result) (r core.Result, found bool) {
+func firstFailure(results []clientop.Result) (r clientop.Result, found bool) {
 	for i := range results {
 		if results[i].Guarded == nil && r.Code == noResult {
 			r, found = results[i], true
@@ -324,7 +325,7 @@ func firstFailure(results []core.Result) (r core.Result, found bool) {
 }
 
 // proceed goes on after requests that have all succeeded.
-func (q *Across) proceed(results []core.Result) {
+func (q *Across) proceed(results []clientop.Result) {
 	a := &q.attempt
 	switch {
 	case a.phase == reading:
@@ -336,7 +337,7 @@ func (q *Across) proceed(results []core.Result) {
 		}
 	case a.phase == checking && len(a.remaining) == 0:
 		// The values have existed together only if all keys are unchanged, and not just those of the latest requests.
-		q.reply(core.NotExecuted(contract.CodeOK))
+		q.reply(clientop.NotExecuted(contract.CodeOK))
 	case a.phase == committing:
 		q.reply(results[0])
 	}
@@ -344,7 +345,7 @@ func (q *Across) proceed(results []core.Result) {
 }
 
 // reply ends the jobs that have run with their replies.
-func (q *Across) reply(r core.Result) {
+func (q *Across) reply(r clientop.Result) {
 	q.end(q.ran, Result{Result: r})
 	q.handover = handover{}
 }
@@ -354,7 +355,7 @@ func (q *Across) refuseAll(reply onekey.Reply) {
 	for _, j := range q.jobs {
 		j.reply = reply
 	}
-	q.end(len(q.jobs), Result{Result: core.NotExecuted(contract.CodeOK)})
+	q.end(len(q.jobs), Result{Result: clientop.NotExecuted(contract.CodeOK)})
 	q.attempt.abandon()
 }
 
@@ -395,12 +396,12 @@ func (q *Across) handOver() {
 }
 
 // giveUp ends the attempt because the requests for some keys have failed. It returns the pause before the next call of Next.
-func (q *Across) giveUp(now core.Now, r core.Result, failedKeys []int) time.Duration {
+func (q *Across) giveUp(now core.Now, r clientop.Result, failedKeys []int) time.Duration {
 	a := &q.attempt
 	if r.Code == contract.CodeTimeout {
 		q.noteTimeout(now)
 	}
-	if a.phase == committing && r.Outcome == core.Unknown {
+	if a.phase == committing && r.Outcome == clientop.Unknown {
 		// The commit may have succeeded. So the holds stay until somebody asks the last key, and all jobs that may have written
 		// fail, also those without that key. A second run would apply them twice.
 		a.enter(ended)
@@ -435,11 +436,11 @@ func (q *Across) refuseJobsWith(keys []int, reply onekey.Reply) {
 		j.reply = reply
 	}
 	q.jobs = slices.Concat(affected, others)
-	q.end(len(affected), Result{Result: core.NotExecuted(contract.CodeOK)})
+	q.end(len(affected), Result{Result: clientop.NotExecuted(contract.CodeOK)})
 }
 
 // failJobsWith fails the jobs that are to blame among those with one of some keys. The others run again.
-func (q *Across) failJobsWith(now core.Now, keys []int, r core.Result) time.Duration {
+func (q *Across) failJobsWith(now core.Now, keys []int, r clientop.Result) time.Duration {
 	failed := q.queuesAt(keys)
 	affected, others := split(q.jobs, func(j *Job) bool { return j.usesAny(failed) })
 	q.jobs = slices.Concat(affected, others)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -40,13 +41,13 @@ type attempt struct {
 	checkBy time.Duration
 
 	phase     phase
-	remaining []int           // the keys that have not got their request of this phase
-	asked     []int           // the keys of sent
-	sent      []*core.Request // the latest requests
+	remaining []int               // the keys that have not got their request of this phase
+	asked     []int               // the keys of sent
+	sent      []*clientop.Request // the latest requests
 
-	read      []core.GuardedValue // with their stamps
-	readBytes int                 // of their data
-	values    onekey.Values       // after the jobs
+	read      []clientop.GuardedValue // with their stamps
+	readBytes int                     // of their data
+	values    onekey.Values           // after the jobs
 
 	used []int // by the jobs, in the order of their writes
 
@@ -79,7 +80,7 @@ const (
 // isDecided reports whether the attempt has nothing left to do for its jobs.
 func (a *attempt) isDecided() bool { return a.phase > committing }
 
-func (a *attempt) isLarge() bool { return len(a.keys) > core.SmallTransactionKeys }
+func (a *attempt) isLarge() bool { return len(a.keys) > clientop.SmallTransactionKeys }
 
 func (a *attempt) last() int { return a.used[len(a.used)-1] }
 
@@ -187,7 +188,7 @@ func (a *attempt) targets() (keys []int) {
 }
 
 // nextRequests returns the next requests of the present phase.
-func (a *attempt) nextRequests() []*core.Request {
+func (a *attempt) nextRequests() []*clientop.Request {
 	n := min(len(a.remaining), maxStepsAtOnce)
 	if a.phase == holding && len(a.held) == 0 && a.holdsFirstAlone {
 		n = 1
@@ -202,10 +203,10 @@ func (a *attempt) nextRequests() []*core.Request {
 }
 
 // step returns what the present phase does with a key.
-func (a *attempt) step(i int) (s core.GuardedStep) {
+func (a *attempt) step(i int) (s clientop.GuardedStep) {
 	switch a.phase {
 	case waiting:
-		s = core.GuardedStep{Kind: core.WaitStep, Losses: a.age}
+		s = clientop.GuardedStep{Kind: clientop.WaitStep, Losses: a.age}
 	case reserving, reading:
 		if a.isReserved(i) {
 			s.Losses = a.losses
@@ -213,33 +214,33 @@ func (a *attempt) step(i int) (s core.GuardedStep) {
 	case holding:
 		// A key that was only read is held too, so that it cannot change before the commit. Otherwise a client could
 		// delete x, see that y is missing, and then see a transaction copy x to y.
-		s = core.GuardedStep{Kind: core.HoldStep, Stamp: a.read[i].Stamp, Writes: a.writes(i), Last: a.keys[a.last()], LastStamp: a.read[a.last()].Stamp}
+		s = clientop.GuardedStep{Kind: clientop.HoldStep, Stamp: a.read[i].Stamp, Writes: a.writes(i), Last: a.keys[a.last()], LastStamp: a.read[a.last()].Stamp}
 	case committing:
-		s = core.GuardedStep{Kind: core.CommitStep, Stamp: a.read[i].Stamp, Writes: a.writes(i)}
+		s = clientop.GuardedStep{Kind: clientop.CommitStep, Stamp: a.read[i].Stamp, Writes: a.writes(i)}
 		for _, held := range a.held {
 			s.Held = append(s.Held, a.keys[held])
 		}
 	case installing:
-		s.Kind = core.InstallStep
+		s.Kind = clientop.InstallStep
 	case dropping:
-		s.Kind = core.DropReceiptStep
+		s.Kind = clientop.DropReceiptStep
 	case releasing, probing: // a probe has nothing to release, but the owners sync their disks for it
-		s.Kind = core.ReleaseStep
+		s.Kind = clientop.ReleaseStep
 	case beginning, running, checking, ended:
 	}
 	return s
 }
 
 // request returns the request for a step.
-func (a *attempt) request(i int, s core.GuardedStep) *core.Request {
+func (a *attempt) request(i int, s clientop.GuardedStep) *clientop.Request {
 	if a.phase == probing && !a.probesDisks {
-		return &core.Request{Op: core.OpGuardedGet, Key: a.keys[i], Guarded: &core.Guarded{Database: a.database}}
+		return &clientop.Request{Op: clientop.OpGuardedGet, Key: a.keys[i], Guarded: &clientop.Guarded{Database: a.database}}
 	}
 	s.ID = a.id
 	s.Large = a.isLarge()
-	q := &core.Request{Op: core.OpGuardedWrite, Key: a.keys[i], Guarded: &core.Guarded{Database: a.database, Step: &s}}
-	if s.Kind == core.ReadStep || s.Kind == core.WaitStep {
-		q.Op = core.OpGuardedGet
+	q := &clientop.Request{Op: clientop.OpGuardedWrite, Key: a.keys[i], Guarded: &clientop.Guarded{Database: a.database, Step: &s}}
+	if s.Kind == clientop.ReadStep || s.Kind == clientop.WaitStep {
+		q.Op = clientop.OpGuardedGet
 	}
 	if s.Writes {
 		v := withNewTime(a.read[i], a.values[i].GuardedValue)
@@ -261,7 +262,7 @@ func (a *attempt) request(i int, s core.GuardedStep) *core.Request {
 }
 
 // noteReads keeps the values that the latest requests have read.
-func (a *attempt) noteReads(results []core.Result) {
+func (a *attempt) noteReads(results []clientop.Result) {
 	for n, r := range results {
 		a.read = append(a.read, *r.Guarded)
 		a.readBytes += len(r.Guarded.Data)
@@ -273,16 +274,16 @@ func (a *attempt) noteReads(results []core.Result) {
 }
 
 // noteHolds notes which keys may have a hold after the latest requests.
-func (a *attempt) noteHolds(results []core.Result) {
+func (a *attempt) noteHolds(results []clientop.Result) {
 	for n, i := range a.asked {
-		if a.phase == holding && results[n].Outcome != core.NotWritten {
+		if a.phase == holding && results[n].Outcome != clientop.NotWritten {
 			a.held = append(a.held, i)
 		}
 	}
 }
 
 // keysWith returns the keys whose latest request has ended with a code.
-func (a *attempt) keysWith(code contract.Code, results []core.Result) (keys []int) {
+func (a *attempt) keysWith(code contract.Code, results []clientop.Result) (keys []int) {
 	for n, i := range a.asked {
 		if results[n].Code == code {
 			keys = append(keys, i)
@@ -292,7 +293,7 @@ func (a *attempt) keysWith(code contract.Code, results []core.Result) (keys []in
 }
 
 // lostKeys returns the keys that have changed since the attempt has read them, or for which other attempts compete.
-func (a *attempt) lostKeys(results []core.Result) (keys []int) {
+func (a *attempt) lostKeys(results []clientop.Result) (keys []int) {
 	for n, i := range a.asked {
 		r := &results[n]
 		hasNewStamp := a.phase == checking && r.Guarded.Stamp != a.read[i].Stamp
@@ -304,6 +305,6 @@ func (a *attempt) lostKeys(results []core.Result) (keys []int) {
 }
 
 // lacksReceiptSpace reports whether the last key has refused the commit although it is unchanged.
-func (a *attempt) lacksReceiptSpace(results []core.Result) bool {
+func (a *attempt) lacksReceiptSpace(results []clientop.Result) bool {
 	return a.phase == committing && results[0].Code == contract.CodeConditionFailed && results[0].Guarded.Stamp == a.read[a.last()].Stamp
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -78,7 +79,7 @@ func (q *backlog) isLate(now core.Now) bool {
 }
 
 // noteResult notes how the latest request has ended.
-func (q *backlog) noteResult(now core.Now, r *core.Result) {
+func (q *backlog) noteResult(now core.Now, r *clientop.Result) {
 	q.unanswered = r.Code == contract.CodeTimeout && !r.Contended
 	if !q.unanswered {
 		q.answeredAt = now.Mono
@@ -92,8 +93,8 @@ func (q *backlog) noteResult(now core.Now, r *core.Result) {
 }
 
 // failRead is fail for a read. A timeout ends only the first job, because the others have later deadlines.
-func (q *backlog) failRead(now core.Now, n int, r core.Result) time.Duration {
-	if r.Outcome = core.NotWritten; r.Code != contract.CodeTimeout {
+func (q *backlog) failRead(now core.Now, n int, r clientop.Result) time.Duration {
+	if r.Outcome = clientop.NotWritten; r.Code != contract.CodeTimeout {
 		return q.failShared(now, n, r)
 	}
 	q.endLate(r)
@@ -102,8 +103,8 @@ func (q *backlog) failRead(now core.Now, n int, r core.Result) time.Duration {
 
 // fail ends the first n jobs after their request has failed. If the node has only refused it because it is overloaded,
 // patient jobs stay for another try, and fail returns the pause before it.
-func (q *backlog) fail(now core.Now, n int, r core.Result) time.Duration {
-	if r.Code != contract.CodeOverloaded || r.Outcome != core.NotWritten {
+func (q *backlog) fail(now core.Now, n int, r clientop.Result) time.Duration {
+	if r.Code != contract.CodeOverloaded || r.Outcome != clientop.NotWritten {
 		q.end(n, Result{Result: r, Delay: q.delay()})
 		return 0
 	}
@@ -136,7 +137,7 @@ func (q *backlog) delay() Delay {
 }
 
 // endLate ends the first job, whose time is over.
-func (q *backlog) endLate(r core.Result) { q.end(1, Result{Result: r, Delay: q.delay()}) }
+func (q *backlog) endLate(r clientop.Result) { q.end(1, Result{Result: r, Delay: q.delay()}) }
 
 // end ends the first n jobs.
 func (q *backlog) end(n int, r Result) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -15,7 +16,7 @@ type needs struct {
 }
 
 // add adds the needs of one change.
-func (n *needs) add(before, after *core.GuardedValue) {
+func (n *needs) add(before, after *clientop.GuardedValue) {
 	if isWritten := after.Exists() && after.Version == 0; !isWritten {
 		return
 	}
@@ -39,17 +40,17 @@ func (j *Job) explains(code contract.Code) bool {
 }
 
 // blame returns those of some jobs that must fail with their shared request, and those that can run again without them.
-func blame(jobs []*Job, r *core.Result) (failing, spared []*Job) {
+func blame(jobs []*Job, r *clientop.Result) (failing, spared []*Job) {
 	mustFail := func(j *Job) bool { return j.explains(r.Code) }
 	switch {
-	case r.Outcome == core.Unknown:
+	case r.Outcome == clientop.Unknown:
 		// The write may have taken effect, so a second run could apply a change twice.
 		mustFail = func(j *Job) bool { return !j.ReadOnly }
 	case r.Code == contract.CodeOverloaded:
 		// The request had the turn of its first job, and a node refuses the busiest connections first. The others get one more try.
 		mustFail = func(j *Job) bool { return j.Connection == jobs[0].Connection || j.refused }
 	}
-	connections := map[core.Connection]bool{}
+	connections := map[clientop.Connection]bool{}
 	for _, j := range jobs {
 		if mustFail(j) {
 			connections[j.Connection] = true
@@ -63,7 +64,7 @@ func blame(jobs []*Job, r *core.Result) (failing, spared []*Job) {
 }
 
 // failShared is fail for those of the first n jobs that are to blame. The others run next.
-func (q *backlog) failShared(now core.Now, n int, r core.Result) time.Duration {
+func (q *backlog) failShared(now core.Now, n int, r clientop.Result) time.Duration {
 	failing, spared := blame(q.jobs[:n], &r)
 	copy(q.jobs, slices.Concat(failing, spared))
 	behind := len(q.jobs) - len(failing)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -17,31 +18,31 @@ func at(mono time.Duration) func() core.Now {
 	return func() core.Now { return core.Now{Mono: mono} }
 }
 
-func succeeded() core.Result {
-	return core.Result{Code: contract.CodeOK, Guarded: &core.GuardedValue{}}
+func succeeded() clientop.Result {
+	return clientop.Result{Code: contract.CodeOK, Guarded: &clientop.GuardedValue{}}
 }
 
 // The first write fails, and its first command arrives again at once.
 func TestSharedWriteFailsOnlyTheJobsToBlame(t *testing.T) {
-	unknown := core.Result{Code: contract.CodeStorageFull, Outcome: core.Unknown}
+	unknown := clientop.Result{Code: contract.CodeStorageFull, Outcome: clientop.Unknown}
 	for _, tt := range []struct {
 		commands string // each follows the digit of its connection
-		failure  core.Result
+		failure  clientop.Result
 		want     string // the results after one further write
 	}{
-		{"1 set k 1 ex 9, 2 incr k, 3 get k", core.NotExecuted(contract.CodeWrongClock), "wrong_clock 1 1"},
-		{"1 set k 1 ex 9, 1 incr k, 2 incr k", core.NotExecuted(contract.CodeWrongClock), "wrong_clock wrong_clock 1"},
-		{"1 set k 5, 2 incr k", core.NotExecuted(contract.CodeOverloaded), "overloaded 1"},
-		{"1 set k long, 2 set k 1", core.NotExecuted(contract.CodeStorageFull), "storage_full OK"},
-		{"1 set k 1, 2 incr k", core.NotExecuted(contract.CodeNoMajority), "no_majority no_majority OK"},
+		{"1 set k 1 ex 9, 2 incr k, 3 get k", clientop.NotExecuted(contract.CodeWrongClock), "wrong_clock 1 1"},
+		{"1 set k 1 ex 9, 1 incr k, 2 incr k", clientop.NotExecuted(contract.CodeWrongClock), "wrong_clock wrong_clock 1"},
+		{"1 set k 5, 2 incr k", clientop.NotExecuted(contract.CodeOverloaded), "overloaded 1"},
+		{"1 set k long, 2 set k 1", clientop.NotExecuted(contract.CodeStorageFull), "storage_full OK"},
+		{"1 set k 1, 2 incr k", clientop.NotExecuted(contract.CodeNoMajority), "no_majority no_majority OK"},
 		{"1 set k 1, 2 exists k, 3 exists k, 3 incr k", unknown, "storage_full storage_full storage_full 0 OK"},
 	} {
 		q := NewQueue(Limits{Timeout: timeout, MaxBytes: 100}, 1, kvstore.NewKey("k"), newRandom())
 		var got []string
 		add := func(command string) {
-			q.Add(&Job{Command: parse(command[2:]), Connection: core.Connection(command[0]), Done: func(r Result) { got = append(got, describeResult(r)) }})
+			q.Add(&Job{Command: parse(command[2:]), Connection: clientop.Connection(command[0]), Done: func(r Result) { got = append(got, describeResult(r)) }})
 		}
-		write := func(result core.Result) {
+		write := func(result clientop.Result) {
 			for r, _ := q.Next(at(0)); !r.Op.IsWrite(); r, _ = q.Next(at(0)) {
 				q.Finish(core.Now{}, succeeded())
 			}
@@ -62,9 +63,9 @@ func TestSharedWriteFailsOnlyTheJobsToBlame(t *testing.T) {
 
 func TestExpiryAtAWrongClockFailsOnlyItsTransaction(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
-		l.runner.options.Backend = coretest.Backend(func(q *core.Request, left time.Duration) core.Result {
+		l.runner.options.Backend = coretest.Backend(func(q *clientop.Request, left time.Duration) clientop.Result {
 			if q.Guarded.Write.Value.Expires != 0 {
-				return core.NotExecuted(contract.CodeWrongClock)
+				return clientop.NotExecuted(contract.CodeWrongClock)
 			}
 			return l.do(q, left)
 		})
@@ -81,12 +82,12 @@ func TestExpiryAtAWrongClockFailsOnlyItsTransaction(t *testing.T) {
 
 func TestStaleReadSparesJobsThatHaveSeenNothing(t *testing.T) {
 	q := NewOrdinary(Limits{Timeout: timeout, MaxBytes: 100}, kvstore.NewKey("k"), newRandom())
-	set, _ := version.Siblings{}.Put(version.Clock{}, core.NotMinted(), version.Write{})
+	set, _ := version.Siblings{}.Put(version.Clock{}, clientop.NotMinted(), version.Write{})
 	for i, seen := range []version.Clock{{}, set.Clock} {
-		q.Add(&Job{Command: parse("get k"), Connection: core.Connection(i), Seen: seen, Done: func(Result) {}})
+		q.Add(&Job{Command: parse("get k"), Connection: clientop.Connection(i), Seen: seen, Done: func(Result) {}})
 	}
 	q.Next(at(0))
-	q.Finish(core.Now{}, core.NotExecuted(contract.CodeStale))
+	q.Finish(core.Now{}, clientop.NotExecuted(contract.CodeStale))
 	if r, _ := q.Next(at(0)); r == nil || !r.Context.IsEmpty() {
 		t.Errorf("the next request is %+v", r)
 	}

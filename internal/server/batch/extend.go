@@ -3,7 +3,7 @@ package batch
 import (
 	"fmt"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
@@ -50,16 +50,16 @@ func (j *Job) noteIdleKeys(values onekey.Values) {
 
 // CheckKeys returns an error line if one job cannot have all these keys. It would otherwise hold them all before its commit fails.
 func CheckKeys(keys [][]byte) string {
-	if len(keys) > core.MaxTransactionKeys {
+	if len(keys) > clientop.MaxTransactionKeys {
 		return onekey.TooManyKeys()
 	}
 	receipt := 0 // the last key of a transaction stores the names of the others
 	for _, key := range keys {
-		receipt += core.ReceiptOverhead + len(key)
+		receipt += clientop.ReceiptOverhead + len(key)
 	}
-	if receipt > core.MaxReceiptBytes {
+	if receipt > clientop.MaxReceiptBytes {
 		return fmt.Sprintf("ERR the names of the keys of a transaction or script can have at most %d KiB together, with %d further bytes for each; "+
-			"send fewer keys at a time", core.MaxReceiptBytes>>10, core.ReceiptOverhead)
+			"send fewer keys at a time", clientop.MaxReceiptBytes>>10, clientop.ReceiptOverhead)
 	}
 	return ""
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
@@ -14,12 +14,12 @@ import (
 type Job struct {
 	onekey.Command
 	Database   uint8
-	Seen       version.Clock   // in database 0: the writes that the job must find
-	Connection core.Connection // a request for several jobs runs in the turn of the first one
-	Patient    bool            // it waits while the node is overloaded
-	Quick      bool            // it takes little time with a small value, and Done takes little too, so an event loop may run both
-	Arrived    time.Duration   // Mono; Runner.Add sets it
-	Spent      time.Duration   // of its timeout, before its run was discarded; Runner.Add moves Arrived back by it
+	Seen       version.Clock       // in database 0: the writes that the job must find
+	Connection clientop.Connection // a request for several jobs runs in the turn of the first one
+	Patient    bool                // it waits while the node is overloaded
+	Quick      bool                // it takes little time with a small value, and Done takes little too, so an event loop may run both
+	Arrived    time.Duration       // Mono; Runner.Add sets it
+	Spent      time.Duration       // of its timeout, before its run was discarded; Runner.Add moves Arrived back by it
 	// Done is called once, from a method of the Queue. It must not block, nor use the Queue.
 	Done func(Result)
 
@@ -52,8 +52,8 @@ func byArrival(a, b *Job) int { return cmp.Compare(a.serial, b.serial) }
 type Result struct {
 	Reply onekey.Reply // if Code is contract.CodeOK
 	Delay Delay        // if Code is contract.CodeTimeout
-	// Result is that of the write or of the request that has failed. Its outcome is core.Written only after a write.
-	core.Result
+	// Result is that of the write or of the request that has failed. Its outcome is clientop.Written only after a write.
+	clientop.Result
 }
 
 // Delay says what has used up the time of a job.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -20,8 +21,8 @@ const (
 type queue interface {
 	Add(jobs ...*Job)
 	Len() int
-	Next(clock func() core.Now) (*core.Request, time.Duration)
-	Finish(now core.Now, r core.Result) time.Duration
+	Next(clock func() core.Now) (*clientop.Request, time.Duration)
+	Finish(now core.Now, r clientop.Result) time.Duration
 	isQuick() bool
 }
 
@@ -36,26 +37,26 @@ type keyRun struct {
 	queue        queue
 	watch        stopwatch
 	hasGoroutine bool
-	request      *core.Request     // the queued one
-	endTrace     func(core.Result) // of that request; may be nil
-	flushers     flushers          // of the jobs that have ended in this step
+	request      *clientop.Request     // the queued one
+	endTrace     func(clientop.Result) // of that request; may be nil
+	flushers     flushers              // of the jobs that have ended in this step
 }
 
 // start takes the first step. The caller must flush the result, unless it is nil.
-func (k *keyRun) start() core.Flusher {
+func (k *keyRun) start() clientop.Flusher {
 	r := k.runner
 	if k.name.database == 0 {
 		k.queue = NewOrdinary(r.options.Limits, kvstore.NewKey(k.name.key), r.random)
 	} else {
 		k.queue = NewQueue(r.options.Limits, k.name.database, kvstore.NewKey(k.name.key), r.random)
 	}
-	k.watch = stopwatch{began: r.began, waitedFor: core.CauseQueue}
+	k.watch = stopwatch{began: r.began, waitedFor: clientop.CauseQueue}
 	return k.step()
 }
 
 // step goes on until a request is queued, a goroutine has taken over, or no job is left. The caller must flush the result, unless
 // it is nil, and must not use k any more.
-func (k *keyRun) step() core.Flusher {
+func (k *keyRun) step() clientop.Flusher {
 	for k.take() {
 		if !k.queue.isQuick() {
 			return k.moveToGoroutine(func() {})
@@ -74,8 +75,8 @@ func (k *keyRun) step() core.Flusher {
 	return k.flushers.take()
 }
 
-// Take implements core.ResultReceiver. The next request has the same shard, so the loop that calls it only queues that request.
-func (k *keyRun) Take(reply *core.Reply) core.Flusher {
+// Take implements clientop.ResultReceiver. The next request has the same shard, so the loop that calls it only queues that request.
+func (k *keyRun) Take(reply *clientop.Reply) clientop.Flusher {
 	if k.endTrace != nil {
 		k.endTrace(reply.Result)
 	}
@@ -87,7 +88,7 @@ func (k *keyRun) Take(reply *core.Reply) core.Flusher {
 }
 
 // moveToGoroutine starts a goroutine that calls first, and then runs the remaining jobs. Its result is like that of step.
-func (k *keyRun) moveToGoroutine(first func()) core.Flusher {
+func (k *keyRun) moveToGoroutine(first func()) clientop.Flusher {
 	ended := k.flushers.take()
 	k.hasGoroutine = true
 	k.runner.running.Go(func() {
@@ -113,8 +114,8 @@ func (k *keyRun) run() {
 }
 
 // finish passes a result to the queue, and returns the pause before the next request.
-func (k *keyRun) finish(request *core.Request, result core.Result) time.Duration {
-	k.watch.answered([]*core.Request{request}, result)
+func (k *keyRun) finish(request *clientop.Request, result clientop.Result) time.Duration {
+	k.watch.answered([]*clientop.Request{request}, result)
 	return k.queue.Finish(k.runner.now(), result)
 }
 
@@ -149,7 +150,7 @@ func (k *keyRun) take() bool {
 
 // FlushSoon flushes f after the present step, which may run in an event loop. So the jobs that end together share a flush. Only
 // Done may call it.
-func (j *Job) FlushSoon(f core.Flusher) {
+func (j *Job) FlushSoon(f clientop.Flusher) {
 	switch k := j.run; {
 	case k == nil || k.hasGoroutine:
 		f.Flush()
@@ -159,9 +160,9 @@ func (j *Job) FlushSoon(f core.Flusher) {
 }
 
 // flushers are flushed together.
-type flushers []core.Flusher
+type flushers []clientop.Flusher
 
-// Flush implements core.Flusher.
+// Flush implements clientop.Flusher.
 func (all *flushers) Flush() {
 	for _, f := range *all {
 		f.Flush()
@@ -169,7 +170,7 @@ func (all *flushers) Flush() {
 }
 
 // take removes all flushers, and returns them as one, or nil.
-func (all *flushers) take() core.Flusher {
+func (all *flushers) take() clientop.Flusher {
 	taken := *all
 	*all = nil
 	switch len(taken) {

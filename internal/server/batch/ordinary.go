@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -72,11 +73,11 @@ func namesOf(jobs []*Job) types.Names {
 }
 
 // Next is as Queue.Next.
-func (q *Ordinary) Next(clock func() core.Now) (*core.Request, time.Duration) {
+func (q *Ordinary) Next(clock func() core.Now) (*clientop.Request, time.Duration) {
 	for len(q.jobs) > 0 {
 		now, readsFirst := clock(), q.jobs[0].readsFirst()
 		if q.isLate(now) {
-			q.endLate(core.NotExecuted(contract.CodeTimeout))
+			q.endLate(clientop.NotExecuted(contract.CodeTimeout))
 			continue
 		}
 		if q.partial && q.fresh == 0 {
@@ -90,9 +91,9 @@ func (q *Ordinary) Next(clock func() core.Now) (*core.Request, time.Duration) {
 		case readsFirst && q.needsClock() && q.known.At == 0:
 			q.known = nil
 		case n == 0:
-			q.end(1, Result{Result: core.NotExecuted(contract.CodeOK)})
+			q.end(1, Result{Result: clientop.NotExecuted(contract.CodeOK)})
 		case readsFirst && len(steps) == 0 && q.fresh > 0 && (!q.unconfirmed || !mayWrite(q.jobs[:n])):
-			if q.end(min(n, q.fresh), Result{Result: core.NotExecuted(contract.CodeOK)}); q.fresh == 0 {
+			if q.end(min(n, q.fresh), Result{Result: clientop.NotExecuted(contract.CodeOK)}); q.fresh == 0 {
 				q.known = nil
 			}
 		case q.isLate(now):
@@ -109,7 +110,7 @@ func (q *Ordinary) Next(clock func() core.Now) (*core.Request, time.Duration) {
 func (q *Ordinary) needsClock() bool { return q.usesTime && mayWrite(q.jobs) }
 
 // read returns the request that gets the key for all jobs.
-func (q *Ordinary) read(now core.Now) (*core.Request, time.Duration) {
+func (q *Ordinary) read(now core.Now) (*clientop.Request, time.Duration) {
 	if q.fetching = q.needsClock(); q.fetching {
 		return q.send(now, len(q.sharing()), &types.Transaction{})
 	}
@@ -127,7 +128,7 @@ func (q *Ordinary) clock() int64 {
 func (q *Ordinary) record(clock func() core.Now, began core.Now) (steps []types.Step, n int) {
 	q.wall = began.Wall
 	env, readsFirst := q.newEnv(), q.jobs[0].readsFirst()
-	var v core.GuardedValue
+	var v clientop.GuardedValue
 	if readsFirst {
 		v = onekey.ValueOf(q.known)
 		env.Clock, q.usesTime = q.clock, false
@@ -162,12 +163,12 @@ func (q *Ordinary) newEnv() onekey.Env {
 }
 
 // send returns the request for the first n jobs: a transaction, or a read if t is nil.
-func (q *Ordinary) send(now core.Now, n int, t *types.Transaction) (*core.Request, time.Duration) {
+func (q *Ordinary) send(now core.Now, n int, t *types.Transaction) (*clientop.Request, time.Duration) {
 	q.sent, q.sentFor = t, n
 	q.sentAt = now.Mono
-	r := &core.Request{Op: core.OpGet, Key: q.key, Options: core.Options{Typed: true, ByClock: true, ForWrite: true}}
+	r := &clientop.Request{Op: clientop.OpGet, Key: q.key, Options: clientop.Options{Typed: true, ByClock: true, ForWrite: true}}
 	if t != nil {
-		r = &core.Request{Op: core.OpUpdate, Key: q.key, Update: &types.Update{Transaction: t}}
+		r = &clientop.Request{Op: clientop.OpUpdate, Key: q.key, Update: &types.Update{Transaction: t}}
 	} else if !mayWrite(q.jobs[:n]) {
 		r.Names = namesOf(q.jobs[:n])
 		r.Options.ForWrite = r.Names == nil
@@ -181,13 +182,13 @@ func (q *Ordinary) send(now core.Now, n int, t *types.Transaction) (*core.Reques
 }
 
 // Finish is as Queue.Finish.
-func (q *Ordinary) Finish(now core.Now, r core.Result) time.Duration {
+func (q *Ordinary) Finish(now core.Now, r clientop.Result) time.Duration {
 	q.noteResult(now, &r)
 	q.fresh = 0
 	switch {
 	case q.fetching:
 		return q.finishFetch(now, r)
-	case q.sent != nil && r.Code == contract.CodeConditionFailed && r.Outcome == core.NotWritten:
+	case q.sent != nil && r.Code == contract.CodeConditionFailed && r.Outcome == clientop.NotWritten:
 		q.lostAt = now.Mono
 		if r.Found == nil {
 			return turnPause
@@ -205,7 +206,7 @@ func (q *Ordinary) Finish(now core.Now, r core.Result) time.Duration {
 }
 
 // finishFetch takes the result of the empty transaction. If that has no snapshot, it is sent again.
-func (q *Ordinary) finishFetch(now core.Now, r core.Result) time.Duration {
+func (q *Ordinary) finishFetch(now core.Now, r clientop.Result) time.Duration {
 	q.fetching = false
 	if r.Code != contract.CodeOK {
 		return q.failRead(now, q.sentFor, r)
@@ -216,7 +217,7 @@ func (q *Ordinary) finishFetch(now core.Now, r core.Result) time.Duration {
 }
 
 // finishWrite takes the result of a transaction that has not lost against another write.
-func (q *Ordinary) finishWrite(now core.Now, r core.Result) time.Duration {
+func (q *Ordinary) finishWrite(now core.Now, r clientop.Result) time.Duration {
 	q.known = nil
 	q.alone = max(0, q.alone-1)
 	switch {
@@ -226,7 +227,7 @@ func (q *Ordinary) finishWrite(now core.Now, r core.Result) time.Duration {
 			q.computeReplies(r.Found)
 		}
 		q.end(q.sentFor, Result{Result: r})
-	case dependsOnSteps(r.Code) && r.Outcome == core.NotWritten && q.sentFor > 1:
+	case dependsOnSteps(r.Code) && r.Outcome == clientop.NotWritten && q.sentFor > 1:
 		q.alone = q.sentFor
 	default:
 		return q.failShared(now, q.sentFor, r)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -18,19 +19,19 @@ type Queue struct {
 	backlog
 	database uint8
 
-	known   *core.GuardedValue // what the key had at the latest request; nil: nothing is known
-	expires time.Duration      // Mono until which known lasts at least, if it has a time left
-	sent    request            // the latest one
+	known   *clientop.GuardedValue // what the key had at the latest request; nil: nothing is known
+	expires time.Duration          // Mono until which known lasts at least, if it has a time left
+	sent    request                // the latest one
 	// guessed says that known goes back to a guess, so its time left is not known.
 	guessed bool
 }
 
 // request is what a Queue remembers about a request.
 type request struct {
-	began   time.Duration     // Mono
-	arrived int               // the number of jobs then
-	written int               // the number of jobs at the front whose result it writes; 0: it is a read
-	value   core.GuardedValue // that result
+	began   time.Duration         // Mono
+	arrived int                   // the number of jobs then
+	written int                   // the number of jobs at the front whose result it writes; 0: it is a read
+	value   clientop.GuardedValue // that result
 }
 
 // NewQueue returns the queue of a guarded key.
@@ -46,29 +47,29 @@ func (q *Queue) isQuick() bool {
 
 // Next ends the jobs that need no request. It returns the next request with its timeout, or nil if no job is left. It reads
 // the clock several times, because commands can take long.
-func (q *Queue) Next(clock func() core.Now) (*core.Request, time.Duration) {
+func (q *Queue) Next(clock func() core.Now) (*clientop.Request, time.Duration) {
 	for len(q.jobs) > 0 {
 		now := clock()
 		if q.isLate(now) {
-			q.endLate(core.NotExecuted(contract.CodeTimeout))
+			q.endLate(clientop.NotExecuted(contract.CodeTimeout))
 			continue
 		}
 		start, condition, ok := q.start(now)
 		if !ok {
-			return q.send(now, 0, core.GuardedWrite{})
+			return q.send(now, 0, clientop.GuardedWrite{})
 		}
 		v, applied, unchanged := q.apply(clock, now, start, condition)
-		q.end(unchanged, Result{Result: core.NotExecuted(contract.CodeOK)})
+		q.end(unchanged, Result{Result: clientop.NotExecuted(contract.CodeOK)})
 		switch now = clock(); {
 		case len(q.jobs) == 0, q.isLate(now):
 		case !onekey.Same(start, v):
-			w := core.GuardedWrite{If: condition, Value: withNewTime(start, v), Losses: q.jobs[0].losses} // no later job has lost more often
-			if condition == core.IfVersion {
+			w := clientop.GuardedWrite{If: condition, Value: withNewTime(start, v), Losses: q.jobs[0].losses} // no later job has lost more often
+			if condition == clientop.IfVersion {
 				w.Version = start.Version
 			}
 			return q.send(now, applied-unchanged, w)
 		case unchanged == 0:
-			return q.send(now, 0, core.GuardedWrite{})
+			return q.send(now, 0, clientop.GuardedWrite{})
 		}
 	}
 	return nil, 0
@@ -76,33 +77,33 @@ func (q *Queue) Next(clock func() core.Now) (*core.Request, time.Duration) {
 
 // start returns the value with which the batch begins, and the condition under which that is right. ok is false if the key
 // must be read first.
-func (q *Queue) start(now core.Now) (v core.GuardedValue, condition core.Condition, ok bool) {
+func (q *Queue) start(now core.Now) (v clientop.GuardedValue, condition clientop.Condition, ok bool) {
 	first := q.jobs[0]
 	switch {
-	case q.fresh == 0 && (first.If == core.Always || first.If == core.IfExists):
-		return core.GuardedValue{Type: types.Value, Version: 1}, first.If, true // stands for any value
+	case q.fresh == 0 && (first.If == clientop.Always || first.If == clientop.IfExists):
+		return clientop.GuardedValue{Type: types.Value, Version: 1}, first.If, true // stands for any value
 	case q.known == nil:
-		return v, core.IfMissing, first.If == core.IfMissing
+		return v, clientop.IfMissing, first.If == clientop.IfMissing
 	case q.fresh == 0 && !slices.ContainsFunc(q.jobs, func(j *Job) bool { return !j.ReadOnly }):
 		return v, 0, false
 	case q.guessed && slices.ContainsFunc(q.jobs, (*Job).needsTimeLeft):
 		// The owners promise that a value lasts for the time left that a reply shows. One owner's age is too little for that.
 		return v, 0, false
 	case !q.known.Exists():
-		return v, core.IfMissing, true
+		return v, clientop.IfMissing, true
 	}
 	if v = *q.known; v.Left != 0 {
 		v.Left = max(1, q.expires-now.Mono)
 	}
-	return v, core.IfVersion, true
+	return v, clientop.IfVersion, true
 }
 
 // apply applies some jobs at the front of the queue, and returns the value after them and their number. The first unchanged
 // of them need no write: together they change nothing, and the value is fresh for them.
-func (q *Queue) apply(clock func() core.Now, began core.Now, start core.GuardedValue, condition core.Condition) (v core.GuardedValue, applied, unchanged int) {
+func (q *Queue) apply(clock func() core.Now, began core.Now, start clientop.GuardedValue, condition clientop.Condition) (v clientop.GuardedValue, applied, unchanged int) {
 	env := newEnv(began.Wall, q.limits.MaxBytes, q.random)
 	v = start
-	blind := condition == core.Always || condition == core.IfExists
+	blind := condition == clientop.Always || condition == clientop.IfExists
 	for _, j := range q.sharing() {
 		needsStored := j.Versioned && !onekey.Same(start, v) || j.Branches && blind // a script needs the time of the key
 		if applied > 0 && (needsStored || clock().Mono-began.Mono > maxApplyTime) {
@@ -125,7 +126,7 @@ func (q *Queue) apply(clock func() core.Now, began core.Now, start core.GuardedV
 }
 
 // withNewTime returns v with a time only if a script has raised it, because a node with a wrong clock refuses such a write.
-func withNewTime(stored, v core.GuardedValue) core.GuardedValue {
+func withNewTime(stored, v clientop.GuardedValue) clientop.GuardedValue {
 	if v.Time <= stored.Time {
 		v.Time = 0
 	}
@@ -139,12 +140,12 @@ func newEnv(wall time.Duration, maxBytes int, random *rand.Rand) onekey.Env {
 }
 
 // send returns the write of the first n jobs, or a read if n is 0.
-func (q *Queue) send(now core.Now, n int, w core.GuardedWrite) (*core.Request, time.Duration) {
+func (q *Queue) send(now core.Now, n int, w clientop.GuardedWrite) (*clientop.Request, time.Duration) {
 	q.sent = request{began: now.Mono, arrived: len(q.jobs), written: n, value: w.Value}
 	w.Value.Left = 0
-	r := &core.Request{Op: core.OpGuardedWrite, Key: q.key, Connection: q.jobs[0].Connection, Guarded: &core.Guarded{Database: q.database, Write: w}}
+	r := &clientop.Request{Op: clientop.OpGuardedWrite, Key: q.key, Connection: q.jobs[0].Connection, Guarded: &clientop.Guarded{Database: q.database, Write: w}}
 	if n == 0 {
-		r.Op = core.OpGuardedGet
+		r.Op = clientop.OpGuardedGet
 		r.Guarded.Peeks = !slices.ContainsFunc(q.jobs, func(j *Job) bool { return !j.Peeks })
 		r.Guarded.MayGuess = q.known == nil && !q.jobs[0].ReadOnly && !slices.ContainsFunc(q.jobs, (*Job).needsTimeLeft)
 	}
@@ -152,7 +153,7 @@ func (q *Queue) send(now core.Now, n int, w core.GuardedWrite) (*core.Request, t
 }
 
 // Finish takes the result of the request, and ends the jobs that it decides. It returns the pause before the next call of Next.
-func (q *Queue) Finish(now core.Now, r core.Result) time.Duration {
+func (q *Queue) Finish(now core.Now, r clientop.Result) time.Duration {
 	q.noteResult(now, &r)
 	if q.sent.written == 0 {
 		return q.finishRead(now, r)
@@ -160,7 +161,7 @@ func (q *Queue) Finish(now core.Now, r core.Result) time.Duration {
 	return q.finishWrite(now, r)
 }
 
-func (q *Queue) finishRead(now core.Now, r core.Result) time.Duration {
+func (q *Queue) finishRead(now core.Now, r clientop.Result) time.Duration {
 	if r.Code != contract.CodeOK && r.Code != contract.CodeNotFound {
 		return q.failRead(now, q.sent.arrived, r)
 	}
@@ -173,7 +174,7 @@ func (q *Queue) finishRead(now core.Now, r core.Result) time.Duration {
 	return 0
 }
 
-func (q *Queue) finishWrite(now core.Now, r core.Result) time.Duration {
+func (q *Queue) finishWrite(now core.Now, r clientop.Result) time.Duration {
 	n := q.sent.written
 	switch r.Code {
 	case contract.CodeOK:
@@ -185,7 +186,7 @@ func (q *Queue) finishWrite(now core.Now, r core.Result) time.Duration {
 		if v.TTL != 0 { // later writes keep this lifetime
 			q.expires, v.TTL = q.sent.began+v.TTL, 0
 		}
-		q.known, q.fresh, r.Outcome = &v, q.sent.arrived, core.Written
+		q.known, q.fresh, r.Outcome = &v, q.sent.arrived, clientop.Written
 		q.end(n, Result{Result: r})
 	case contract.CodeConditionFailed:
 		if q.learn(r.Guarded); q.jobs[0].losses > 0 {
@@ -202,7 +203,7 @@ func (q *Queue) finishWrite(now core.Now, r core.Result) time.Duration {
 }
 
 // learn takes the value that the latest request has found.
-func (q *Queue) learn(v *core.GuardedValue) {
+func (q *Queue) learn(v *clientop.GuardedValue) {
 	q.known, q.fresh, q.expires = v, q.sent.arrived, q.sent.began+v.Left
 	q.guessed = false
 }

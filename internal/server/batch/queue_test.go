@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -44,17 +45,17 @@ func (d *driver) add(commands string) {
 	}
 }
 
-func (d *driver) next() *core.Request {
+func (d *driver) next() *clientop.Request {
 	q, _ := d.Next(func() core.Now { return d.now })
 	return q
 }
 
 // finish lets some time pass, and answers the request.
-func (d *driver) finish(after time.Duration, code contract.Code, v core.GuardedValue) {
+func (d *driver) finish(after time.Duration, code contract.Code, v clientop.GuardedValue) {
 	d.now.Mono, d.now.Wall = d.now.Mono+after, d.now.Wall+after
-	r := core.Result{Code: code, Guarded: &v}
+	r := clientop.Result{Code: code, Guarded: &v}
 	if code == contract.CodeTimeout {
-		r = core.Result{Code: code, Outcome: core.Unknown}
+		r = clientop.Result{Code: code, Outcome: clientop.Unknown}
 	}
 	d.Finish(d.now, r)
 }
@@ -93,20 +94,20 @@ func TestLifetimes(t *testing.T) {
 		{"expire k 50 gt, expire k 70 lt, expire k 50 lt", "50.01s 50s if 1, 0, 0, 1"},
 	} {
 		d, events := newDriver(), []string(nil)
-		stored := core.GuardedValue{Type: types.Value, Data: []byte("7"), Version: 1, Expires: int64(noon - time.Hour), Left: time.Minute + 900*time.Microsecond}
+		stored := clientop.GuardedValue{Type: types.Value, Data: []byte("7"), Version: 1, Expires: int64(noon - time.Hour), Left: time.Minute + 900*time.Microsecond}
 		for commands := range strings.SplitSeq(tt.batches, "; ") {
 			d.add(commands)
 			for q := d.next(); q != nil; q = d.next() {
 				w := q.Guarded.Write
-				if q.Op == core.OpGuardedWrite {
+				if q.Op == clientop.OpGuardedWrite {
 					events = append(events, showLifetime(&w))
 				}
 				switch {
-				case q.Op == core.OpGuardedGet:
+				case q.Op == clientop.OpGuardedGet:
 					d.finish(trip, contract.CodeOK, stored)
 				case w.Holds(&stored):
 					stored.Version++
-					d.finish(trip, contract.CodeOK, core.GuardedValue{Version: stored.Version})
+					d.finish(trip, contract.CodeOK, clientop.GuardedValue{Version: stored.Version})
 				default:
 					d.finish(trip, contract.CodeConditionFailed, stored)
 				}
@@ -122,12 +123,12 @@ func TestLifetimes(t *testing.T) {
 	}
 }
 
-func showLifetime(w *core.GuardedWrite) string {
+func showLifetime(w *clientop.GuardedWrite) string {
 	end, condition := "never", "always"
 	if w.Value.Expires != 0 {
 		end = (time.Duration(w.Value.Expires) - noon).String()
 	}
-	if w.If != core.Always {
+	if w.If != clientop.Always {
 		condition = fmt.Sprint("if ", w.Version)
 	}
 	if w.Value.Left != 0 {
@@ -141,10 +142,10 @@ func TestLosses(t *testing.T) {
 	d := newDriver()
 	try := func(want uint32, code contract.Code) {
 		t.Helper()
-		if q := d.next(); q.Op != core.OpGuardedWrite || q.Guarded.Write.Losses != want {
+		if q := d.next(); q.Op != clientop.OpGuardedWrite || q.Guarded.Write.Losses != want {
 			t.Fatalf("%v with %d losses; want a write with %d", q.Op, q.Guarded.Write.Losses, want)
 		}
-		d.finish(trip, code, core.GuardedValue{Type: types.Value, Data: []byte("1"), Version: 1})
+		d.finish(trip, code, clientop.GuardedValue{Type: types.Value, Data: []byte("1"), Version: 1})
 	}
 	d.add("setnx k 1")
 	try(0, contract.CodeConditionFailed) // so it ends without a write
@@ -177,10 +178,10 @@ func TestTimeoutsNameTheirCause(t *testing.T) {
 		d := newDriver()
 		d.add("incr k, guard.version k") // the second one waits behind the first
 		d.next()
-		d.finish(0, contract.CodeNotFound, core.GuardedValue{})
+		d.finish(0, contract.CodeNotFound, clientop.GuardedValue{})
 		for _, a := range tt.answers {
 			d.next()
-			d.finish(a.after, a.code, core.GuardedValue{})
+			d.finish(a.after, a.code, clientop.GuardedValue{})
 		}
 		if d.next() != nil || len(d.results) != 2 {
 			t.Fatalf("%s: %d jobs have ended", tt.name, len(d.results))

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -19,7 +20,7 @@ func TestSlowRenameKeepsTheTTL(t *testing.T) {
 	q := NewScheduler(Limits{Timeout: time.Minute, MaxBytes: 100}, newRandom()).Add(job)[0]
 	for now := (core.Now{}); now.Mono < 5*time.Second; {
 		requests, _ := q.Next(func() core.Now { return now })
-		var results []core.Result
+		var results []clientop.Result
 		for _, r := range requests {
 			if v := r.Guarded.Write.Value; v.Exists() {
 				if v.TTL != left {
@@ -27,8 +28,8 @@ func TestSlowRenameKeepsTheTTL(t *testing.T) {
 				}
 				return
 			}
-			found := &core.GuardedValue{Type: types.Value, Version: 1, Stamp: 1, Expires: int64(time.Hour), Left: left}
-			results = append(results, core.Result{Code: contract.CodeOK, Guarded: found})
+			found := &clientop.GuardedValue{Type: types.Value, Version: 1, Stamp: 1, Expires: int64(time.Hour), Left: left}
+			results = append(results, clientop.Result{Code: contract.CodeOK, Guarded: found})
 		}
 		now.Mono += time.Second
 		q.Finish(now, results)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -14,8 +15,8 @@ import (
 
 // Backend executes requests, like rules.Pipeline.
 type Backend interface {
-	Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result
-	Enqueue(q *core.Request, timeout time.Duration, to core.ResultReceiver)
+	Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result
+	Enqueue(q *clientop.Request, timeout time.Duration, to clientop.ResultReceiver)
 	Process()
 }
 
@@ -24,7 +25,7 @@ type Options struct {
 	Limits
 	Backend    Backend
 	Tracer     rules.Tracer // nil: no traces
-	FirstOwner bool         // for core.Options
+	FirstOwner bool         // for clientop.Options
 }
 
 // Runner gives each key that has jobs a Queue, and each Across a goroutine. A node has one for all interfaces. It is safe for
@@ -74,7 +75,7 @@ func (r *Runner) Add(jobs ...*Job) (added Added) {
 		j.Arrived = now - j.Spent
 		j.run = nil // it may have had fewer keys before
 		if len(j.Others) > 0 {
-			r.startAttempts(r.scheduler.Add(j), core.CauseQueue)
+			r.startAttempts(r.scheduler.Add(j), clientop.CauseQueue)
 			continue
 		}
 		n := name{j.Database, string(j.Key)}
@@ -114,7 +115,7 @@ func (r *Runner) Go(added Added) {
 
 // ApplyWithoutKey executes a command that has no key, and returns its reply.
 func (r *Runner) ApplyWithoutKey(c onekey.Command) onekey.Reply {
-	_, reply := c.Apply(core.GuardedValue{}, newEnv(r.now().Wall, r.options.MaxBytes, r.random))
+	_, reply := c.Apply(clientop.GuardedValue{}, newEnv(r.now().Wall, r.options.MaxBytes, r.random))
 	return reply
 }
 
@@ -125,7 +126,7 @@ func (r *Runner) Stop() { close(r.stopped) }
 func (r *Runner) Wait() { r.running.Wait() }
 
 // prepare completes a request. It returns its whole timeout, and a function for its result that may be nil.
-func (r *Runner) prepare(q *core.Request, timeout time.Duration) (whole time.Duration, endTrace func(core.Result)) {
+func (r *Runner) prepare(q *clientop.Request, timeout time.Duration) (whole time.Duration, endTrace func(clientop.Result)) {
 	q.Options.FirstOwner = r.options.FirstOwner
 	if r.options.Tracer != nil {
 		q.Trace, endTrace = r.options.Tracer.Begin(context.Background(), q.Op, "", "")
@@ -134,7 +135,7 @@ func (r *Runner) prepare(q *core.Request, timeout time.Duration) (whole time.Dur
 }
 
 // do executes a request. It does not end with a connection, because several may wait for it.
-func (r *Runner) do(q *core.Request, timeout time.Duration) core.Result {
+func (r *Runner) do(q *clientop.Request, timeout time.Duration) clientop.Result {
 	timeout, endTrace := r.prepare(q, timeout)
 	result := r.options.Backend.Do(context.Background(), q, timeout)
 	if endTrace != nil {
@@ -144,7 +145,7 @@ func (r *Runner) do(q *core.Request, timeout time.Duration) core.Result {
 }
 
 // startAttempts gives each attempt a goroutine. waitedFor is what their jobs have waited for so far.
-func (r *Runner) startAttempts(attempts []*Across, waitedFor core.Cause) {
+func (r *Runner) startAttempts(attempts []*Across, waitedFor clientop.Cause) {
 	for _, q := range attempts {
 		r.running.Go(func() { r.runAcross(q, newStopwatch(r.began, waitedFor)) })
 	}
@@ -152,7 +153,7 @@ func (r *Runner) startAttempts(attempts []*Across, waitedFor core.Cause) {
 
 // runAcross executes an attempt until it has ended, and starts those that follow it.
 func (r *Runner) runAcross(q *Across, watch *stopwatch) {
-	var connection core.Connection // of its first job; the last requests may follow when all jobs have ended
+	var connection clientop.Connection // of its first job; the last requests may follow when all jobs have ended
 	for {
 		r.mu.Lock()
 		r.scheduler.Fill(q)
@@ -165,7 +166,7 @@ func (r *Runner) runAcross(q *Across, watch *stopwatch) {
 		requests, timeout := q.Next(r.now) // without the lock, because it runs and ends jobs
 
 		r.mu.Lock()
-		r.startAttempts(r.scheduler.Release(q), core.CauseHeldKey)
+		r.startAttempts(r.scheduler.Release(q), clientop.CauseHeldKey)
 		r.mu.Unlock()
 
 		if len(requests) == 0 {
@@ -194,9 +195,9 @@ func (r *Runner) pause(d time.Duration) {
 }
 
 // doAll executes the requests of an attempt at the same time. Some results are missing if the Scheduler interrupts it.
-func (r *Runner) doAll(q *Across, requests []*core.Request, timeout time.Duration) []core.Result {
+func (r *Runner) doAll(q *Across, requests []*clientop.Request, timeout time.Duration) []clientop.Result {
 	step := NewStep(r.now(), len(requests))
-	results := make([]core.Result, len(requests))
+	results := make([]clientop.Result, len(requests))
 	answered := make(chan int, len(requests))
 	for i, request := range requests {
 		r.running.Go(func() {

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -31,14 +31,14 @@ type register struct {
 	quick  bool // of its jobs
 
 	mu       sync.Mutex
-	value    core.GuardedValue
+	value    clientop.GuardedValue
 	version  uint64
-	guess    *core.GuardedValue // the record of the runner's node; nil: it is no owner
-	failures []core.Result      // of the next requests; one without a code does not fail
+	guess    *clientop.GuardedValue // the record of the runner's node; nil: it is no owner
+	failures []clientop.Result      // of the next requests; one without a code does not fail
 	events   []string
 }
 
-func (r *register) do(q *core.Request, left time.Duration) core.Result {
+func (r *register) do(q *clientop.Request, left time.Duration) clientop.Result {
 	result := r.execute(q)
 	if result.Code == contract.CodeTimeout {
 		time.Sleep(left)
@@ -48,15 +48,15 @@ func (r *register) do(q *core.Request, left time.Duration) core.Result {
 	return result
 }
 
-func (r *register) execute(q *core.Request) (result core.Result) {
+func (r *register) execute(q *clientop.Request) (result clientop.Result) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if q.Guarded.MayGuess && r.guess != nil {
 		r.events = append(r.events, "guess")
-		return core.Result{Code: contract.CodeOK, Guarded: r.guess, Unconfirmed: true}
+		return clientop.Result{Code: contract.CodeOK, Guarded: r.guess, Unconfirmed: true}
 	}
 	w, event := q.Guarded.Write, "read"
-	if q.Op == core.OpGuardedWrite {
+	if q.Op == clientop.OpGuardedWrite {
 		event = fmt.Sprintf("write %q %s", w.Value.Data, []string{"always", "if missing", "if exists", fmt.Sprint("if ", w.Version)}[w.If])
 		event += strings.Repeat(" again", int(w.Losses))
 	}
@@ -68,10 +68,10 @@ func (r *register) execute(q *core.Request) (result core.Result) {
 	}
 	result.Code = contract.CodeOK
 	switch {
-	case q.Op == core.OpGuardedGet:
+	case q.Op == clientop.OpGuardedGet:
 	case w.Holds(&r.value):
 		r.store(w.Value)
-		return core.Result{Code: contract.CodeOK, Guarded: &core.GuardedValue{Version: r.version}}
+		return clientop.Result{Code: contract.CodeOK, Guarded: &clientop.GuardedValue{Version: r.version}}
 	default:
 		result.Code = contract.CodeConditionFailed
 	}
@@ -79,7 +79,7 @@ func (r *register) execute(q *core.Request) (result core.Result) {
 	return result
 }
 
-func (r *register) store(v core.GuardedValue) {
+func (r *register) store(v clientop.GuardedValue) {
 	r.version++
 	if r.value = v; v.Exists() {
 		r.value.Version = r.version
@@ -90,7 +90,7 @@ func (r *register) store(v core.GuardedValue) {
 func (r *register) replace(value string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.store(core.GuardedValue{Type: types.Value, Data: []byte(value)})
+	r.store(clientop.GuardedValue{Type: types.Value, Data: []byte(value)})
 }
 
 // add starts a command, and waits until the Runner waits. With the prefix "patient " the job is patient.
@@ -133,11 +133,11 @@ func TestRequests(t *testing.T) {
 
 func testRequests(t *testing.T, quick bool) {
 	t.Helper()
-	overloaded, late := core.NotExecuted(contract.CodeOverloaded), core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}
+	overloaded, late := clientop.NotExecuted(contract.CodeOverloaded), clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown}
 	for _, tt := range []struct {
 		name     string
 		steps    string // commands, "other" with a value that another node writes, "copy" for a guess, and "wait" with a time
-		failures []core.Result
+		failures []clientop.Result
 		want     string
 	}{
 		{"SET needs no read", "set k a", nil, `write "a" always, → OK`},
@@ -170,17 +170,17 @@ func testRequests(t *testing.T, quick bool) {
 		},
 		{
 			"a write with an unknown outcome is not repeated", "patient incr k, wait 500ms, incr k",
-			[]core.Result{{}, late},
+			[]clientop.Result{{}, late},
 			`read, write "1" if missing, → timeout unknown, read, write "1" if missing, → 1`,
 		},
 		{
 			"each command has its own deadline", "incr k, incr k, wait 500ms, incr k",
-			[]core.Result{late},
+			[]clientop.Result{late},
 			`read, → timeout not_written, → timeout not_written, read, write "1" if missing, → 1`,
 		},
 		{
 			"patient commands wait for an overloaded node", "incr k, patient incr k",
-			[]core.Result{{}, overloaded},
+			[]clientop.Result{{}, overloaded},
 			`read, write "2" if missing, → overloaded not_written, read, write "1" if missing, → 1`,
 		},
 	} {
@@ -210,7 +210,7 @@ func testRequests(t *testing.T, quick bool) {
 
 func TestStopEndsThePauseBeforeARetry(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := &register{failures: []core.Result{core.NotExecuted(contract.CodeOverloaded), core.NotExecuted(contract.CodeStopped)}}
+		r := &register{failures: []clientop.Result{clientop.NotExecuted(contract.CodeOverloaded), clientop.NotExecuted(contract.CodeStopped)}}
 		r.runner = New(Options{Backend: coretest.Backend(r.do), Limits: Limits{Timeout: timeout, MaxBytes: 100}})
 		began := time.Now()
 		r.add("patient get k")

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 // Scheduler decides when the jobs with several guarded keys run, and which of them share an attempt. Jobs with a common key take
@@ -79,7 +79,7 @@ func (s *Scheduler) Fill(q *Across) {
 	switch {
 	case q.handover.closed:
 	case a.phase == beginning && a.hasTurn:
-		q.gather(firstJobs(q.queues), core.SmallTransactionKeys)
+		q.gather(firstJobs(q.queues), clientop.SmallTransactionKeys)
 	case a.phase == running:
 		q.gather(firstJobs(q.queues), len(q.queues))
 	}
@@ -120,7 +120,7 @@ func (s *Scheduler) Release(q *Across) (following []*Across) {
 			retry.take(j)
 		}
 		if !retry.handover.closed {
-			candidates = retry.gather(candidates, core.SmallTransactionKeys)
+			candidates = retry.gather(candidates, clientop.SmallTransactionKeys)
 		}
 		following = append(following, retry)
 	}
@@ -140,7 +140,7 @@ func (s *Scheduler) Release(q *Across) (following []*Across) {
 func (s *Scheduler) start(candidates []*Job, previous *Across) (started []*Across) {
 	for len(candidates) > 0 {
 		q := s.newAcross(previous)
-		candidates = q.gather(candidates, core.SmallTransactionKeys)
+		candidates = q.gather(candidates, clientop.SmallTransactionKeys)
 		if len(q.jobs) > 0 {
 			started = append(started, q)
 		}
@@ -190,7 +190,7 @@ func (q *Across) fits(j *Job, maxKeys int) bool {
 	switch {
 	case len(q.jobs) == 0:
 		return true
-	case keys > core.SmallTransactionKeys:
+	case keys > clientop.SmallTransactionKeys:
 		// A large attempt is slow, and may be refused as a whole. That must not happen to a job with other keys.
 		return keys == len(q.queues) && keys == len(j.queues)
 	}

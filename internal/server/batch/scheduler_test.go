@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -25,17 +26,17 @@ type stepLog struct {
 	patient bool // of new jobs
 
 	mu      sync.Mutex
-	answer  func(key string, s *core.GuardedStep) core.Result // a result without a code stands for the usual one
-	steps   map[core.StepKind][]string                        // their keys
-	ended   []string                                          // the keys of each job
-	results map[string]Result                                 // by these keys
+	answer  func(key string, s *clientop.GuardedStep) clientop.Result // a result without a code stands for the usual one
+	steps   map[clientop.StepKind][]string                            // their keys
+	ended   []string                                                  // the keys of each job
+	results map[string]Result                                         // by these keys
 }
 
 func withSteps(t *testing.T, test func(t *testing.T, l *stepLog)) {
 	t.Helper()
 	bubble.Test(t, func(t *testing.T) {
-		l := &stepLog{steps: map[core.StepKind][]string{}, results: map[string]Result{}}
-		l.answer = func(string, *core.GuardedStep) core.Result { return core.Result{} }
+		l := &stepLog{steps: map[clientop.StepKind][]string{}, results: map[string]Result{}}
+		l.answer = func(string, *clientop.GuardedStep) clientop.Result { return clientop.Result{} }
 		l.runner = New(Options{Backend: coretest.Backend(l.do), Limits: Limits{Timeout: timeout, MaxBytes: 100}})
 		test(t, l)
 		if n := len(l.runner.scheduler.keys); n > 0 {
@@ -44,9 +45,9 @@ func withSteps(t *testing.T, test func(t *testing.T, l *stepLog)) {
 	})
 }
 
-func (l *stepLog) do(q *core.Request, left time.Duration) core.Result {
+func (l *stepLog) do(q *clientop.Request, left time.Duration) clientop.Result {
 	l.mu.Lock()
-	step := cmp.Or(q.Guarded.Step, &core.GuardedStep{}) // a probe may be a plain read
+	step := cmp.Or(q.Guarded.Step, &clientop.GuardedStep{}) // a probe may be a plain read
 	l.steps[step.Kind] = append(l.steps[step.Kind], q.Key.String())
 	r := l.answer(q.Key.String(), step)
 	l.mu.Unlock()
@@ -56,7 +57,7 @@ func (l *stepLog) do(q *core.Request, left time.Duration) core.Result {
 	}
 	time.Sleep(trip)
 	if r.Code == 0 {
-		return core.Result{Code: contract.CodeOK, Outcome: core.Written, Guarded: &core.GuardedValue{}}
+		return clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Guarded: &clientop.GuardedValue{}}
 	}
 	return r
 }
@@ -94,18 +95,18 @@ func numbered(format string, n int) (all []string) {
 
 func TestJobsWithACommonKeyShareAttempts(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
-		l.answer = func(key string, s *core.GuardedStep) core.Result {
+		l.answer = func(key string, s *clientop.GuardedStep) clientop.Result {
 			if s.Large {
 				t.Errorf("small jobs make a large attempt for %s", key)
 			}
-			return core.Result{}
+			return clientop.Result{}
 		}
-		jobs := numbered("user%d visits", 1+2*(core.SmallTransactionKeys-1))
+		jobs := numbered("user%d visits", 1+2*(clientop.SmallTransactionKeys-1))
 		l.run("incr", jobs...)
-		if commits := len(l.steps[core.CommitStep]); commits != 3 || !slices.Equal(l.ended, jobs) {
+		if commits := len(l.steps[clientop.CommitStep]); commits != 3 || !slices.Equal(l.ended, jobs) {
 			t.Errorf("%d commits end the jobs in the order %q", commits, l.ended)
 		}
-		if last := l.steps[core.CommitStep][1]; last != "visits" {
+		if last := l.steps[clientop.CommitStep][1]; last != "visits" {
 			t.Errorf("the shared attempt commits at %s", last)
 		}
 		if got := l.results["user5 visits"].Reply.Items; got[0].Number != 1 || got[1].Number != 5 {
@@ -116,11 +117,11 @@ func TestJobsWithACommonKeyShareAttempts(t *testing.T) {
 
 func TestJobsWaitOnlyForEarlierOnesWithACommonKey(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
-		l.answer = func(key string, s *core.GuardedStep) core.Result {
-			if key == "a" && s.Kind == core.HoldStep && len(l.ended) == 0 {
-				return core.Result{Code: contract.CodeConditionFailed, Outcome: core.NotWritten, Guarded: &core.GuardedValue{Stamp: 1}}
+		l.answer = func(key string, s *clientop.GuardedStep) clientop.Result {
+			if key == "a" && s.Kind == clientop.HoldStep && len(l.ended) == 0 {
+				return clientop.Result{Code: contract.CodeConditionFailed, Outcome: clientop.NotWritten, Guarded: &clientop.GuardedValue{Stamp: 1}}
 			}
-			return core.Result{}
+			return clientop.Result{}
 		}
 		l.run("incr", "a b", "b c", "c d", "b a", "x y")
 		if want := []string{"x y", "a b", "b c", "c d", "b a"}; !slices.Equal(l.ended, want) {
@@ -130,13 +131,13 @@ func TestJobsWaitOnlyForEarlierOnesWithACommonKey(t *testing.T) {
 }
 
 func TestFailedKeyFailsOnlyItsJobs(t *testing.T) {
-	for _, kind := range []core.StepKind{core.ReadStep, core.HoldStep} {
+	for _, kind := range []clientop.StepKind{clientop.ReadStep, clientop.HoldStep} {
 		withSteps(t, func(t *testing.T, l *stepLog) {
-			l.answer = func(key string, s *core.GuardedStep) core.Result {
+			l.answer = func(key string, s *clientop.GuardedStep) clientop.Result {
 				if key == "z" && s.Kind == kind {
-					return core.NotExecuted(contract.CodeNoMajority)
+					return clientop.NotExecuted(contract.CodeNoMajority)
 				}
-				return core.Result{}
+				return clientop.Result{}
 			}
 			l.run("incr", "a b", "a c", "a z", "a d")
 			for keys, want := range map[string]contract.Code{"a c": contract.CodeOK, "a z": contract.CodeNoMajority, "a d": contract.CodeOK} {
@@ -150,11 +151,11 @@ func TestFailedKeyFailsOnlyItsJobs(t *testing.T) {
 
 func TestLargeValueRefusesOnlyItsJobs(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
-		l.answer = func(key string, s *core.GuardedStep) core.Result {
-			if key == "large" && s.Kind == core.ReadStep {
-				return core.NotExecuted(contract.CodeSetTooLarge)
+		l.answer = func(key string, s *clientop.GuardedStep) clientop.Result {
+			if key == "large" && s.Kind == clientop.ReadStep {
+				return clientop.NotExecuted(contract.CodeSetTooLarge)
 			}
-			return core.Result{}
+			return clientop.Result{}
 		}
 		l.run("incr", "a b", "a c", "a large", "a d")
 		for keys, want := range map[string]bool{"a b": false, "a c": false, "a large": true, "a d": false} {
@@ -167,13 +168,13 @@ func TestLargeValueRefusesOnlyItsJobs(t *testing.T) {
 
 func TestSizeOfValuesCountsForEachJob(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
-		largest := &core.GuardedValue{Type: types.Value, Version: 1, Data: make([]byte, core.SmallGuardedBytes)}
-		l.answer = func(string, *core.GuardedStep) core.Result {
-			return core.Result{Code: contract.CodeOK, Guarded: largest}
+		largest := &clientop.GuardedValue{Type: types.Value, Version: 1, Data: make([]byte, clientop.SmallGuardedBytes)}
+		l.answer = func(string, *clientop.GuardedStep) clientop.Result {
+			return clientop.Result{Code: contract.CodeOK, Guarded: largest}
 		}
-		many := strings.Join(numbered("k%d", core.MaxTransactionKeys), " ")
+		many := strings.Join(numbered("k%d", clientop.MaxTransactionKeys), " ")
 		l.run("strlen", many)
-		if reads := len(l.steps[core.ReadStep]); reads > maxStepsAtOnce {
+		if reads := len(l.steps[clientop.ReadStep]); reads > maxStepsAtOnce {
 			t.Errorf("a job reads %d MiB before it is refused", reads)
 		}
 		l.run("strlen", "a b", "a c d e", "a f g h i", "a j k l")
@@ -187,13 +188,13 @@ func TestSizeOfValuesCountsForEachJob(t *testing.T) {
 
 func TestSmallJobDoesNotShareALargeAttempt(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
-		l.answer = func(_ string, s *core.GuardedStep) core.Result {
+		l.answer = func(_ string, s *clientop.GuardedStep) clientop.Result {
 			if s.Large {
-				return core.NotExecuted(contract.CodeUnsupported)
+				return clientop.NotExecuted(contract.CodeUnsupported)
 			}
-			return core.Result{}
+			return clientop.Result{}
 		}
-		many := strings.Join(numbered("k%d", core.SmallTransactionKeys+1), " ")
+		many := strings.Join(numbered("k%d", clientop.SmallTransactionKeys+1), " ")
 		l.run("incr", "k0 k1", many, "k1 k2")
 		if large, small := l.results[many].Code, l.results["k1 k2"].Code; large != contract.CodeUnsupported || small != contract.CodeOK {
 			t.Errorf("the large job ends with %v, and the small one with %v", large, small)
@@ -206,15 +207,15 @@ func TestOverloadedKeyKeepsCommitting(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
 		const jobs = 400
 		for i := range jobs {
-			l.add("incr", "common "+strings.Join(numbered(strconv.Itoa(i)+".%d", core.SmallTransactionKeys/2), " "))
+			l.add("incr", "common "+strings.Join(numbered(strconv.Itoa(i)+".%d", clientop.SmallTransactionKeys/2), " "))
 			time.Sleep(trip)
 		}
 		l.runner.Wait()
-		if commits := len(l.steps[core.CommitStep]); commits < jobs/5 || len(l.ended) != jobs {
+		if commits := len(l.steps[clientop.CommitStep]); commits < jobs/5 || len(l.ended) != jobs {
 			t.Errorf("%d jobs have ended, and %d have committed", len(l.ended), commits)
 		}
 		for _, r := range l.results {
-			if r.Code != contract.CodeOK && (r.Outcome != core.NotWritten || r.Delay != SlowCommands) {
+			if r.Code != contract.CodeOK && (r.Outcome != clientop.NotWritten || r.Delay != SlowCommands) {
 				t.Fatalf("a job ends with %v, %v and the delay %d", r.Code, r.Outcome, r.Delay)
 			}
 		}
@@ -224,8 +225,8 @@ func TestOverloadedKeyKeepsCommitting(t *testing.T) {
 func TestTimeoutOfATransactionNamesItsCause(t *testing.T) {
 	for contended, want := range map[bool]Delay{false: Owners, true: OtherWrites} {
 		withSteps(t, func(t *testing.T, l *stepLog) {
-			l.answer = func(string, *core.GuardedStep) core.Result {
-				return core.Result{Code: contract.CodeTimeout, Contended: contended}
+			l.answer = func(string, *clientop.GuardedStep) clientop.Result {
+				return clientop.Result{Code: contract.CodeTimeout, Contended: contended}
 			}
 			l.run("incr", "a b", "b c")
 			for _, keys := range []string{"a b", "b c"} {
@@ -250,16 +251,16 @@ func TestOlderJobsGetPriorityAfterALoss(t *testing.T) {
 // Jobs with failing keys arrive faster than attempts end. The first one runs alone.
 func TestRetryingClientsDoNotStopOthers(t *testing.T) {
 	long.Only(t)
-	for _, kind := range []core.StepKind{core.ReadStep, core.HoldStep} {
+	for _, kind := range []clientop.StepKind{clientop.ReadStep, clientop.HoldStep} {
 		for _, code := range []contract.Code{contract.CodeNoMajority, contract.CodeStorageFull, contract.CodeOverloaded, contract.CodeTimeout} {
 			withSteps(t, func(t *testing.T, l *stepLog) {
 				l.patient = true
-				l.answer = func(key string, s *core.GuardedStep) core.Result {
-					isWrite := s.Kind != core.ReadStep
-					if strings.HasPrefix(key, "bad") && (isWrite || kind == core.ReadStep) {
-						return core.NotExecuted(code)
+				l.answer = func(key string, s *clientop.GuardedStep) clientop.Result {
+					isWrite := s.Kind != clientop.ReadStep
+					if strings.HasPrefix(key, "bad") && (isWrite || kind == clientop.ReadStep) {
+						return clientop.NotExecuted(code)
 					}
-					return core.Result{}
+					return clientop.Result{}
 				}
 				const pairs = 100
 				for i := range pairs {
@@ -269,7 +270,7 @@ func TestRetryingClientsDoNotStopOthers(t *testing.T) {
 				l.runner.Wait()
 				for i := range pairs {
 					good, bad := l.results[fmt.Sprint("a good", i)], l.results[fmt.Sprint("a bad", i)]
-					if good.Code != contract.CodeOK || bad.Outcome != core.NotWritten {
+					if good.Code != contract.CodeOK || bad.Outcome != clientop.NotWritten {
 						t.Fatalf("step %d fails with %v: the jobs of pair %d end with %v and %v, %v", kind, code, i, good.Code, bad.Code, bad.Outcome)
 					}
 				}
@@ -281,7 +282,7 @@ func TestRetryingClientsDoNotStopOthers(t *testing.T) {
 func TestJobsOfAStalledKeyReturnInTheirOrder(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
 		recovers := time.Now().Add(timeout / 2)
-		l.runner.options.Backend = coretest.Backend(func(q *core.Request, left time.Duration) core.Result {
+		l.runner.options.Backend = coretest.Backend(func(q *clientop.Request, left time.Duration) clientop.Result {
 			if q.Key.String() == "slow" {
 				time.Sleep(time.Until(recovers))
 			}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -25,7 +26,7 @@ const (
 
 // Step collects the results of the requests that an Across has in flight.
 type Step struct {
-	Results []core.Result // in the order of the requests; a missing one has no code
+	Results []clientop.Result // in the order of the requests; a missing one has no code
 
 	arrived             int           // the number of results
 	succeeded           bool          // one of them is a success
@@ -34,11 +35,11 @@ type Step struct {
 
 // NewStep returns the Step of some requests that are sent now.
 func NewStep(now core.Now, requests int) *Step {
-	return &Step{Results: make([]core.Result, requests), sent: now.Mono, latest: now.Mono}
+	return &Step{Results: make([]clientop.Result, requests), sent: now.Mono, latest: now.Mono}
 }
 
 // Add takes the result of request i, and reports whether all have arrived.
-func (s *Step) Add(now core.Now, i int, r core.Result) bool {
+func (s *Step) Add(now core.Now, i int, r clientop.Result) bool {
 	// A refusal may need no round trip, so it does not show how long the other requests should take.
 	if !s.succeeded && (r.Code == contract.CodeOK || r.Code == contract.CodeNotFound) {
 		s.succeeded = true
@@ -117,7 +118,7 @@ func (s *Scheduler) endProbe(q *Across) (changed []*keyQueue) {
 }
 
 // finishProbe takes the result of a probe's request. It returns the pause before the next one.
-func (q *Across) finishProbe(now core.Now, r core.Result) (pause time.Duration) {
+func (q *Across) finishProbe(now core.Now, r clientop.Result) (pause time.Duration) {
 	if r.Guarded == nil {
 		pause = q.failRead(now, len(q.jobs), r)
 	}

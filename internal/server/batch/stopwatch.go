@@ -3,8 +3,8 @@ package batch
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
@@ -16,16 +16,16 @@ const contendedLosses = 2
 // the share of a job is the difference between two readings.
 type stopwatch struct {
 	began  time.Time // Mono 0 of the Runner
-	timing core.Timing
+	timing clientop.Timing
 	peer   id.Node             // of the latest request that has mostly waited for one
 	keys   map[string]*traffic // of the keys of an attempt that have had a request; nil if the queue has one key
 	only   traffic             // of that key
 	// waitedFor is what jobs have waited for when they enter the queue.
-	waitedFor core.Cause
+	waitedFor clientop.Cause
 }
 
 // newStopwatch returns the stopwatch of an attempt.
-func newStopwatch(began time.Time, waitedFor core.Cause) *stopwatch {
+func newStopwatch(began time.Time, waitedFor clientop.Cause) *stopwatch {
 	return &stopwatch{began: began, keys: map[string]*traffic{}, waitedFor: waitedFor}
 }
 
@@ -38,18 +38,18 @@ type traffic struct {
 // lap is the reading of a stopwatch at the arrival of a job.
 type lap struct {
 	of    *stopwatch
-	spent core.Spent
+	spent clientop.Spent
 }
 
 // charge counts the time since the previous charge for a cause.
-func (w *stopwatch) charge(c core.Cause) { w.timing.Charge(time.Since(w.began), c) }
+func (w *stopwatch) charge(c clientop.Cause) { w.timing.Charge(time.Since(w.began), c) }
 
 // start begins to measure those jobs that are new in the queue.
 func (w *stopwatch) start(jobs []*Job) {
 	if len(jobs) == 0 {
 		return
 	}
-	w.charge(core.CauseCPU)
+	w.charge(clientop.CauseCPU)
 	for _, j := range jobs {
 		if j.lap.of != w {
 			j.lap = lap{w, w.timing.Spent}
@@ -59,23 +59,23 @@ func (w *stopwatch) start(jobs []*Job) {
 }
 
 // sending notes requests that are about to run at the same time.
-func (w *stopwatch) sending(requests ...*core.Request) {
-	w.charge(core.CauseCPU)         // commands and scripts have run
-	w.waitedFor = core.CauseHeldKey // further jobs wait for these requests
+func (w *stopwatch) sending(requests ...*clientop.Request) {
+	w.charge(clientop.CauseCPU)         // commands and scripts have run
+	w.waitedFor = clientop.CauseHeldKey // further jobs wait for these requests
 	for _, q := range requests {
 		w.trafficOf(q.Key.Bytes()).add(q.Size(), 0)
 	}
 }
 
 // answered notes the results of these requests.
-func (w *stopwatch) answered(requests []*core.Request, results ...core.Result) {
-	var slowest core.Measured
+func (w *stopwatch) answered(requests []*clientop.Request, results ...clientop.Result) {
+	var slowest clientop.Measured
 	for i := range results {
 		r := &results[i]
 		w.trafficOf(requests[i].Key.Bytes()).add(r.Size(), r.Measured.KeyBytes)
 		slowest = slowest.Slower(r.Measured)
 	}
-	if slowest.Cause == core.CausePeer {
+	if slowest.Cause == clientop.CausePeer {
 		w.peer = slowest.Peer
 	}
 	w.charge(slowest.Cause)
@@ -84,9 +84,9 @@ func (w *stopwatch) answered(requests []*core.Request, results ...core.Result) {
 // paused notes the end of the pause after a result with this code.
 func (w *stopwatch) paused(after contract.Code) {
 	if after == contract.CodeOverloaded {
-		w.charge(core.CauseQueue)
+		w.charge(clientop.CauseQueue)
 	} else {
-		w.charge(core.CauseHeldKey)
+		w.charge(clientop.CauseHeldKey)
 	}
 }
 
@@ -109,16 +109,16 @@ func (t *traffic) add(moved, whole int) {
 }
 
 // Measure returns how long a job of a Runner took, and why. Only Done may call it.
-func (j *Job) Measure() core.Measured {
+func (j *Job) Measure() clientop.Measured {
 	w := j.lap.of
-	w.charge(core.CauseCPU)
+	w.charge(clientop.CauseCPU)
 	own := w.timing.Spent
 	for cause, before := range j.lap.spent {
 		own[cause] -= before
 	}
-	measured := core.Measured{Took: w.timing.Until - j.Arrived, Cause: own.Longest(), Peer: w.peer}
+	measured := clientop.Measured{Took: w.timing.Until - j.Arrived, Cause: own.Longest(), Peer: w.peer}
 	if j.losses >= contendedLosses {
-		measured.Cause = core.CauseHeldKey
+		measured.Cause = clientop.CauseHeldKey
 	}
 	return measured
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -22,14 +23,14 @@ func atFiveSeconds() core.Now { return core.Now{Wall: 5 * time.Second} }
 
 // The SET before the script does not read the key, so only its result has the key's time.
 func TestScriptGetsTheTimeOfAGuardedKey(t *testing.T) {
-	for stored, want := range map[time.Duration]core.GuardedValue{
+	for stored, want := range map[time.Duration]clientop.GuardedValue{
 		3 * time.Second: {Data: []byte("5"), Time: int64(5 * time.Second)},
 		7 * time.Second: {Data: []byte("7")},
 	} {
 		q := NewQueue(Limits{Timeout: time.Second, MaxBytes: 100}, 1, kvstore.NewKey("k"), newRandom())
 		q.Add(&Job{Command: parse("set k v"), Done: func(Result) {}}, storeTime())
 		q.Next(atFiveSeconds)
-		q.Finish(atFiveSeconds(), core.Result{Code: contract.CodeOK, Guarded: &core.GuardedValue{Version: 1, Time: int64(stored)}})
+		q.Finish(atFiveSeconds(), clientop.Result{Code: contract.CodeOK, Guarded: &clientop.GuardedValue{Version: 1, Time: int64(stored)}})
 		r, _ := q.Next(atFiveSeconds)
 		if got := r.Guarded.Write.Value; string(got.Data) != string(want.Data) || got.Time != want.Time {
 			t.Errorf("a key with the time %v gets %+v; want %+v", stored, got, want)
@@ -41,11 +42,11 @@ func TestScriptGetsTheClockOfTheOwner(t *testing.T) {
 	q := NewOrdinary(Limits{Timeout: time.Second, MaxBytes: 100}, kvstore.NewKey("k"), newRandom())
 	q.Add(storeTime())
 	q.Next(atFiveSeconds)
-	q.Finish(atFiveSeconds(), core.Result{Code: contract.CodeOK})
+	q.Finish(atFiveSeconds(), clientop.Result{Code: contract.CodeOK})
 	if r, _ := q.Next(atFiveSeconds); len(r.Update.Transaction.Steps) > 0 {
 		t.Fatalf("the script writes %+v without the owner's clock", r.Update.Transaction)
 	}
-	q.Finish(atFiveSeconds(), core.Result{Code: contract.CodeOK, Found: &types.Snapshot{At: int64(3 * time.Second)}})
+	q.Finish(atFiveSeconds(), clientop.Result{Code: contract.CodeOK, Found: &types.Snapshot{At: int64(3 * time.Second)}})
 	if r, _ := q.Next(atFiveSeconds); string(r.Update.Transaction.Steps[0].Value) != "3" {
 		t.Errorf("with the owner's clock at 3 s, the script writes %+v", r.Update.Transaction)
 	}

@@ -13,10 +13,12 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/httpjson"
@@ -26,14 +28,14 @@ import (
 // without a quorum.
 type Backend interface {
 	// Do executes a request on this node only. The operation is OpInspect.
-	Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result
+	Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result
 	// Ask processes a message in the same way as one from a peer. It returns the reply when
 	// its effects are durable. key is empty for Gossip. If there is no reply, the code says
 	// why.
 	Ask(ctx context.Context, from id.Node, key kvstore.Key, m core.Message, timeout time.Duration) (core.Message, contract.Code)
 	// Sum returns the hash of what the node stores at the positions first to last. If most
 	// is above 0, it also lists about as many keys, in the order of their positions.
-	Sum(ctx context.Context, first, last ring.Position, most int, timeout time.Duration) (core.RangeSum, contract.Code)
+	Sum(ctx context.Context, first, last ring.Position, most int, timeout time.Duration) (clientop.RangeSum, contract.Code)
 	// Status returns the node's view of its cluster. The result must not be changed.
 	Status() core.ClusterStatus
 }
@@ -135,7 +137,7 @@ func parseGet(raw []byte) (kvstore.Key, error) {
 
 // get answers with the node's own replica of a key.
 func (h *Handler) get(ctx context.Context, key kvstore.Key) answer {
-	result := h.backend.Do(ctx, &core.Request{Op: core.OpInspect, Key: key}, localTimeout)
+	result := h.backend.Do(ctx, &clientop.Request{Op: clientop.OpInspect, Key: key}, localTimeout)
 	if result.Code != contract.CodeOK && result.Code != contract.CodeNotFound {
 		return failed(result.Code)
 	}
@@ -320,7 +322,7 @@ func clusterOf(st *core.ClusterStatus) string {
 // syncQuery is a checked SyncRequest.
 type syncQuery struct {
 	first, last ring.Position
-	root        *core.TreeHash // nil if nothing is compared
+	root        *merkle.Hash // nil if nothing is compared
 }
 
 func parseSync(raw []byte) (syncQuery, error) {
@@ -351,16 +353,16 @@ func parseSync(raw []byte) (syncQuery, error) {
 }
 
 // rootOf returns a hash as 32 hexadecimal digits, with the high half first.
-func rootOf(h core.TreeHash) string { return digits(h[1]) + digits(h[0]) }
+func rootOf(h merkle.Hash) string { return digits(h[1]) + digits(h[0]) }
 
 // parseRoot is the reverse of rootOf.
-func parseRoot(s string) (h core.TreeHash, err error) {
+func parseRoot(s string) (h merkle.Hash, err error) {
 	if len(s) != 32 {
 		return h, fmt.Errorf("tree_root has %d characters; it must have 32 hexadecimal digits or be empty", len(s))
 	}
 	for i, half := range []string{s[16:], s[:16]} {
 		if h[i], err = strconv.ParseUint(half, 16, 64); err != nil {
-			return core.TreeHash{}, fmt.Errorf("tree_root is %q; it must have 32 hexadecimal digits or be empty", s)
+			return merkle.Hash{}, fmt.Errorf("tree_root is %q; it must have 32 hexadecimal digits or be empty", s)
 		}
 	}
 	return h, nil
@@ -372,7 +374,7 @@ func (h *Handler) sync(ctx context.Context, q syncQuery) answer {
 	reply := SyncReply{Differences: []string{}}
 	sum, code := h.backend.Sum(ctx, q.first, q.last, 0, localTimeout)
 	if code == contract.CodeOK && q.root != nil && sum.Sum != *q.root {
-		var listed core.RangeSum
+		var listed clientop.RangeSum
 		listed, code = h.backend.Sum(ctx, q.first, q.last, maxSyncKeys, localTimeout)
 		reply.list(&listed)
 	}
@@ -385,7 +387,7 @@ func (h *Handler) sync(ctx context.Context, q syncQuery) answer {
 
 // list adds the keys to the reply. If there are more keys, it omits those at the last
 // position, where the next request starts.
-func (r *SyncReply) list(sum *core.RangeSum) {
+func (r *SyncReply) list(sum *clientop.RangeSum) {
 	keys := sum.Keys
 	if sum.More && len(keys) > 0 {
 		next := keys[len(keys)-1].Position()

@@ -19,10 +19,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -30,21 +32,21 @@ import (
 
 // backend returns fixed results and records its calls.
 type backend struct {
-	result core.Result
-	asked  *core.Request
+	result clientop.Result
+	asked  *clientop.Request
 
 	from    id.Node
 	message core.Message
 	reply   core.Message
 	code    contract.Code
 
-	sums   []core.RangeSum // one for each call
-	ranges []string        // ranges of all calls
+	sums   []clientop.RangeSum // one for each call
+	ranges []string            // ranges of all calls
 
 	status core.ClusterStatus
 }
 
-func (b *backend) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
+func (b *backend) Do(_ context.Context, q *clientop.Request, _ time.Duration) clientop.Result {
 	b.asked = q
 	return b.result
 }
@@ -58,10 +60,10 @@ func (b *backend) Ask(_ context.Context, from id.Node, _ kvstore.Key, m core.Mes
 	return b.reply, b.code
 }
 
-func (b *backend) Sum(_ context.Context, first, last ring.Position, most int, _ time.Duration) (core.RangeSum, contract.Code) {
+func (b *backend) Sum(_ context.Context, first, last ring.Position, most int, _ time.Duration) (clientop.RangeSum, contract.Code) {
 	b.ranges = append(b.ranges, fmt.Sprintf("%x-%x %d", uint64(first), uint64(last), most))
 	if b.code != contract.CodeOK {
-		return core.RangeSum{}, b.code
+		return clientop.RangeSum{}, b.code
 	}
 	sum := b.sums[0]
 	b.sums = b.sums[1:]
@@ -106,9 +108,9 @@ func TestGetShowsTheWholeSet(t *testing.T) {
 	set, first := version.Siblings{}.Put(version.Clock{}, actor("n1", 1), version.Write{Timestamp: at.UnixNano(), Data: []byte("old")})
 	set, _ = set.Put(version.DotClock(first), actor("n1", 1), version.Write{ID: version.WriteID{15: 7}, Timestamp: at.UnixNano(), Data: []byte("new")})
 	set, _ = set.Put(version.Clock{}, actor("n2", 3), version.Write{Timestamp: at.UnixNano(), Tombstone: true})
-	b := &backend{result: core.Result{Code: contract.CodeOK, Set: set}}
+	b := &backend{result: clientop.Result{Code: contract.CodeOK, Set: set}}
 	w := post(t, b, GetPath, `{"key":"cart"}`)
-	if b.asked == nil || b.asked.Op != core.OpInspect || b.asked.Key.String() != "cart" {
+	if b.asked == nil || b.asked.Op != clientop.OpInspect || b.asked.Key.String() != "cart" {
 		t.Fatalf("after asking %+v: %s", b.asked, w.Body)
 	}
 	wantOK(t, w, `{"values":[`+
@@ -131,7 +133,7 @@ func TestVectorsCoverNoSibling(t *testing.T) {
 }
 
 func TestGetOfNothing(t *testing.T) {
-	w := post(t, &backend{result: core.Result{Code: contract.CodeNotFound}}, GetPath, `{"key_base64":"/w=="}`)
+	w := post(t, &backend{result: clientop.Result{Code: contract.CodeNotFound}}, GetPath, `{"key_base64":"/w=="}`)
 	wantOK(t, w, `{"values":[],"clock":{"vector":{}}}`)
 }
 
@@ -284,33 +286,33 @@ func TestGossipOfAnotherCluster(t *testing.T) {
 }
 
 func TestSync(t *testing.T) {
-	sum := core.RangeSum{Sum: core.TreeHash{0x1f, 0x2e}}
+	sum := clientop.RangeSum{Sum: merkle.Hash{0x1f, 0x2e}}
 	const root = "000000000000002e000000000000001f"
-	listed := core.RangeSum{Sum: sum.Sum, Keys: []kvstore.Key{kvstore.NewKey("a"), kvstore.NewKey("\xff"), kvstore.NewKey("\ufffd"), kvstore.NewKey("b")}}
+	listed := clientop.RangeSum{Sum: sum.Sum, Keys: []kvstore.Key{kvstore.NewKey("a"), kvstore.NewKey("\xff"), kvstore.NewKey("\ufffd"), kvstore.NewKey("b")}}
 	for _, tt := range []struct {
 		name, body, want string
-		sums             []core.RangeSum
+		sums             []clientop.RangeSum
 		ranges           []string
 	}{
 		{
 			"everything", `{}`, `{"tree_root":"` + root + `","differences":[]}`,
-			[]core.RangeSum{sum},
+			[]clientop.RangeSum{sum},
 			[]string{"0-ffffffffffffffff 0"},
 		},
 		{
 			"a range", `{"key_range":{"start":"00000000000000ff","end":"00000000000001FF"}}`, `{"tree_root":"` + root + `","differences":[]}`,
-			[]core.RangeSum{sum},
+			[]clientop.RangeSum{sum},
 			[]string{"ff-1ff 0"},
 		},
 		{
 			"equal", `{"tree_root":"` + root + `"}`, `{"tree_root":"` + root + `","differences":[]}`,
-			[]core.RangeSum{sum},
+			[]clientop.RangeSum{sum},
 			[]string{"0-ffffffffffffffff 0"},
 		},
 		{
 			"different", `{"key_range":{"start":"","end":""},"tree_root":"` + strings.Repeat("0", 32) + `"}`,
 			`{"tree_root":"` + root + `","differences":["a","b"],"differences_base64":["/w==","77+9"]}`,
-			[]core.RangeSum{sum, listed},
+			[]clientop.RangeSum{sum, listed},
 			[]string{"0-ffffffffffffffff 0", "0-ffffffffffffffff 1000"},
 		},
 	} {
@@ -332,7 +334,7 @@ func TestSyncContinues(t *testing.T) {
 	keys := []kvstore.Key{kvstore.NewKey("a"), kvstore.NewKey("b"), kvstore.NewKey("c")}
 	slices.SortFunc(keys, kvstore.Key.Compare)
 	var reply SyncReply
-	reply.list(&core.RangeSum{Keys: keys, More: true})
+	reply.list(&clientop.RangeSum{Keys: keys, More: true})
 	if want := digits(uint64(keys[2].Position())); reply.Next != want || len(reply.Differences) != 2 || reply.Differences[1] != keys[1].String() {
 		t.Errorf("the keys %q are shown as %+v, want next %s", keys, reply, want)
 	}
@@ -462,7 +464,7 @@ func TestFailedRequests(t *testing.T) {
 			HintPath: `{"original_node":"n2","key":"a",` + oneVersion + `}`,
 			SyncPath: `{}`,
 		} {
-			w := post(t, &backend{result: core.Result{Code: code}, code: code}, path, body)
+			w := post(t, &backend{result: clientop.Result{Code: code}, code: code}, path, body)
 			if w.Code != status || !strings.Contains(w.Body.String(), `"error":"`) {
 				t.Errorf("%s: %v is answered with %d %s; want %d", path, code, w.Code, w.Body, status)
 			}
@@ -612,7 +614,7 @@ func TestSlowCallers(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				routes := NewHandler(&backend{result: core.Result{Code: contract.CodeNotFound}}, slog.New(slog.DiscardHandler)).Routes()
+				routes := NewHandler(&backend{result: clientop.Result{Code: contract.CodeNotFound}}, slog.New(slog.DiscardHandler)).Routes()
 				ended := make(chan time.Duration, 1)
 				began := time.Now()
 				server := &http.Server{

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 )
 
@@ -15,7 +15,7 @@ import (
 const maxGets = 64
 
 // digests returns the records of the keys in a page, without their values.
-func digests(items []core.Item, at int64) []backup.Record {
+func digests(items []clientop.Item, at int64) []backup.Record {
 	out := make([]backup.Record, len(items))
 	for i := range items {
 		out[i] = backup.Record{Key: items[i].Key, Digest: backup.Digest(items[i].Set, at)}
@@ -38,14 +38,14 @@ func (r *Reader) clip(through backup.Name) backup.Name {
 
 // readChanged reads the values of the keys in a page that have changed since the earlier backup. It ends
 // early when there are many.
-func (r *Reader) readChanged(ctx context.Context, items []core.Item, through backup.Name, at int64) ([]backup.Record, backup.Name, core.Result) {
+func (r *Reader) readChanged(ctx context.Context, items []clientop.Item, through backup.Name, at int64) ([]backup.Record, backup.Name, clientop.Result) {
 	if !r.query.Known.Through.IsGuarded() {
 		through = r.clip(through)
 	}
 	records := backup.Changed(r.query.Known.Records[:r.knownOrdinary()], digests(items, at), r.query.After, through)
 	for done, size := 0, 0; done < len(records); {
 		if size >= maxBlockBytes {
-			return records[:done], records[done-1].Name(), core.Result{Code: contract.CodeOK}
+			return records[:done], records[done-1].Name(), clientop.Result{Code: contract.CodeOK}
 		}
 		next := records[done:min(done+r.gets, len(records))]
 		if failed := r.readValues(ctx, next); failed.Code != contract.CodeOK {
@@ -62,12 +62,12 @@ func (r *Reader) readChanged(ctx context.Context, items []core.Item, through bac
 		}
 		done, size = done+len(next), size+read
 	}
-	return records, through, core.Result{Code: contract.CodeOK}
+	return records, through, clientop.Result{Code: contract.CodeOK}
 }
 
 // readValues reads the records that have values.
-func (r *Reader) readValues(ctx context.Context, records []backup.Record) core.Result {
-	results := make([]core.Result, len(records))
+func (r *Reader) readValues(ctx context.Context, records []backup.Record) clientop.Result {
+	results := make([]clientop.Result, len(records))
 	var all sync.WaitGroup
 	for i := range records {
 		if records[i].Digest == 0 {
@@ -75,7 +75,7 @@ func (r *Reader) readValues(ctx context.Context, records []backup.Record) core.R
 			continue
 		}
 		all.Go(func() {
-			q := &core.Request{Op: core.OpGet, Key: records[i].Key, Background: true, Options: core.Options{Typed: true}}
+			q := &clientop.Request{Op: clientop.OpGet, Key: records[i].Key, Background: true, Options: clientop.Options{Typed: true}}
 			results[i] = r.backend.Do(ctx, q, r.limits.DefaultTimeout(q))
 			records[i] = backup.RecordOf(q.Key, results[i].Set, time.Now().UnixNano())
 		})
@@ -87,5 +87,5 @@ func (r *Reader) readValues(ctx context.Context, records []backup.Record) core.R
 		}
 		r.partial = r.partial || result.Fallbacks > 0
 	}
-	return core.Result{Code: contract.CodeOK}
+	return clientop.Result{Code: contract.CodeOK}
 }

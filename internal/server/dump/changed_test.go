@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -33,10 +33,10 @@ func TestChanged(t *testing.T) {
 		for _, i := range slices.Sorted(maps.Keys(before)) {
 			known = append(known, backup.Record{Key: keys[i], Digest: backup.Digest(writtenTimes(before[i]), 0)})
 		}
-		var items []core.Item
+		var items []clientop.Item
 		for _, i := range slices.Sorted(maps.Keys(now)) {
 			if i > after {
-				items = append(items, core.Item{Key: keys[i], Set: writtenTimes(now[i])})
+				items = append(items, clientop.Item{Key: keys[i], Set: writtenTimes(now[i])})
 			}
 		}
 		want, got := []string{}, []string{}

@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -20,7 +20,7 @@ const maxBlockBytes = 1 << 20
 type Query struct {
 	Partition ring.Partition
 	// Span has the positions of the partition on the ring.
-	Span core.Range
+	Span clientop.Range
 	// After is the key behind which reading begins. The zero name means the start of the partition.
 	After backup.Name
 	// Prefix is that of the keys to read. The blocks name no other stored key, because the client may not see them.
@@ -48,7 +48,7 @@ func NewReader(backend rules.Backend, limits rules.Limits, q Query) *Reader {
 }
 
 // Next reads the next block, which is valid until the next call. It fails only if it has made no progress.
-func (r *Reader) Next(ctx context.Context) (*backup.Block, core.Result) {
+func (r *Reader) Next(ctx context.Context) (*backup.Block, clientop.Result) {
 	r.block.Records = nil
 	for pages, size := 0, 0; ; pages++ {
 		records, through, result := r.readPage(ctx)
@@ -70,7 +70,7 @@ func (r *Reader) Next(ctx context.Context) (*backup.Block, core.Result) {
 			return &r.block, result
 		}
 		if ctx.Err() != nil {
-			return &r.block, core.Result{Code: contract.CodeTimeout}
+			return &r.block, clientop.Result{Code: contract.CodeTimeout}
 		}
 	}
 }
@@ -114,7 +114,7 @@ func (r *Reader) Partial() bool { return r.partial }
 
 // readPage reads the next records, and returns the last key that they cover; the zero name: the partition
 // has no more. The first guarded keys follow the last ordinary ones in the same page.
-func (r *Reader) readPage(ctx context.Context) (records []backup.Record, through backup.Name, result core.Result) {
+func (r *Reader) readPage(ctx context.Context) (records []backup.Record, through backup.Name, result clientop.Result) {
 	result.Code = contract.CodeOK
 	if !r.query.After.IsGuarded() {
 		records, through, result = r.readOrdinary(ctx)
@@ -127,8 +127,8 @@ func (r *Reader) readPage(ctx context.Context) (records []backup.Record, through
 }
 
 // readGuarded is readPage for guarded keys.
-func (r *Reader) readGuarded(ctx context.Context) (records []backup.Record, through backup.Name, result core.Result) {
-	list := &core.Request{Op: core.OpGuardedList, Range: new(r.query.Span), List: new(core.ListOptions{Data: true}.Bounded()), Guarded: new(core.Guarded)}
+func (r *Reader) readGuarded(ctx context.Context) (records []backup.Record, through backup.Name, result clientop.Result) {
+	list := &clientop.Request{Op: clientop.OpGuardedList, Range: new(r.query.Span), List: new(clientop.ListOptions{Data: true}.Bounded()), Guarded: new(clientop.Guarded)}
 	if r.query.After.IsGuarded() {
 		list.Guarded.After = kvstore.NewGuardedKey(r.query.After.Database, r.query.After.Key)
 	}
@@ -150,12 +150,12 @@ func (r *Reader) readGuarded(ctx context.Context) (records []backup.Record, thro
 }
 
 // readOrdinary is readPage for ordinary keys.
-func (r *Reader) readOrdinary(ctx context.Context) ([]backup.Record, backup.Name, core.Result) {
+func (r *Reader) readOrdinary(ctx context.Context) ([]backup.Record, backup.Name, clientop.Result) {
 	span := r.query.Span // a late machine may still read it
 	span.After = r.query.After.Key
-	result := r.backend.Do(ctx, &core.Request{
-		Op: core.OpList, Range: &span,
-		List: &core.ListOptions{Data: r.query.Known == nil, Limit: kvstore.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes}},
+	result := r.backend.Do(ctx, &clientop.Request{
+		Op: clientop.OpList, Range: &span,
+		List: &clientop.ListOptions{Data: r.query.Known == nil, Limit: kvstore.Limit{Keys: clientop.MaxListKeys, Bytes: clientop.MaxListBytes}},
 	}, rules.KeysTimeout)
 	if result.Code != contract.CodeOK {
 		return nil, backup.Name{}, result

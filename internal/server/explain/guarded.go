@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -14,9 +15,9 @@ import (
 
 // Guarded says which nodes decide on a guarded key, and what it holds. It reads the key with get, like a client,
 // and also answers if that fails. The status must have a layout.
-func Guarded(ctx context.Context, backend rules.Backend, st *core.ClusterStatus, get *core.Request, timeout time.Duration) nodestatus.GuardedKey {
+func Guarded(ctx context.Context, backend rules.Backend, st *core.ClusterStatus, get *clientop.Request, timeout time.Duration) nodestatus.GuardedKey {
 	out := nodestatus.GuardedKeyOf(st, kvstore.NewGuardedKey(get.Guarded.Database, get.Key))
-	found := core.Result{Code: contract.CodeNotFound}
+	found := clientop.Result{Code: contract.CodeNotFound}
 	if st.Guard != nil { // a read would make the cluster decide on a guard
 		found = backend.Do(ctx, get, timeout)
 	}
@@ -25,7 +26,7 @@ func Guarded(ctx context.Context, backend rules.Backend, st *core.ClusterStatus,
 			Type: v.Type.String(), Version: strconv.FormatUint(v.Version, 10), Expires: optionalTime(v.Expires), Bytes: len(v.Data),
 		}
 	} else if found.Code != contract.CodeNotFound {
-		out.Error = rules.Explain(core.OpGuardedGet, found)
+		out.Error = rules.Explain(clientop.OpGuardedGet, found)
 	}
 	return out
 }

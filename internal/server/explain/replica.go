@@ -10,6 +10,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
@@ -41,11 +42,11 @@ type Reserve func(bytes int64) (release func(), ok bool)
 func Own(
 	ctx context.Context, backend rules.Backend, st *core.ClusterStatus, key kvstore.Key, timeout time.Duration, reserve Reserve,
 ) (*Replica, contract.Code) {
-	own := backend.Do(ctx, &core.Request{Op: core.OpInspect, Key: key}, timeout)
+	own := backend.Do(ctx, &clientop.Request{Op: clientop.OpInspect, Key: key}, timeout)
 	if own.Code != contract.CodeOK && own.Code != contract.CodeNotFound {
 		return nil, own.Code
 	}
-	hint := backend.Do(ctx, &core.Request{Op: core.OpInspectHint, Key: key}, timeout)
+	hint := backend.Do(ctx, &clientop.Request{Op: clientop.OpInspectHint, Key: key}, timeout)
 	if hint.Code != contract.CodeOK && hint.Code != contract.CodeNotFound {
 		return nil, hint.Code
 	}
@@ -130,7 +131,7 @@ func describe(set version.Siblings, now int64) *Content {
 	return out
 }
 
-func hintOf(st *core.ClusterStatus, h *core.HintItem, now int64) *Hint {
+func hintOf(st *core.ClusterStatus, h *clientop.HintItem, now int64) *Hint {
 	out := &Hint{Owners: make([]HintOwner, len(h.Owners)), Kept: setOf(h.Set, now)}
 	for i, o := range h.Owners {
 		out.Owners[i] = HintOwner{ID: st.HintTarget(o.Node), Data: o.Data, Since: optionalTime(o.Since)}

@@ -12,8 +12,8 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -78,10 +78,10 @@ func (s *Service) admit(ctx context.Context, path string, message any) error {
 }
 
 // turnAway returns the error of a call that does not reach its method.
-func (s *Service) turnAway(ctx context.Context, op core.Op, f *failure) error {
+func (s *Service) turnAway(ctx context.Context, op clientop.Op, f *failure) error {
 	s.markIdle(s.markBusy(ctx)) // marks the connection as one of a client
 	o, _ := incoming(ctx)
-	return s.fail(ctx, &o, &core.Request{Op: op}, f)
+	return s.fail(ctx, &o, &clientop.Request{Op: op}, f)
 }
 
 // usedKeys names the keys for which a request needs rights.
@@ -90,7 +90,7 @@ type usedKeys struct {
 	name     string // a key, a collection or a prefix
 }
 
-func keysOf(q *core.Request) usedKeys { return usedKeys{q.Database(), string(q.Key.Name())} }
+func keysOf(q *clientop.Request) usedKeys { return usedKeys{q.Database(), string(q.Key.Name())} }
 
 // checkCall returns a *rules.Refused if a client may not make a call with this path.
 func checkCall(ctx context.Context, of *users.Session, path string, keys usedKeys) error {
@@ -102,12 +102,12 @@ func checkCall(ctx context.Context, of *users.Session, path string, keys usedKey
 }
 
 // check returns a *rules.Refused if a client lacks the right for an operation.
-func check(ctx context.Context, of *users.Session, op core.Op, keys usedKeys) error {
+func check(ctx context.Context, of *users.Session, op clientop.Op, keys usedKeys) error {
 	return rules.CheckAccess(ctx, of, users.NeedOfOp(op).In(keys.database), keys.name)
 }
 
 // checkRequest is check for a request of a stream.
-func checkRequest(ctx context.Context, of *users.Session, q *core.Request) error {
+func checkRequest(ctx context.Context, of *users.Session, q *clientop.Request) error {
 	if q.Increment != nil && q.Op.IsGuarded() { // it needs more rights than its base operation
 		return checkCall(ctx, of, dynamov1.Increments_AddGuarded_FullMethodName, keysOf(q))
 	}
@@ -161,24 +161,24 @@ func databaseIn(message any) (database uint8) {
 }
 
 // opOf returns the operation of a call, for its failure. The message need not be decoded.
-func opOf(ctx context.Context, message any) core.Op {
+func opOf(ctx context.Context, message any) clientop.Op {
 	if row, ok := message.(*dynamov1.RowRequest); ok {
 		return opOfRow(row)
 	}
 	path, _ := grpc.Method(ctx)
 	need, _ := users.NeedOf(path)
-	return cmp.Or(need.Op.Base(), core.OpGet)
+	return cmp.Or(need.Op.Base(), clientop.OpGet)
 }
 
 // opOfRow is opOf for a row. A request that was refused before it was decoded may be a write, so it counts as one.
-func opOfRow(m *dynamov1.RowRequest) core.Op {
+func opOfRow(m *dynamov1.RowRequest) clientop.Op {
 	switch m.GetOp().(type) {
 	case *dynamov1.RowRequest_Get, *dynamov1.RowRequest_Fields, *dynamov1.RowRequest_GetExpiry:
-		return core.OpGet
+		return clientop.OpGet
 	case *dynamov1.RowRequest_Delete:
-		return core.OpDelete
+		return clientop.OpDelete
 	case *dynamov1.RowRequest_Update, *dynamov1.RowRequest_SetExpiry, *dynamov1.RowRequest_Hit:
-		return core.OpUpdate
+		return clientop.OpUpdate
 	}
-	return core.OpPut
+	return clientop.OpPut
 }

@@ -20,8 +20,8 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 )
 
@@ -119,7 +119,7 @@ func dialWithUsers(t *testing.T, f *fake) *grpc.ClientConn {
 }
 
 func TestGuardedAdditionNeedsTheRightToRead(t *testing.T) {
-	conn := dialWithUsers(t, &fake{result: core.Result{Code: contract.CodeOK}})
+	conn := dialWithUsers(t, &fake{result: clientop.Result{Code: contract.CodeOK}})
 	ann := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer ann:the secret")
 	stream, err := dynamov1.NewKVClient(conn).Stream(ann)
 	if err != nil {
@@ -140,7 +140,7 @@ func TestGuardedAdditionNeedsTheRightToRead(t *testing.T) {
 }
 
 func TestRightsOfCalls(t *testing.T) {
-	f := &fake{result: core.Result{Code: contract.CodeOK}}
+	f := &fake{result: clientop.Result{Code: contract.CodeOK}}
 	f.status.Draining = true // so that a watch ends as soon as its rights are checked
 	conn := dialWithUsers(t, f)
 	kv, lists, typed := dynamov1.NewKVClient(conn), dynamov1.NewListsClient(conn), dynamov1.NewTypesClient(conn)
@@ -211,7 +211,7 @@ func TestRightsOfCalls(t *testing.T) {
 
 // Requests with frames have the rights of the user that a message names, from this message on.
 func TestRightsOfFrames(t *testing.T) {
-	f := &fake{result: core.Result{Code: contract.CodeOK}}
+	f := &fake{result: clientop.Result{Code: contract.CodeOK}}
 	guard := withUsers(t)
 	_, connect := serveFramed(t, f, guard)
 	c := connect()

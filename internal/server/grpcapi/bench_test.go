@@ -8,18 +8,18 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 )
 
 // instant is a backend that returns its reply at once.
 type instant struct {
 	fake
-	reply core.Reply
+	reply clientop.Reply
 }
 
-func (f *instant) Enqueue(_ *core.Request, _ time.Duration, to core.ResultReceiver) {
+func (f *instant) Enqueue(_ *clientop.Request, _ time.Duration, to clientop.ResultReceiver) {
 	to.Take(&f.reply)
 }
 
@@ -37,12 +37,12 @@ func (*nowhere) Close() error          { return nil }
 
 // received returns a function that handles a message with size requests and encodes their
 // replies, without gRPC and without a node. Each request has a value of 100 bytes.
-func received(tb testing.TB, op core.Op, size int) (once func()) {
+func received(tb testing.TB, op clientop.Op, size int) (once func()) {
 	tb.Helper()
 	set := dotted(string(make([]byte, 100)))
-	f := &instant{reply: core.Reply{Result: found(set)}}
-	if op == core.OpPut {
-		f.reply.Result = core.Result{Code: contract.CodeOK, Outcome: core.Written, Context: set.Clock, Acknowledged: 2, Required: 2}
+	f := &instant{reply: clientop.Reply{Result: found(set)}}
+	if op == clientop.OpPut {
+		f.reply.Result = clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Context: set.Clock, Acknowledged: 2, Required: 2}
 	}
 	message := messageOf(tb, op, size)
 	service := New(Options{Backend: f, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
@@ -64,7 +64,7 @@ func received(tb testing.TB, op core.Op, size int) (once func()) {
 // and its value.
 func TestAllocations(t *testing.T) {
 	const size = 64
-	for op, most := range map[core.Op]float64{core.OpGet: 2, core.OpPut: 3} {
+	for op, most := range map[clientop.Op]float64{clientop.OpGet: 2, clientop.OpPut: 3} {
 		n := testing.AllocsPerRun(100, received(t, op, size)) / size
 		if n > most+0.2 { // 0.2 for the share of the message
 			t.Errorf("a %s allocates %v times; want at most %v", op, n, most)
@@ -76,7 +76,7 @@ func TestAllocations(t *testing.T) {
 // reply. Each message has eight requests.
 func BenchmarkReceive(b *testing.B) {
 	const size = 8
-	for _, op := range []core.Op{core.OpGet, core.OpPut} {
+	for _, op := range []clientop.Op{clientop.OpGet, clientop.OpPut} {
 		b.Run(op.String(), func(b *testing.B) {
 			once := received(b, op, size)
 			b.ReportAllocs()
@@ -90,12 +90,12 @@ func BenchmarkReceive(b *testing.B) {
 }
 
 // messageOf returns a message with size requests.
-func messageOf(tb testing.TB, op core.Op, size int) []byte {
+func messageOf(tb testing.TB, op clientop.Op, size int) []byte {
 	tb.Helper()
 	var batch dynamov1.Requests
 	for n := range uint64(size) {
 		r := get(n+1, "key-1234")
-		if op == core.OpPut {
+		if op == clientop.OpPut {
 			r = put(n+1, string(make([]byte, 100)))
 			m := r.GetPut()
 			m.Key, m.Overwrite, m.WriteId = []byte("key-1234"), true, []byte("0123456789abcdef")
@@ -108,7 +108,7 @@ func messageOf(tb testing.TB, op core.Op, size int) []byte {
 
 // BenchmarkDecode compares the decoder, which reuses structs, with new ones, for a message with eight requests.
 func BenchmarkDecode(b *testing.B) {
-	for _, op := range []core.Op{core.OpGet, core.OpPut} {
+	for _, op := range []clientop.Op{clientop.OpGet, clientop.OpPut} {
 		message := messageOf(b, op, 8)
 		b.Run(op.String()+"/reused", func(b *testing.B) {
 			var d decoder

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -29,18 +29,18 @@ func (s *Service) parseCollections(m *dynamov1.CollectionsRequest) (rules.KeysQu
 
 // Count handles a unary call.
 func (v collectionsService) Count(ctx context.Context, m *dynamov1.CollectionRequest) (*dynamov1.CollectionReply, error) {
-	return v.service.unarySweep(ctx, core.OpRange, m)
+	return v.service.unarySweep(ctx, clientop.OpRange, m)
 }
 
 // Delete handles a unary call.
 func (v collectionsService) Delete(ctx context.Context, m *dynamov1.CollectionRequest) (*dynamov1.CollectionReply, error) {
-	return v.service.unarySweep(ctx, core.OpDelete, m)
+	return v.service.unarySweep(ctx, clientop.OpDelete, m)
 }
 
-func (s *Service) unarySweep(ctx context.Context, op core.Op, m *dynamov1.CollectionRequest) (*dynamov1.CollectionReply, error) {
+func (s *Service) unarySweep(ctx context.Context, op clientop.Op, m *dynamov1.CollectionRequest) (*dynamov1.CollectionReply, error) {
 	defer s.markIdle(s.markBusy(ctx))
 	o, _ := incoming(ctx)
-	q := &core.Request{Op: op}
+	q := &clientop.Request{Op: op}
 	reply, r, f := s.sweep(ctx, op, m, s.callTimeout(ctx, q))
 	if f != nil {
 		return nil, s.fail(ctx, &o, q, f)
@@ -50,18 +50,18 @@ func (s *Service) unarySweep(ctx context.Context, op core.Op, m *dynamov1.Collec
 }
 
 // sweep deletes rows if op is OpDelete, and counts them otherwise.
-func (s *Service) sweep(ctx context.Context, op core.Op, m *dynamov1.CollectionRequest, timeout time.Duration) (*dynamov1.CollectionReply, core.Result, *failure) {
+func (s *Service) sweep(ctx context.Context, op clientop.Op, m *dynamov1.CollectionRequest, timeout time.Duration) (*dynamov1.CollectionReply, clientop.Result, *failure) {
 	quorum, err := quorumOf(m.Quorum)
 	if err != nil {
-		return nil, core.Result{}, refusal(op, err)
+		return nil, clientop.Result{}, refusal(op, err)
 	}
 	run := rules.CountRows
-	if op == core.OpDelete {
+	if op == clientop.OpDelete {
 		run = rules.DeleteRows
 	}
 	swept, r, err := run(ctx, s.Backend, s.Limits, rules.RangeQuery{
 		Collection: string(m.Collection), From: m.From, To: m.To, Prefix: m.Prefix, Limit: int(m.Limit), Cursor: string(m.Cursor),
-		Options: core.Options{R: int(m.R), W: int(m.W), Quorum: quorum}, Timeout: timeout,
+		Options: clientop.Options{R: int(m.R), W: int(m.W), Quorum: quorum}, Timeout: timeout,
 	})
 	return &dynamov1.CollectionReply{Rows: uint64(swept.Rows), Cursor: []byte(swept.Cursor)}, r, rowsFailure(op, r, err)
 }

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
@@ -136,7 +136,7 @@ func TestVeryLargeReplies(t *testing.T) {
 	for i := range usualMessage/id.MaxValueBytes + 1 {
 		set.Versions = append(set.Versions, version.Version{Data: memory[i:]})
 	}
-	f := &fake{result: core.Result{Code: contract.CodeOK, Set: set}}
+	f := &fake{result: clientop.Result{Code: contract.CodeOK, Set: set}}
 	kv, s := start(t, f)
 	if _, err := kv.Get(t.Context(), &dynamov1.GetRequest{Key: []byte("k")}); status.Code(err) != codes.FailedPrecondition {
 		t.Errorf("a unary call ends with %v", err)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -22,12 +22,12 @@ type encoder struct {
 
 // refusals has the reply to an overloaded request, for each operation. All such replies are
 // equal.
-type refusals [core.Ops]dynamov1.Reply_Failure
+type refusals [clientop.Ops]dynamov1.Reply_Failure
 
 func newRefusals() *refusals {
 	var r refusals
 	for op := range r {
-		r[op].Failure = &failed(core.Op(op), overloaded()).Failure
+		r[op].Failure = &failed(clientop.Op(op), overloaded()).Failure
 	}
 	return &r
 }
@@ -60,15 +60,15 @@ func (e *encoder) add(c *call) {
 		s.reply.Result = &dynamov1.Reply_Expiry{Expiry: expiryOf(&c.request, c.result)}
 	case c.request.Increment != nil:
 		s.reply.Result = &dynamov1.Reply_Updated{Updated: incrementedOf(&c.request, c.result)}
-	case c.request.Op == core.OpUpdate:
+	case c.request.Op == clientop.OpUpdate:
 		s.reply.Result = &dynamov1.Reply_Updated{Updated: updatedOf(&c.request, c.result)}
-	case c.request.Op == core.OpGuardedGet:
+	case c.request.Op == clientop.OpGuardedGet:
 		s.reply.Result = &dynamov1.Reply_GuardedGot{GuardedGot: guardedGotOf(&c.request, c.result)}
-	case c.request.Op == core.OpGuardedWrite:
+	case c.request.Op == clientop.OpGuardedWrite:
 		s.reply.Result = &dynamov1.Reply_GuardedWritten{GuardedWritten: guardedWrittenOf(&c.request, c.result)}
 	case c.request.Options.Typed:
 		s.reply.Result = &dynamov1.Reply_Fields{Fields: fieldsOf(&c.request, &c.result, c.names)}
-	case c.request.Op == core.OpGet:
+	case c.request.Op == clientop.OpGet:
 		e.gotInto(s, &c.request, c.result)
 		s.got.Tag, s.reply.Result = tagFor(c.wait, &c.result), &s.gotOf
 	default:
@@ -115,13 +115,13 @@ func (e *encoder) encode(alloc func(size int) []byte) {
 }
 
 // gotOf returns the reply to a unary Get call.
-func gotOf(q *core.Request, r core.Result) *dynamov1.GetReply {
+func gotOf(q *clientop.Request, r clientop.Result) *dynamov1.GetReply {
 	s := newSlot()
 	new(encoder).gotInto(s, q, r)
 	return &s.got
 }
 
-func (e *encoder) gotInto(s *slot, q *core.Request, r core.Result) {
+func (e *encoder) gotInto(s *slot, q *clientop.Request, r clientop.Result) {
 	e.shown = rules.Show(e.shown[:0], r.Set)
 	for i, v := range e.shown {
 		value := &s.value
@@ -137,20 +137,20 @@ func (e *encoder) gotInto(s *slot, q *core.Request, r core.Result) {
 }
 
 // writtenOf returns the reply to a unary Put or Delete call.
-func writtenOf(q *core.Request, r core.Result) *dynamov1.WriteReply {
+func writtenOf(q *clientop.Request, r clientop.Result) *dynamov1.WriteReply {
 	s := newSlot()
 	new(encoder).writtenInto(s, q, r)
 	return &s.written
 }
 
-func (e *encoder) writtenInto(s *slot, q *core.Request, r core.Result) {
+func (e *encoder) writtenInto(s *slot, q *clientop.Request, r clientop.Result) {
 	s.written.Context = e.context(q, r)
 	s.written.Replicas, s.written.Hinted = uint32(r.Acknowledged), uint32(r.Fallbacks)
 	s.written.Required = uint32(r.Required)
 }
 
 // context returns the encoded context of a result, or nil if it is empty. A client cannot make that of a row itself.
-func (e *encoder) context(q *core.Request, r core.Result) []byte {
+func (e *encoder) context(q *clientop.Request, r clientop.Result) []byte {
 	if r.Context.IsEmpty() && !q.Key.IsRow() {
 		return nil
 	}
@@ -166,7 +166,7 @@ func (e *encoder) appendScratch(appendTo func([]byte) []byte) []byte {
 
 // replySize returns the approximate size of the reply to a read: the values, with a clock
 // for each. The members of a set and the fields of a map have no clocks.
-func replySize(q *core.Request, r *core.Result) (n int64) {
+func replySize(q *clientop.Request, r *clientop.Result) (n int64) {
 	if q.Options.OnlyExpiry {
 		return 0
 	}

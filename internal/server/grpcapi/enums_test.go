@@ -5,15 +5,16 @@ import (
 	"testing"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // The service converts these enums by their numbers.
 func TestEnumsHaveTheNumbersOfTheNode(t *testing.T) {
-	wantNumbers(t, dynamov1.QuorumKind_value, map[string]core.Quorum{
-		"QUORUM_KIND_UNSPECIFIED": core.QuorumDefault, "QUORUM_KIND_SLOPPY": core.QuorumSloppy, "QUORUM_KIND_STRICT": core.QuorumStrict,
-		"QUORUM_KIND_LOCAL": core.QuorumLocal, "QUORUM_KIND_EACH": core.QuorumEach,
+	wantNumbers(t, dynamov1.QuorumKind_value, map[string]clientop.Quorum{
+		"QUORUM_KIND_UNSPECIFIED": clientop.QuorumDefault, "QUORUM_KIND_SLOPPY": clientop.QuorumSloppy, "QUORUM_KIND_STRICT": clientop.QuorumStrict,
+		"QUORUM_KIND_LOCAL": clientop.QuorumLocal, "QUORUM_KIND_EACH": clientop.QuorumEach,
 	})
 	wantNumbers(t, dynamov1.KeyType_value, map[string]types.Type{
 		"KEY_TYPE_UNSPECIFIED": types.None, "KEY_TYPE_VALUE": types.Value, "KEY_TYPE_SET": types.Set, "KEY_TYPE_MAP": types.Map,
@@ -21,9 +22,9 @@ func TestEnumsHaveTheNumbersOfTheNode(t *testing.T) {
 	wantNumbers(t, dynamov1.Action_value, map[string]types.Action{
 		"ACTION_UNSPECIFIED": 0, "ACTION_ADD": types.Add, "ACTION_PUT": types.Put, "ACTION_REMOVE": types.Remove,
 	})
-	wantNumbers(t, dynamov1.ConditionKind_value, map[string]core.Condition{
-		"CONDITION_KIND_UNSPECIFIED": core.Always, "CONDITION_KIND_IF_MISSING": core.IfMissing,
-		"CONDITION_KIND_IF_EXISTS": core.IfExists, "CONDITION_KIND_IF_VERSION": core.IfVersion,
+	wantNumbers(t, dynamov1.ConditionKind_value, map[string]clientop.Condition{
+		"CONDITION_KIND_UNSPECIFIED": clientop.Always, "CONDITION_KIND_IF_MISSING": clientop.IfMissing,
+		"CONDITION_KIND_IF_EXISTS": clientop.IfExists, "CONDITION_KIND_IF_VERSION": clientop.IfVersion,
 	})
 	wantNumbers(t, dynamov1.NodeHealth_value, map[string]core.Status{
 		"NODE_HEALTH_UNSPECIFIED": core.NoStatus, "NODE_HEALTH_ALIVE": core.Alive, "NODE_HEALTH_SUSPECTED": core.Suspected, "NODE_HEALTH_DEAD": core.Dead,

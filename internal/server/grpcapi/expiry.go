@@ -6,7 +6,7 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -18,24 +18,24 @@ type expiryService struct {
 
 // Get handles a unary call.
 func (e expiryService) Get(ctx context.Context, m *dynamov1.GetExpiryRequest) (*dynamov1.ExpiryReply, error) {
-	var q core.Request
+	var q clientop.Request
 	return unary(ctx, e.service, &q, e.service.parseGetExpiry(&q, m), expiryOf)
 }
 
 // Set handles a unary call.
 func (e expiryService) Set(ctx context.Context, m *dynamov1.SetExpiryRequest) (*dynamov1.ExpiryReply, error) {
-	var q core.Request
+	var q clientop.Request
 	return unary(ctx, e.service, &q, e.service.parseSetExpiry(&q, m), expiryOf)
 }
 
-func (s *Service) parseGetExpiry(q *core.Request, m *dynamov1.GetExpiryRequest) error {
+func (s *Service) parseGetExpiry(q *clientop.Request, m *dynamov1.GetExpiryRequest) error {
 	database, err := parseAnyDatabase(m.Database)
 	err = cmp.Or(err, s.parseRead(q, m))
 	rules.ReadExpiry(q, database)
 	return cmp.Or(err, s.Limits.Check(q))
 }
 
-func (s *Service) parseSetExpiry(q *core.Request, m *dynamov1.SetExpiryRequest) error {
+func (s *Service) parseSetExpiry(q *clientop.Request, m *dynamov1.SetExpiryRequest) error {
 	q.Options.W = int(m.W)
 	database, err := parseAnyDatabase(m.Database)
 	return cmp.Or(err, rules.SetExpiry(q, database, lifetimeOf(m.Ttl, m.Expires), time.Now()),
@@ -51,7 +51,7 @@ func parseAnyDatabase(n uint32) (uint8, error) {
 }
 
 // expiryOf returns the reply to a read or a change of an expiry.
-func expiryOf(q *core.Request, r core.Result) *dynamov1.ExpiryReply {
+func expiryOf(q *clientop.Request, r clientop.Result) *dynamov1.ExpiryReply {
 	e := rules.ExpiryOf(q.Op, &r, time.Now())
 	out := &dynamov1.ExpiryReply{Exists: e.Exists, Expires: e.At, Ttl: uint64(e.Left)}
 	if !q.Op.IsGuarded() {

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -30,7 +30,7 @@ func newFailure(c contract.Code, message string) *failure {
 }
 
 // refusal returns the reply to a request that was not executed.
-func refusal(op core.Op, err error) *failure {
+func refusal(op clientop.Op, err error) *failure {
 	code := contract.CodeInvalidRequest
 	if r, ok := errors.AsType[*rules.Refused](err); ok {
 		code = r.Code
@@ -43,7 +43,7 @@ func refusal(op core.Op, err error) *failure {
 }
 
 // failed returns the reply to a request that the backend did not complete.
-func failed(op core.Op, r core.Result) *failure {
+func failed(op clientop.Op, r clientop.Result) *failure {
 	f := newFailure(r.Code, rules.Explain(op, r))
 	f.Replicas, f.Fallbacks, f.Required = uint32(r.Acknowledged), uint32(r.Fallbacks), uint32(r.Required)
 	if r.Code == contract.CodeConditionFailed {
@@ -51,7 +51,7 @@ func failed(op core.Op, r core.Result) *failure {
 	}
 	if op.IsWrite() {
 		f.Outcome = dynamov1.WriteOutcome_WRITE_OUTCOME_NOT_WRITTEN
-		if r.Outcome == core.Unknown {
+		if r.Outcome == clientop.Unknown {
 			f.Outcome = dynamov1.WriteOutcome_WRITE_OUTCOME_UNKNOWN
 		}
 	}
@@ -59,7 +59,7 @@ func failed(op core.Op, r core.Result) *failure {
 }
 
 // failedAtKey is failed for a request for a single key that the backend has executed. It names the open breakers.
-func (s *Service) failedAtKey(q *core.Request, r core.Result) *failure {
+func (s *Service) failedAtKey(q *clientop.Request, r clientop.Result) *failure {
 	f := failed(q.Op, r)
 	f.OpenBreakers = rules.OpenBreakers(s.Backend, q.Key, r.Code)
 	f.Message += rules.ExplainBreakers(f.OpenBreakers)
@@ -68,8 +68,8 @@ func (s *Service) failedAtKey(q *core.Request, r core.Result) *failure {
 
 // tooLarge returns the reply to a read whose siblings exceed the client's limit for a
 // message, in bytes.
-func tooLarge(op core.Op, most int64) *failure {
-	if op == core.OpGuardedGet {
+func tooLarge(op clientop.Op, most int64) *failure {
+	if op == clientop.OpGuardedGet {
 		return newFailure(contract.CodeTooLarge, fmt.Sprintf("the value has more than %d bytes, the limit of this client in %s", most, frame.MaxMessageKey))
 	}
 	return newFailure(contract.CodeSetTooLarge, fmt.Sprintf("the siblings of the key have more than %d bytes together, the limit of this client; "+

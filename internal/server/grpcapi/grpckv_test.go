@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -37,13 +38,13 @@ var testLimits = rules.Limits{Replicas: func() int { return 3 }, Partitions: fun
 // release.
 type fake struct {
 	mu       sync.Mutex
-	result   core.Result
+	result   clientop.Result
 	status   core.ClusterStatus
 	changed  chan struct{}
-	asked    []*core.Request
+	asked    []*clientop.Request
 	timeout  time.Duration
 	holds    bool
-	held     []core.ResultReceiver
+	held     []clientop.ResultReceiver
 	full     map[string]bool // keys whose requests are refused as overloaded
 	rejected int             // number of refused requests
 
@@ -52,7 +53,7 @@ type fake struct {
 	uses     uses
 }
 
-func (f *fake) Refuses(_ core.Connection, _ core.Op, key kvstore.Key, _ time.Duration) contract.Code {
+func (f *fake) Refuses(_ clientop.Connection, _ clientop.Op, key kvstore.Key, _ time.Duration) contract.Code {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.full[key.String()] {
@@ -64,12 +65,12 @@ func (f *fake) Refuses(_ core.Connection, _ core.Op, key kvstore.Key, _ time.Dur
 	return contract.CodeOK
 }
 
-func (f *fake) take(q *core.Request, timeout time.Duration) core.Result {
+func (f *fake) take(q *clientop.Request, timeout time.Duration) clientop.Result {
 	f.asked, f.timeout = append(f.asked, q), timeout
 	return f.result
 }
 
-func (f *fake) Do(_ context.Context, q *core.Request, timeout time.Duration) core.Result {
+func (f *fake) Do(_ context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.take(q, timeout)
@@ -81,7 +82,7 @@ func (f *fake) Process() {
 	}
 }
 
-func (f *fake) Enqueue(q *core.Request, timeout time.Duration, to core.ResultReceiver) {
+func (f *fake) Enqueue(q *clientop.Request, timeout time.Duration, to clientop.ResultReceiver) {
 	f.mu.Lock()
 	r := f.take(q, timeout)
 	hold := f.holds
@@ -142,8 +143,8 @@ func (f *fake) release() {
 }
 
 // give passes a result to its receiver and flushes it.
-func give(to core.ResultReceiver, r core.Result) {
-	if f := to.Take(&core.Reply{Result: r}); f != nil {
+func give(to clientop.ResultReceiver, r clientop.Result) {
+	if f := to.Take(&clientop.Reply{Result: r}); f != nil {
 		f.Flush()
 	}
 }
@@ -198,8 +199,8 @@ func dotted(values ...string) version.Siblings {
 	return s
 }
 
-func found(s version.Siblings) core.Result {
-	return core.Result{Code: contract.CodeOK, Set: s, Context: s.Clock, Acknowledged: 2, Required: 2, Fallbacks: 1}
+func found(s version.Siblings) clientop.Result {
+	return clientop.Result{Code: contract.CodeOK, Set: s, Context: s.Clock, Acknowledged: 2, Required: 2, Fallbacks: 1}
 }
 
 func TestCalls(t *testing.T) {
@@ -226,7 +227,7 @@ func TestCalls(t *testing.T) {
 		t.Errorf("the context is %v, %v", seen, err)
 	}
 	q := f.asked[0]
-	if q.Op != core.OpGet || q.HasContext || q.Options.R != 2 || q.Options.Quorum != core.QuorumStrict || q.Options.Repair != core.RepairBlocking {
+	if q.Op != clientop.OpGet || q.HasContext || q.Options.R != 2 || q.Options.Quorum != clientop.QuorumStrict || q.Options.Repair != clientop.RepairBlocking {
 		t.Errorf("the request is %+v", q)
 	}
 	if f.timeout > 30*time.Second || f.timeout < 20*time.Second {
@@ -240,8 +241,8 @@ func TestCalls(t *testing.T) {
 		t.Fatalf("%v, %v", written, err)
 	}
 	q = f.asked[1]
-	if q.Op != core.OpPut || string(q.Value) != "v" || !q.HasContext || q.Context.Compare(set.Clock) != version.Equal ||
-		q.Options.W != 1 || q.Options.Quorum != core.QuorumSloppy || !bytes.Equal(q.Options.WriteID[:], id) {
+	if q.Op != clientop.OpPut || string(q.Value) != "v" || !q.HasContext || q.Context.Compare(set.Clock) != version.Equal ||
+		q.Options.W != 1 || q.Options.Quorum != clientop.QuorumSloppy || !bytes.Equal(q.Options.WriteID[:], id) {
 		t.Errorf("the request is %+v", q)
 	}
 	if f.timeout != testLimits.Timeout {
@@ -250,19 +251,19 @@ func TestCalls(t *testing.T) {
 	if _, err = kv.Delete(t.Context(), &dynamov1.DeleteRequest{Key: []byte("k"), Overwrite: true}); err != nil {
 		t.Fatal(err)
 	}
-	if q = f.asked[2]; q.Op != core.OpDelete || !q.Options.Overwrite || q.HasContext {
+	if q = f.asked[2]; q.Op != clientop.OpDelete || !q.Options.Overwrite || q.HasContext {
 		t.Errorf("the request is %+v", q)
 	}
 	if _, err = kv.Get(ctx, &dynamov1.GetRequest{Key: []byte("k"), Seen: got.Context}); err != nil {
 		t.Fatal(err)
 	}
-	if q = f.asked[3]; q.Op != core.OpGet || !q.HasContext || !q.Context.Equal(set.Clock) {
+	if q = f.asked[3]; q.Op != clientop.OpGet || !q.HasContext || !q.Context.Equal(set.Clock) {
 		t.Errorf("a read of a client that has seen the values is %+v", q)
 	}
 	if f.timeout > 30*time.Second-maxSeenMargin {
 		t.Errorf("its timeout is %v, which leaves no time for the answer that it is stale", f.timeout)
 	}
-	f.result = core.Result{Code: contract.CodeNotFound, Context: set.Clock}
+	f.result = clientop.Result{Code: contract.CodeNotFound, Context: set.Clock}
 	if got, err = kv.Get(t.Context(), &dynamov1.GetRequest{Key: []byte("k")}); err != nil || len(got.Values) != 0 || len(got.Context) == 0 {
 		t.Errorf("a key that does not exist: %v, %v", got, err)
 	}
@@ -304,7 +305,7 @@ func TestStatuses(t *testing.T) {
 		contract.CodeNoMajority:      {codes.Unavailable, dynamov1.Reason_REASON_NO_MAJORITY},
 		contract.CodeRefused:         {codes.Internal, dynamov1.Reason_REASON_UNSPECIFIED},
 	} {
-		f.result = core.Result{Code: result, Outcome: core.Unknown, Acknowledged: 1, Required: 2}
+		f.result = clientop.Result{Code: result, Outcome: clientop.Unknown, Acknowledged: 1, Required: 2}
 		_, err := kv.Put(t.Context(), &dynamov1.PutRequest{Key: []byte("k")})
 		code, detail := failureOf(t, err)
 		if code != want.code || detail.Reason != want.reason || detail.Outcome != dynamov1.WriteOutcome_WRITE_OUTCOME_UNKNOWN ||

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -20,19 +20,19 @@ type guardedService struct {
 
 // Get handles a unary call.
 func (g guardedService) Get(ctx context.Context, m *dynamov1.GuardedGetRequest) (*dynamov1.GuardedValue, error) {
-	var q core.Request
-	return unaryWaiting(ctx, g.service, &q, m.Wait, parseGuardedKey(&q, core.OpGuardedGet, m), guardedGotOf)
+	var q clientop.Request
+	return unaryWaiting(ctx, g.service, &q, m.Wait, parseGuardedKey(&q, clientop.OpGuardedGet, m), guardedGotOf)
 }
 
 // Put handles a unary call.
 func (g guardedService) Put(ctx context.Context, m *dynamov1.GuardedPutRequest) (*dynamov1.GuardedWriteReply, error) {
-	var q core.Request
+	var q clientop.Request
 	return unary(ctx, g.service, &q, cmp.Or(g.service.parseGuardedPut(&q, m), checkUnary(m.Condition)), guardedWrittenOf)
 }
 
 // Delete handles a unary call.
 func (g guardedService) Delete(ctx context.Context, m *dynamov1.GuardedDeleteRequest) (*dynamov1.GuardedWriteReply, error) {
-	var q core.Request
+	var q clientop.Request
 	return unary(ctx, g.service, &q, cmp.Or(parseGuardedWrite(&q, m), checkUnary(m.Condition)), guardedWrittenOf)
 }
 
@@ -62,8 +62,8 @@ type guardedWrite interface {
 	GetCondition() *dynamov1.Condition
 }
 
-func parseGuardedKey(q *core.Request, op core.Op, m guardedKeyed) (err error) {
-	q.Op, q.Guarded = op, new(core.Guarded)
+func parseGuardedKey(q *clientop.Request, op clientop.Op, m guardedKeyed) (err error) {
+	q.Op, q.Guarded = op, new(clientop.Guarded)
 	if q.Key, err = rules.KeyOf(m.GetKey()); err == nil {
 		q.Guarded.Database, err = parseDatabase(m.GetDatabase())
 	}
@@ -75,8 +75,8 @@ func parseDatabase(n uint32) (uint8, error) {
 }
 
 // parseGuardedWrite parses a delete, or all of a put except its value.
-func parseGuardedWrite(q *core.Request, m guardedWrite) error {
-	if err := parseGuardedKey(q, core.OpGuardedWrite, m); err != nil {
+func parseGuardedWrite(q *clientop.Request, m guardedWrite) error {
+	if err := parseGuardedKey(q, clientop.OpGuardedWrite, m); err != nil {
 		return err
 	}
 	c, w := m.GetCondition(), &q.Guarded.Write
@@ -88,13 +88,13 @@ func parseGuardedWrite(q *core.Request, m guardedWrite) error {
 	case c.GetVersion() != 0:
 		return rules.Invalidf("the condition has a version, so its kind must be %v", last)
 	default:
-		w.If = core.Condition(kind) // the numbers are the same
+		w.If = clientop.Condition(kind) // the numbers are the same
 	}
 	w.Losses = c.GetLosses()
 	return nil
 }
 
-func (s *Service) parseGuardedPut(q *core.Request, m *dynamov1.GuardedPutRequest) error {
+func (s *Service) parseGuardedPut(q *clientop.Request, m *dynamov1.GuardedPutRequest) error {
 	if err := parseGuardedWrite(q, m); err != nil {
 		return err
 	}
@@ -112,24 +112,24 @@ func (s *Service) parseGuardedKeys(m *dynamov1.GuardedKeysRequest) (rules.KeysQu
 
 // returnsPresent reports whether the failure of a write may have the value of its key: the client has asked for it, and
 // may read it.
-func (t *session) returnsPresent(ctx context.Context, r *dynamov1.Request, q *core.Request) bool {
+func (t *session) returnsPresent(ctx context.Context, r *dynamov1.Request, q *clientop.Request) bool {
 	c := cmp.Or(r.GetGuardedPut().GetCondition(), r.GetGuardedDelete().GetCondition())
-	return c.GetReturnPresent() && check(ctx, t.access, core.OpGuardedGet, keysOf(q)) == nil
+	return c.GetReturnPresent() && check(ctx, t.access, clientop.OpGuardedGet, keysOf(q)) == nil
 }
 
 // addPresent adds what a guarded key has to the failure of a write that has lost, if it can be sent.
-func (c *call) addPresent(f *failure, v *core.GuardedValue) {
+func (c *call) addPresent(f *failure, v *clientop.GuardedValue) {
 	if size := int64(len(v.Data)); rules.IsReadable(v) && size <= c.session.maxReply && c.reserve(size) {
 		f.Present = guardedValueOf(v)
 	}
 }
 
-func guardedValueOf(v *core.GuardedValue) *dynamov1.GuardedValue {
+func guardedValueOf(v *clientop.GuardedValue) *dynamov1.GuardedValue {
 	return &dynamov1.GuardedValue{Version: v.Version, Data: v.Data, Expires: v.Expires}
 }
 
 // guardedGotOf returns the reply to a read of a guarded key.
-func guardedGotOf(_ *core.Request, r core.Result) *dynamov1.GuardedValue {
+func guardedGotOf(_ *clientop.Request, r clientop.Result) *dynamov1.GuardedValue {
 	if r.Code == contract.CodeNotFound {
 		return new(dynamov1.GuardedValue)
 	}
@@ -137,6 +137,6 @@ func guardedGotOf(_ *core.Request, r core.Result) *dynamov1.GuardedValue {
 }
 
 // guardedWrittenOf returns the reply to a write of a guarded key.
-func guardedWrittenOf(_ *core.Request, r core.Result) *dynamov1.GuardedWriteReply {
+func guardedWrittenOf(_ *clientop.Request, r clientop.Result) *dynamov1.GuardedWriteReply {
 	return &dynamov1.GuardedWriteReply{Version: r.Guarded.Version}
 }

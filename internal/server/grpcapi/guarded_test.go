@@ -10,13 +10,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
-func guardedResult(code contract.Code, typ types.Type) core.Result {
-	return core.Result{Code: code, Guarded: &core.GuardedValue{Type: typ, Data: []byte("ann"), Version: 7, Expires: 9}}
+func guardedResult(code contract.Code, typ types.Type) clientop.Result {
+	return clientop.Result{Code: code, Guarded: &clientop.GuardedValue{Type: typ, Data: []byte("ann"), Version: 7, Expires: 9}}
 }
 
 func TestGuardedCalls(t *testing.T) {
@@ -30,7 +30,7 @@ func TestGuardedCalls(t *testing.T) {
 	ifVersion := &dynamov1.Condition{Kind: dynamov1.ConditionKind_CONDITION_KIND_IF_VERSION, Version: 5, Losses: 2}
 	written, err := to.guarded.Put(ctx, &dynamov1.GuardedPutRequest{Key: key, Database: 3, Condition: ifVersion, Value: []byte("bob"), Ttl: 1e9})
 	g := f.asked[1].Guarded
-	if w := g.Write; err != nil || written.GetVersion() != 7 || g.Database != 3 || w.If != core.IfVersion || w.Version != 5 || w.Losses != 2 ||
+	if w := g.Write; err != nil || written.GetVersion() != 7 || g.Database != 3 || w.If != clientop.IfVersion || w.Version != 5 || w.Losses != 2 ||
 		string(w.Value.Data) != "bob" || w.Value.Expires == 0 {
 		t.Errorf("a put returns %v, %v, and the backend got %+v", written, err, g)
 	}
@@ -49,7 +49,7 @@ func TestGuardedCalls(t *testing.T) {
 		t.Errorf("a get of a set: %v", detail)
 	}
 
-	f.result = core.Result{Code: contract.CodeNotFound, Guarded: new(core.GuardedValue)}
+	f.result = clientop.Result{Code: contract.CodeNotFound, Guarded: new(clientop.GuardedValue)}
 	if got, err = to.guarded.Get(ctx, &dynamov1.GuardedGetRequest{Key: key}); err != nil || got.GetVersion() != 0 {
 		t.Errorf("a get of a missing key returns %v, %v", got, err)
 	}
@@ -65,7 +65,7 @@ func TestRefusedGuardedCalls(t *testing.T) {
 		"has a version":             {Key: key, Condition: &dynamov1.Condition{Version: 5}},
 		"only allowed in a stream":  {Key: key, Condition: &dynamov1.Condition{ReturnPresent: true}},
 		"which is in the past":      {Key: key, Expires: 1},
-		"the value has more than":   {Key: key, Value: make([]byte, core.SmallGuardedBytes+1)},
+		"the value has more than":   {Key: key, Value: make([]byte, clientop.SmallGuardedBytes+1)},
 	} {
 		_, err := to.guarded.Put(t.Context(), m)
 		code, detail := failureOf(t, err)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -18,18 +18,18 @@ type incrementsService struct {
 
 // Hit handles a unary call.
 func (v incrementsService) Hit(ctx context.Context, m *dynamov1.HitRequest) (*dynamov1.UpdateReply, error) {
-	var q core.Request
+	var q clientop.Request
 	return unary(ctx, v.service, &q, v.service.parseHit(&q, m), incrementedOf)
 }
 
 // AddGuarded handles a unary call.
 func (v incrementsService) AddGuarded(ctx context.Context, m *dynamov1.GuardedAddRequest) (*dynamov1.UpdateReply, error) {
-	var q core.Request
+	var q clientop.Request
 	return unary(ctx, v.service, &q, parseGuardedAdd(&q, m), incrementedOf)
 }
 
-func (s *Service) parseHit(q *core.Request, m *dynamov1.HitRequest) error {
-	q.Op = core.OpUpdate
+func (s *Service) parseHit(q *clientop.Request, m *dynamov1.HitRequest) error {
+	q.Op = clientop.OpUpdate
 	q.Options.W = int(m.W)
 	if err := cmp.Or(parseKey(q, m), parseWriteID(q, m.WriteId)); err != nil {
 		return err
@@ -37,7 +37,7 @@ func (s *Service) parseHit(q *core.Request, m *dynamov1.HitRequest) error {
 	return cmp.Or(rules.SetHit(q, m.Number, time.Duration(m.Window)), parseContext(q, m.Seen), s.Limits.Check(q))
 }
 
-func parseGuardedAdd(q *core.Request, m *dynamov1.GuardedAddRequest) error {
+func parseGuardedAdd(q *clientop.Request, m *dynamov1.GuardedAddRequest) error {
 	if err := parseGuardedWrite(q, m); err != nil {
 		return err
 	}
@@ -54,8 +54,8 @@ func (t *session) startIncrement(ctx context.Context, c *call, timeout time.Dura
 	})
 }
 
-// incrementedOf returns the reply to a request with a core.Increment.
-func incrementedOf(q *core.Request, r core.Result) *dynamov1.UpdateReply {
+// incrementedOf returns the reply to a request with a clientop.Increment.
+func incrementedOf(q *clientop.Request, r clientop.Result) *dynamov1.UpdateReply {
 	if q.Op.IsGuarded() {
 		return &dynamov1.UpdateReply{Number: r.Number}
 	}

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -22,7 +22,7 @@ func (s *Service) Keys(ctx context.Context, m *dynamov1.KeysRequest) (*dynamov1.
 func (s *Service) unaryKeys(ctx context.Context, query rules.KeysQuery, refused error) (*dynamov1.KeysReply, error) {
 	defer s.markIdle(s.markBusy(ctx))
 	o, traceparent := incoming(ctx)
-	q := core.Request{Op: query.Op()}
+	q := clientop.Request{Op: query.Op()}
 	if refused != nil {
 		return nil, s.fail(ctx, &o, &q, refusal(q.Op, refused))
 	}
@@ -47,11 +47,11 @@ func (s *Service) parseKeys(m *dynamov1.KeysRequest) (rules.KeysQuery, error) {
 		Prefix: m.Prefix, Limit: int(m.Limit), Cursor: string(m.Cursor), Values: m.Values,
 		Options: options, Private: s.Users != nil && len(m.Prefix) > 0,
 	}
-	return q, s.Limits.Check(&core.Request{Op: core.OpList, Options: q.Options})
+	return q, s.Limits.Check(&clientop.Request{Op: clientop.OpList, Options: q.Options})
 }
 
 // listPage returns a page of keys, or a failure.
-func (s *Service) listPage(ctx context.Context, q rules.KeysQuery) (*dynamov1.KeysReply, core.Result, *failure) {
+func (s *Service) listPage(ctx context.Context, q rules.KeysQuery) (*dynamov1.KeysReply, clientop.Result, *failure) {
 	if !s.lists.TryAcquire(1) {
 		r := overloaded()
 		return nil, r, failed(q.Op(), r)
@@ -61,7 +61,7 @@ func (s *Service) listPage(ctx context.Context, q rules.KeysQuery) (*dynamov1.Ke
 	switch {
 	case err != nil:
 		f := refusal(q.Op(), err)
-		return nil, core.Result{Code: f.code}, f
+		return nil, clientop.Result{Code: f.code}, f
 	case r.Code != contract.CodeOK:
 		return nil, r, failed(q.Op(), r)
 	}
@@ -95,7 +95,7 @@ func contentOf(at ring.Position, c *rules.Content) *dynamov1.Content {
 // acceptKeys starts a request for a page of keys in a goroutine of its own, which ends with ctx. Other
 // requests need none, but they are much shorter. err is that of the query's parser, or nil.
 func (t *session) acceptKeys(ctx context.Context, r *dynamov1.Request, q rules.KeysQuery, err error) {
-	c := &call{session: t, id: r.Id, request: core.Request{Op: q.Op()}, requestInfo: infoOf(r.RequestId)}
+	c := &call{session: t, id: r.Id, request: clientop.Request{Op: q.Op()}, requestInfo: infoOf(r.RequestId)}
 	if err == nil {
 		q.Timeout, err = t.service.timeoutOf(&c.request, r.Timeout)
 	}
@@ -106,7 +106,7 @@ func (t *session) acceptKeys(ctx context.Context, r *dynamov1.Request, q rules.K
 	case err != nil:
 		c.refuse(refusal(q.Op(), err))
 	case t.service.isStopping():
-		c.refuse(failed(q.Op(), core.NotExecuted(contract.CodeStopped)))
+		c.refuse(failed(q.Op(), clientop.NotExecuted(contract.CodeStopped)))
 	default:
 		t.service.startTrace(ctx, &c.requestInfo, &c.request, r.Traceparent)
 		t.lists.Go(func() {
@@ -118,7 +118,7 @@ func (t *session) acceptKeys(ctx context.Context, r *dynamov1.Request, q rules.K
 }
 
 // list executes a request for a page of keys.
-func (c *call) list(ctx context.Context, q rules.KeysQuery) core.Flusher {
+func (c *call) list(ctx context.Context, q rules.KeysQuery) clientop.Flusher {
 	page, r, f := c.session.service.listPage(ctx, q)
 	c.endTrace(r)
 	if f != nil {
@@ -132,7 +132,7 @@ func (c *call) list(ctx context.Context, q rules.KeysQuery) core.Flusher {
 }
 
 // defaultTimeout returns the timeout of a request that sets none.
-func (s *Service) defaultTimeout(q *core.Request) time.Duration {
+func (s *Service) defaultTimeout(q *clientop.Request) time.Duration {
 	if q.Op.IsList() {
 		return rules.KeysTimeout
 	}

@@ -11,15 +11,15 @@ import (
 	"google.golang.org/grpc/codes"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // TestExpiringValues checks when the values of puts expire, and that reads show it.
 func TestExpiringValues(t *testing.T) {
-	f := &fake{result: core.Result{Code: contract.CodeOK}}
+	f := &fake{result: clientop.Result{Code: contract.CodeOK}}
 	kv, _ := start(t, f)
 	const hour = int64(time.Hour)
 	end := time.Now().UnixNano() + hour
@@ -59,14 +59,14 @@ func TestExpiringValues(t *testing.T) {
 }
 
 // listed answers a query with its own fields as keys.
-func listed(_ context.Context, _ rules.Backend, q rules.KeysQuery) (rules.KeysPage, core.Result, error) {
+func listed(_ context.Context, _ rules.Backend, q rules.KeysQuery) (rules.KeysPage, clientop.Result, error) {
 	if q.Cursor == "bad" {
-		return rules.KeysPage{}, core.Result{}, &rules.Refused{Code: contract.CodeInvalidRequest, Message: "the cursor is malformed"}
+		return rules.KeysPage{}, clientop.Result{}, &rules.Refused{Code: contract.CodeInvalidRequest, Message: "the cursor is malformed"}
 	}
 	if q.Cursor == "down" {
-		return rules.KeysPage{}, core.Result{Code: contract.CodeQuorum, Required: 2}, nil
+		return rules.KeysPage{}, clientop.Result{Code: contract.CodeQuorum, Required: 2}, nil
 	}
-	return rules.KeysPage{Keys: [][]byte{q.Prefix, []byte(q.Timeout.String())}, Cursor: q.Cursor + "+"}, core.Result{Code: contract.CodeOK}, nil
+	return rules.KeysPage{Keys: [][]byte{q.Prefix, []byte(q.Timeout.String())}, Cursor: q.Cursor + "+"}, clientop.Result{Code: contract.CodeOK}, nil
 }
 
 func TestKeys(t *testing.T) {
@@ -115,7 +115,7 @@ func TestKeys(t *testing.T) {
 func TestManyLists(t *testing.T) {
 	kv, s := start(t, &fake{result: found(dotted("v"))})
 	begun, release := make(chan struct{}), make(chan struct{})
-	s.list = func(ctx context.Context, b rules.Backend, q rules.KeysQuery) (rules.KeysPage, core.Result, error) {
+	s.list = func(ctx context.Context, b rules.Backend, q rules.KeysQuery) (rules.KeysPage, clientop.Result, error) {
 		begun <- struct{}{}
 		<-release
 		return listed(ctx, b, q)
@@ -159,10 +159,10 @@ func TestManyLists(t *testing.T) {
 func TestListsEndWithTheirSession(t *testing.T) {
 	s := New(Options{Backend: &fake{}, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
 	begun := make(chan struct{})
-	s.list = func(ctx context.Context, _ rules.Backend, _ rules.KeysQuery) (rules.KeysPage, core.Result, error) {
+	s.list = func(ctx context.Context, _ rules.Backend, _ rules.KeysQuery) (rules.KeysPage, clientop.Result, error) {
 		close(begun)
 		<-ctx.Done()
-		return rules.KeysPage{}, core.Result{Code: contract.CodeTimeout}, nil
+		return rules.KeysPage{}, clientop.Result{Code: contract.CodeTimeout}, nil
 	}
 	session := unsent(s)
 	ctx, cancel := context.WithCancel(t.Context())

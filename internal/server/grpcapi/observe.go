@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -35,9 +35,9 @@ func maxReply(ctx context.Context) int64 {
 // requestInfo has the data of a request for logs and traces. Most requests are neither
 // logged nor traced.
 type requestInfo struct {
-	requestID string            // empty if the client has set none; name then creates one
-	end       func(core.Result) // ends the trace; nil if the request is not traced
-	started   time.Time         // zero if the duration is not logged
+	requestID string                // empty if the client has set none; name then creates one
+	end       func(clientop.Result) // ends the trace; nil if the request is not traced
+	started   time.Time             // zero if the duration is not logged
 }
 
 // infoOf returns the info of a request with this ID. It ignores an invalid ID.
@@ -72,7 +72,7 @@ func (o *requestInfo) name() string {
 
 // startTrace starts the trace of the request, if the node traces it, and measures the
 // duration if it is logged.
-func (s *Service) startTrace(ctx context.Context, o *requestInfo, q *core.Request, traceparent string) {
+func (s *Service) startTrace(ctx context.Context, o *requestInfo, q *clientop.Request, traceparent string) {
 	if s.Tracer != nil {
 		q.Trace, o.end = s.Tracer.Begin(ctx, q.Op, traceparent, o.requestID)
 	}
@@ -82,7 +82,7 @@ func (s *Service) startTrace(ctx context.Context, o *requestInfo, q *core.Reques
 }
 
 // endTrace ends the trace of the request.
-func (o *requestInfo) endTrace(r core.Result) {
+func (o *requestInfo) endTrace(r clientop.Result) {
 	if o.end != nil {
 		o.end(r)
 	}
@@ -106,7 +106,7 @@ func (f *failure) level() slog.Level {
 }
 
 // logFailure logs a failed request. Faults of the client have the level debug, others info.
-func (s *Service) logFailure(ctx context.Context, o *requestInfo, q *core.Request, f *failure) {
+func (s *Service) logFailure(ctx context.Context, o *requestInfo, q *clientop.Request, f *failure) {
 	level := f.level()
 	if !s.Logger.Enabled(ctx, level) {
 		return
@@ -117,7 +117,7 @@ func (s *Service) logFailure(ctx context.Context, o *requestInfo, q *core.Reques
 }
 
 // logDone logs a completed request with the level debug.
-func (s *Service) logDone(ctx context.Context, o *requestInfo, q *core.Request, r core.Result) {
+func (s *Service) logDone(ctx context.Context, o *requestInfo, q *clientop.Request, r clientop.Result) {
 	if o.started.IsZero() {
 		return
 	}
@@ -126,7 +126,7 @@ func (s *Service) logDone(ctx context.Context, o *requestInfo, q *core.Request, 
 }
 
 // attrs returns the attributes of all log lines about the request, and more.
-func (o *requestInfo) attrs(q *core.Request, more ...slog.Attr) []slog.Attr {
+func (o *requestInfo) attrs(q *clientop.Request, more ...slog.Attr) []slog.Attr {
 	out := append([]slog.Attr{slog.String("request_id", o.name()), slog.String("op", q.Op.String())}, more...)
 	if !o.started.IsZero() {
 		out = append(out, slog.Duration("took", time.Since(o.started)))

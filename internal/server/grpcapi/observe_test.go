@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // tracer traces requests that have a traceparent, and records its calls.
@@ -23,11 +23,11 @@ type tracer struct {
 	ended []contract.Code
 }
 
-func (tr *tracer) Begin(_ context.Context, op core.Op, traceparent, requestID string) (*core.Trace, func(core.Result)) {
+func (tr *tracer) Begin(_ context.Context, op clientop.Op, traceparent, requestID string) (*clientop.Trace, func(clientop.Result)) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	tr.begun = append(tr.begun, op.String()+" "+traceparent+" "+requestID)
-	end := func(r core.Result) {
+	end := func(r clientop.Result) {
 		tr.mu.Lock()
 		defer tr.mu.Unlock()
 		tr.ended = append(tr.ended, r.Code)
@@ -35,7 +35,7 @@ func (tr *tracer) Begin(_ context.Context, op core.Op, traceparent, requestID st
 	if traceparent == "" {
 		return nil, end
 	}
-	return &core.Trace{ID: [16]byte{15: 9}}, end
+	return &clientop.Trace{ID: [16]byte{15: 9}}, end
 }
 
 // lines collects log lines.
@@ -91,7 +91,7 @@ func wantLine(t *testing.T, line map[string]any, want map[string]any) {
 // TestStreamTracesAndLogs checks that each request of a message has its own trace and
 // request ID.
 func TestStreamTracesAndLogs(t *testing.T) {
-	f := &fake{result: core.Result{Code: contract.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Required: 2}}
+	f := &fake{result: clientop.Result{Code: contract.CodeQuorum, Outcome: clientop.Unknown, Acknowledged: 1, Required: 2}}
 	kv, tr, l := watched(t, f, slog.LevelInfo)
 	stream, err := kv.Stream(t.Context())
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -21,7 +21,7 @@ type keyed interface {
 }
 
 // parseKey adds the kind of quorum to q, and the key unless q has that of a row.
-func parseKey(q *core.Request, m keyed) (err error) {
+func parseKey(q *clientop.Request, m keyed) (err error) {
 	if q.Key.IsZero() {
 		q.Key, err = rules.KeyOf(m.GetKey())
 	}
@@ -47,20 +47,20 @@ type valuesRequest interface {
 }
 
 // optionsOf returns the options that all reads of values have.
-func optionsOf(m valuesRequest) (core.Options, error) {
+func optionsOf(m valuesRequest) (clientop.Options, error) {
 	quorum, err := quorumOf(m.GetQuorum())
-	return core.Options{R: int(m.GetR()), Quorum: quorum, Latest: m.GetLatest()}, err
+	return clientop.Options{R: int(m.GetR()), Quorum: quorum, Latest: m.GetLatest()}, err
 }
 
-func (s *Service) parseGet(q *core.Request, m *dynamov1.GetRequest) (err error) {
+func (s *Service) parseGet(q *clientop.Request, m *dynamov1.GetRequest) (err error) {
 	q.Options, err = optionsOf(m)
 	return cmp.Or(s.parseRead(q, m), err)
 }
 
-func (s *Service) parseRead(q *core.Request, m readRequest) error {
-	q.Op, q.Options.R = core.OpGet, int(m.GetR())
+func (s *Service) parseRead(q *clientop.Request, m readRequest) error {
+	q.Op, q.Options.R = clientop.OpGet, int(m.GetR())
 	if m.GetBlockingRepair() {
-		q.Options.Repair = core.RepairBlocking
+		q.Options.Repair = clientop.RepairBlocking
 	}
 	if err := parseKey(q, m); err != nil {
 		return err
@@ -68,13 +68,13 @@ func (s *Service) parseRead(q *core.Request, m readRequest) error {
 	return cmp.Or(parseContext(q, m.GetSeen()), s.Limits.Check(q))
 }
 
-func (s *Service) parsePut(q *core.Request, m *dynamov1.PutRequest) error {
-	q.Op, q.Value = core.OpPut, m.Value
+func (s *Service) parsePut(q *clientop.Request, m *dynamov1.PutRequest) error {
+	q.Op, q.Value = clientop.OpPut, m.Value
 	return cmp.Or(parseLifetime(q, m.Ttl, m.Expires), s.parseWrite(q, m))
 }
 
 // parseLifetime adds the fields ttl and expires of a put or an update to q.
-func parseLifetime(q *core.Request, ttl uint64, expires int64) (err error) {
+func parseLifetime(q *clientop.Request, ttl uint64, expires int64) (err error) {
 	if ttl != 0 || expires != 0 {
 		q.Options.Expires, err = lifetimeOf(ttl, expires).Expiry(time.Now())
 	}
@@ -90,8 +90,8 @@ func lifetimeOf(ttl uint64, expires int64) contract.Lifetime {
 	return l
 }
 
-func (s *Service) parseDelete(q *core.Request, m *dynamov1.DeleteRequest) error {
-	q.Op = core.OpDelete
+func (s *Service) parseDelete(q *clientop.Request, m *dynamov1.DeleteRequest) error {
+	q.Op = clientop.OpDelete
 	return s.parseWrite(q, m)
 }
 
@@ -104,7 +104,7 @@ type write interface {
 	GetWriteId() []byte
 }
 
-func (s *Service) parseWrite(q *core.Request, m write) error {
+func (s *Service) parseWrite(q *clientop.Request, m write) error {
 	q.Options.W, q.Options.Overwrite = int(m.GetW()), m.GetOverwrite()
 	if err := parseKey(q, m); err != nil {
 		return err
@@ -113,7 +113,7 @@ func (s *Service) parseWrite(q *core.Request, m write) error {
 }
 
 // parseContext adds the context with this binary form to q, unless it is empty.
-func parseContext(q *core.Request, token []byte) error {
+func parseContext(q *clientop.Request, token []byte) error {
 	if len(token) == 0 {
 		return nil
 	}
@@ -135,15 +135,15 @@ func known[E ~int32, T ~uint8](e E, last T) T {
 	return T(e)
 }
 
-func quorumOf(k dynamov1.QuorumKind) (core.Quorum, error) {
+func quorumOf(k dynamov1.QuorumKind) (clientop.Quorum, error) {
 	if k < 0 || k > dynamov1.QuorumKind_QUORUM_KIND_EACH {
 		return 0, rules.Invalidf("quorum is %d; it must be between 0 and %d: as configured, sloppy, strict, local or each", k, dynamov1.QuorumKind_QUORUM_KIND_EACH)
 	}
-	return core.Quorum(k), nil // the numbers are the same
+	return clientop.Quorum(k), nil // the numbers are the same
 }
 
 // parseWriteID adds a write ID to q, unless it is empty.
-func parseWriteID(q *core.Request, b []byte) error {
+func parseWriteID(q *clientop.Request, b []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
@@ -158,7 +158,7 @@ func parseWriteID(q *core.Request, b []byte) error {
 
 // timeoutOf returns the timeout of a request in a stream, which the client sends in
 // nanoseconds.
-func (s *Service) timeoutOf(q *core.Request, ns uint64) (time.Duration, error) {
+func (s *Service) timeoutOf(q *clientop.Request, ns uint64) (time.Duration, error) {
 	if ns == 0 {
 		return s.defaultTimeout(q), nil
 	}

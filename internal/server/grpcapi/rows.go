@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -29,7 +29,7 @@ func (v rowsService) Do(ctx context.Context, m *dynamov1.RowRequest) (*dynamov1.
 		err = check(ctx, s.sessionOf(ctx), c.request.Op, usedKeys{name: string(m.Collection)})
 	}
 	c.names, c.wait = r.GetFields().GetNames(), waitOf(r)
-	return unaryWaiting(ctx, s, &c.request, c.wait, err, func(_ *core.Request, result core.Result) *dynamov1.Reply {
+	return unaryWaiting(ctx, s, &c.request, c.wait, err, func(_ *clientop.Request, result clientop.Result) *dynamov1.Reply {
 		var e encoder
 		c.result = result
 		e.add(c)
@@ -38,29 +38,29 @@ func (v rowsService) Do(ctx context.Context, m *dynamov1.RowRequest) (*dynamov1.
 }
 
 // parseRow parses a request for a row. It gives r the operation that the same request for a key has.
-func (s *Service) parseRow(q *core.Request, m *dynamov1.RowRequest, r *dynamov1.Request) (err error) {
+func (s *Service) parseRow(q *clientop.Request, m *dynamov1.RowRequest, r *dynamov1.Request) (err error) {
 	var inner keyed
 	switch op := m.GetOp().(type) {
 	case *dynamov1.RowRequest_Get:
-		q.Op, inner, r.Op = core.OpGet, op.Get, &dynamov1.Request_Get{Get: op.Get}
+		q.Op, inner, r.Op = clientop.OpGet, op.Get, &dynamov1.Request_Get{Get: op.Get}
 	case *dynamov1.RowRequest_Put:
-		q.Op, inner, r.Op = core.OpPut, op.Put, &dynamov1.Request_Put{Put: op.Put}
+		q.Op, inner, r.Op = clientop.OpPut, op.Put, &dynamov1.Request_Put{Put: op.Put}
 	case *dynamov1.RowRequest_Delete:
-		q.Op, inner, r.Op = core.OpDelete, op.Delete, &dynamov1.Request_Delete{Delete: op.Delete}
+		q.Op, inner, r.Op = clientop.OpDelete, op.Delete, &dynamov1.Request_Delete{Delete: op.Delete}
 	case *dynamov1.RowRequest_Fields:
-		q.Op, inner, r.Op = core.OpGet, op.Fields, &dynamov1.Request_Fields{Fields: op.Fields}
+		q.Op, inner, r.Op = clientop.OpGet, op.Fields, &dynamov1.Request_Fields{Fields: op.Fields}
 	case *dynamov1.RowRequest_Update:
-		q.Op, inner, r.Op = core.OpUpdate, op.Update, &dynamov1.Request_Update{Update: op.Update}
+		q.Op, inner, r.Op = clientop.OpUpdate, op.Update, &dynamov1.Request_Update{Update: op.Update}
 	case *dynamov1.RowRequest_GetExpiry:
-		q.Op, inner, r.Op = core.OpGet, op.GetExpiry, &dynamov1.Request_GetExpiry{GetExpiry: op.GetExpiry}
+		q.Op, inner, r.Op = clientop.OpGet, op.GetExpiry, &dynamov1.Request_GetExpiry{GetExpiry: op.GetExpiry}
 	case *dynamov1.RowRequest_SetExpiry:
-		q.Op, inner, r.Op = core.OpUpdate, op.SetExpiry, &dynamov1.Request_SetExpiry{SetExpiry: op.SetExpiry}
+		q.Op, inner, r.Op = clientop.OpUpdate, op.SetExpiry, &dynamov1.Request_SetExpiry{SetExpiry: op.SetExpiry}
 	case *dynamov1.RowRequest_Hit:
-		q.Op = core.OpUpdate
+		q.Op = clientop.OpUpdate
 		inner = op.Hit
 		r.Op = &dynamov1.Request_Hit{Hit: op.Hit}
 	default:
-		q.Op = core.OpGet
+		q.Op = clientop.OpGet
 		return rules.Invalidf("the request has no known operation for a row")
 	}
 	if r.GetGetExpiry().GetDatabase() != 0 || r.GetSetExpiry().GetDatabase() != 0 {
@@ -74,7 +74,7 @@ func (s *Service) parseRow(q *core.Request, m *dynamov1.RowRequest, r *dynamov1.
 
 // Range handles a unary call.
 func (v rowsService) Range(ctx context.Context, m *dynamov1.RangeRequest) (*dynamov1.RangeReply, error) {
-	s, q := v.service, &core.Request{Op: core.OpRange}
+	s, q := v.service, &clientop.Request{Op: clientop.OpRange}
 	defer s.markIdle(s.markBusy(ctx))
 	o, _ := incoming(ctx)
 	page, r, f := s.readRange(ctx, m, s.callTimeout(ctx, q))
@@ -86,9 +86,9 @@ func (v rowsService) Range(ctx context.Context, m *dynamov1.RangeRequest) (*dyna
 }
 
 // readRange returns a page of rows, or a failure.
-func (s *Service) readRange(ctx context.Context, m *dynamov1.RangeRequest, timeout time.Duration) (*dynamov1.RangeReply, core.Result, *failure) {
+func (s *Service) readRange(ctx context.Context, m *dynamov1.RangeRequest, timeout time.Duration) (*dynamov1.RangeReply, clientop.Result, *failure) {
 	var page rules.RowsPage
-	var r core.Result
+	var r clientop.Result
 	options, err := optionsOf(m)
 	if m.ConfirmDeletes {
 		options.ForWrite, options.W = true, int(m.W)
@@ -99,14 +99,14 @@ func (s *Service) readRange(ctx context.Context, m *dynamov1.RangeRequest, timeo
 			Cursor: string(m.Cursor), Options: options, Timeout: timeout,
 		})
 	}
-	if f := rowsFailure(core.OpRange, r, err); f != nil {
+	if f := rowsFailure(clientop.OpRange, r, err); f != nil {
 		return nil, r, f
 	}
 	return &dynamov1.RangeReply{Rows: rowsOf(page.Rows), Cursor: []byte(page.Cursor), Skipped: uint32(page.Skipped)}, r, nil
 }
 
 // rowsFailure returns why a request was refused or has failed, or nil.
-func rowsFailure(op core.Op, r core.Result, refused error) *failure {
+func rowsFailure(op clientop.Op, r clientop.Result, refused error) *failure {
 	switch {
 	case refused != nil:
 		return refusal(op, refused)
@@ -147,51 +147,51 @@ func (v rowsService) Watch(m *dynamov1.WatchRequest, stream grpc.ServerStreaming
 	q, err := watchQueryOf(m)
 	q.Wait = false
 	var waiter *rules.Waiter
-	err = cmp.Or(check(ctx, s.sessionOf(ctx), core.OpWatch, usedKeys{name: q.Collection}), err)
+	err = cmp.Or(check(ctx, s.sessionOf(ctx), clientop.OpWatch, usedKeys{name: q.Collection}), err)
 	if err == nil {
-		waiter, err = s.admitCall(ctx, core.OpWatch, usedKeys{name: q.Collection})
+		waiter, err = s.admitCall(ctx, clientop.OpWatch, usedKeys{name: q.Collection})
 	}
 	var sent error
 	var f *failure
-	send := func(b *rules.Batch, r core.Result) bool {
-		if f = rowsFailure(core.OpWatch, r, nil); f != nil {
+	send := func(b *rules.Batch, r clientop.Result) bool {
+		if f = rowsFailure(clientop.OpWatch, r, nil); f != nil {
 			return false
 		}
 		sent = s.sendBatch(stream, b, waiter.Encoded())
 		return sent == nil
 	}
-	var r core.Result
+	var r clientop.Result
 	if err == nil {
 		defer waiter.Close()
 		r, err = waiter.Stream(ctx, s.Limits, q, send)
 	}
-	f = cmp.Or(f, rowsFailure(core.OpWatch, r, err))
+	f = cmp.Or(f, rowsFailure(clientop.OpWatch, r, err))
 	if f != nil {
 		o, _ := incoming(ctx)
-		return s.fail(ctx, &o, &core.Request{Op: core.OpWatch}, f)
+		return s.fail(ctx, &o, &clientop.Request{Op: clientop.OpWatch}, f)
 	}
 	return cmp.Or(sent, status.FromContextError(ctx.Err()).Err())
 }
 
 // acceptRows starts a range, a count or the next batch of a watch.
-func (t *session) acceptRows(ctx context.Context, r *dynamov1.Request, op core.Op, collection []byte) {
-	s, c := t.service, &call{session: t, id: r.Id, request: core.Request{Op: op.Base()}, requestInfo: infoOf(r.RequestId)}
+func (t *session) acceptRows(ctx context.Context, r *dynamov1.Request, op clientop.Op, collection []byte) {
+	s, c := t.service, &call{session: t, id: r.Id, request: clientop.Request{Op: op.Base()}, requestInfo: infoOf(r.RequestId)}
 	timeout, err := s.timeoutOf(&c.request, r.Timeout)
 	switch err = cmp.Or(err, check(ctx, t.access, op, usedKeys{name: string(collection)})); {
 	case err != nil:
 		c.refuse(refusal(op, err))
 	case s.isStopping():
-		c.refuse(failed(op, core.NotExecuted(contract.CodeStopped)))
-	case op == core.OpRange:
+		c.refuse(failed(op, clientop.NotExecuted(contract.CodeStopped)))
+	case op == clientop.OpRange:
 		m := r.GetRange()
-		t.runRange(c, func() core.Flusher {
+		t.runRange(c, func() clientop.Flusher {
 			page, result, f := s.readRange(ctx, m, timeout)
 			return c.finishRows(&dynamov1.Reply{Result: &dynamov1.Reply_Range{Range: page}}, result, f)
 		})
-	case op == core.OpCount:
+	case op == clientop.OpCount:
 		m := r.GetCount()
-		t.runRange(c, func() core.Flusher {
-			counted, result, f := s.sweep(ctx, core.OpRange, m, timeout)
+		t.runRange(c, func() clientop.Flusher {
+			counted, result, f := s.sweep(ctx, clientop.OpRange, m, timeout)
 			return c.finishRows(&dynamov1.Reply{Result: &dynamov1.Reply_Counted{Counted: counted}}, result, f)
 		})
 	default:
@@ -200,7 +200,7 @@ func (t *session) acceptRows(ctx context.Context, r *dynamov1.Request, op core.O
 			c.refuse(refusal(op, err))
 			return
 		}
-		t.runWaiting(ctx, c, q.Collection, func(ctx context.Context) core.Flusher {
+		t.runWaiting(ctx, c, q.Collection, func(ctx context.Context) clientop.Flusher {
 			b, result, err := c.waiter.Next(ctx, s.Limits, q)
 			if f := rowsFailure(op, result, err); f != nil {
 				return c.refuse(f)
@@ -214,7 +214,7 @@ func (t *session) acceptRows(ctx context.Context, r *dynamov1.Request, op core.O
 
 // runRange runs a range in a goroutine of its own. It refuses the call if there are too many, because they would keep the
 // session from reading further requests.
-func (t *session) runRange(c *call, run func() core.Flusher) {
+func (t *session) runRange(c *call, run func() clientop.Flusher) {
 	if t.ranges.Add(1) > maxRanges {
 		t.ranges.Add(-1)
 		c.refuse(failed(c.request.Op, overloaded()))
@@ -230,7 +230,7 @@ func (t *session) runRange(c *call, run func() core.Flusher) {
 }
 
 // finishRows completes a call with a reply, or with a failure if that is not nil.
-func (c *call) finishRows(reply *dynamov1.Reply, r core.Result, f *failure) core.Flusher {
+func (c *call) finishRows(reply *dynamov1.Reply, r clientop.Result, f *failure) clientop.Flusher {
 	if f == nil && !c.reserve(int64(reply.SizeVT())) {
 		f = failed(c.request.Op, overloaded())
 	}

@@ -12,8 +12,8 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
@@ -46,7 +46,7 @@ type Options struct {
 	Stopping <-chan struct{}
 	// Connections gets the start and end of each request. It may be nil.
 	Connections rules.Connections
-	// Clock returns the time on which the backend compares core.Request.BeginBy. nil means that clients do not get it.
+	// Clock returns the time on which the backend compares clientop.Request.BeginBy. nil means that clients do not get it.
 	Clock  func() time.Duration
 	Logger *slog.Logger
 }
@@ -107,8 +107,8 @@ func (s *Service) Close() { s.framed.Close() }
 
 // Get handles a unary call.
 func (s *Service) Get(ctx context.Context, m *dynamov1.GetRequest) (*dynamov1.GetReply, error) {
-	var q core.Request
-	return unaryWaiting(ctx, s, &q, m.Wait, s.parseGet(&q, m), func(q *core.Request, r core.Result) *dynamov1.GetReply {
+	var q clientop.Request
+	return unaryWaiting(ctx, s, &q, m.Wait, s.parseGet(&q, m), func(q *clientop.Request, r clientop.Result) *dynamov1.GetReply {
 		got := gotOf(q, r)
 		got.Tag = tagFor(m.Wait, &r)
 		return got
@@ -117,13 +117,13 @@ func (s *Service) Get(ctx context.Context, m *dynamov1.GetRequest) (*dynamov1.Ge
 
 // Put handles a unary call.
 func (s *Service) Put(ctx context.Context, m *dynamov1.PutRequest) (*dynamov1.WriteReply, error) {
-	var q core.Request
+	var q clientop.Request
 	return unary(ctx, s, &q, s.parsePut(&q, m), writtenOf)
 }
 
 // Delete handles a unary call.
 func (s *Service) Delete(ctx context.Context, m *dynamov1.DeleteRequest) (*dynamov1.WriteReply, error) {
-	var q core.Request
+	var q clientop.Request
 	return unary(ctx, s, &q, s.parseDelete(&q, m), writtenOf)
 }
 
@@ -137,13 +137,13 @@ func (s *Service) now() int64 {
 
 // unary executes the request of a unary call, and converts its result with reply. refused is the error of its parser, or
 // nil.
-func unary[R any](ctx context.Context, s *Service, q *core.Request, refused error, reply func(*core.Request, core.Result) *R) (*R, error) {
+func unary[R any](ctx context.Context, s *Service, q *clientop.Request, refused error, reply func(*clientop.Request, clientop.Result) *R) (*R, error) {
 	return unaryWaiting(ctx, s, q, nil, refused, reply)
 }
 
 // unaryWaiting is unary for a read that may wait.
 func unaryWaiting[R any](
-	ctx context.Context, s *Service, q *core.Request, wait *dynamov1.Wait, refused error, reply func(*core.Request, core.Result) *R,
+	ctx context.Context, s *Service, q *clientop.Request, wait *dynamov1.Wait, refused error, reply func(*clientop.Request, clientop.Result) *R,
 ) (*R, error) {
 	defer s.markIdle(s.markBusy(ctx))
 	o, traceparent := incoming(ctx)
@@ -151,13 +151,13 @@ func unaryWaiting[R any](
 		return nil, s.fail(ctx, &o, q, refusal(q.Op, refused))
 	}
 	if !q.Options.WriteID.IsZero() { // a single call cannot say whether it is the first one
-		q.Options.Repeat = core.RepeatNamed
+		q.Options.Repeat = clientop.RepeatNamed
 	}
 	s.startTrace(ctx, &o, q, traceparent)
 	r, err := s.execute(ctx, q, wait)
 	if err != nil {
 		f := refusal(q.Op, err)
-		o.endTrace(core.NotExecuted(f.code))
+		o.endTrace(clientop.NotExecuted(f.code))
 		return nil, s.fail(ctx, &o, q, f)
 	}
 	r = rules.AsValue(q, r)
@@ -175,20 +175,20 @@ func unaryWaiting[R any](
 }
 
 // fail logs a failure and returns it as the error of a unary call.
-func (s *Service) fail(ctx context.Context, o *requestInfo, q *core.Request, f *failure) error {
+func (s *Service) fail(ctx context.Context, o *requestInfo, q *clientop.Request, f *failure) error {
 	f.RequestId = o.name()
 	s.logFailure(ctx, o, q, f)
 	return f.status()
 }
 
 // callTimeout returns the timeout of a unary call.
-func (s *Service) callTimeout(ctx context.Context, q *core.Request) time.Duration {
+func (s *Service) callTimeout(ctx context.Context, q *clientop.Request) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return s.defaultTimeout(q)
 	}
 	margin := maxMargin
-	if (q.Op == core.OpGet || q.Op == core.OpUpdate) && q.HasContext {
+	if (q.Op == clientop.OpGet || q.Op == clientop.OpUpdate) && q.HasContext {
 		margin = maxSeenMargin
 	}
 	left := time.Until(deadline)
@@ -196,11 +196,11 @@ func (s *Service) callTimeout(ctx context.Context, q *core.Request) time.Duratio
 }
 
 // overloaded returns the result of a request that is refused because of overload.
-func overloaded() core.Result {
-	return core.NotExecuted(contract.CodeOverloaded)
+func overloaded() clientop.Result {
+	return clientop.NotExecuted(contract.CodeOverloaded)
 }
 
 // sizeOf returns the memory of a request, in bytes.
-func sizeOf(q *core.Request) int64 {
+func sizeOf(q *clientop.Request) int64 {
 	return int64(q.Key.Len() + q.Size() + q.Context.Len()*entryBytes)
 }

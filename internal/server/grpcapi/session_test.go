@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -114,7 +114,7 @@ func TestMalformedMessagesDoNotWait(t *testing.T) {
 // rules.MaxTimeout, or the default of the node.
 func TestCallTimeout(t *testing.T) {
 	s := idle().service
-	small, large := &core.Request{Value: []byte("v")}, &core.Request{Value: make([]byte, 3<<20)}
+	small, large := &clientop.Request{Value: []byte("v")}, &clientop.Request{Value: make([]byte, 3<<20)}
 	if got := s.callTimeout(t.Context(), small); got != testLimits.Timeout {
 		t.Errorf("without a deadline the timeout is %v", got)
 	}

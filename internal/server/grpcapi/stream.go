@@ -15,8 +15,8 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
@@ -24,12 +24,12 @@ import (
 
 // call is a request of a session, until its reply is in a message.
 type call struct {
-	request core.Request
+	request clientop.Request
 	requestInfo
 	session *session
 	id      uint64
 	held    int64 // bytes reserved from the memory of the service
-	result  core.Result
+	result  clientop.Result
 	page    *dynamov1.Reply // has the result of a request for keys or rows
 	wait    *dynamov1.Wait  // of a get; nil: it does not wait
 	names   [][]byte        // of a FieldsRequest
@@ -46,7 +46,7 @@ type call struct {
 // rejection is a request that was refused on arrival because of overload. It has no call.
 type rejection struct {
 	id uint64
-	op core.Op
+	op clientop.Op
 }
 
 // session serves the requests of one stream or connection. Its goroutine receives requests.
@@ -60,7 +60,7 @@ type session struct {
 	sender   *frame.Sender
 	answered chan struct{}  // capacity 1; signals that running has decreased
 	held     atomic.Int64   // bytes reserved for all calls of the session
-	lists    sync.WaitGroup // goroutines that read pages, wait, or execute a core.Increment
+	lists    sync.WaitGroup // goroutines that read pages, wait, or execute a clientop.Increment
 	ranges   atomic.Int32   // see maxRanges
 	enqueued atomic.Int32   // requests that the backend has not answered; see maxRunning
 
@@ -263,14 +263,14 @@ func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
 		query, err := t.service.parseCollections(op.Collections)
 		t.acceptKeys(ctx, r, query, err)
 	case *dynamov1.Request_Count:
-		t.acceptRows(ctx, r, core.OpCount, op.Count.GetCollection())
+		t.acceptRows(ctx, r, clientop.OpCount, op.Count.GetCollection())
 	case *dynamov1.Request_GuardedKeys:
 		query, err := t.service.parseGuardedKeys(op.GuardedKeys)
 		t.acceptKeys(ctx, r, query, err)
 	case *dynamov1.Request_Range:
-		t.acceptRows(ctx, r, core.OpRange, op.Range.GetCollection())
+		t.acceptRows(ctx, r, clientop.OpRange, op.Range.GetCollection())
 	case *dynamov1.Request_Watch:
-		t.acceptRows(ctx, r, core.OpWatch, op.Watch.GetCollection())
+		t.acceptRows(ctx, r, clientop.OpWatch, op.Watch.GetCollection())
 	default:
 		t.acceptSingle(ctx, r)
 	}
@@ -278,7 +278,7 @@ func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
 
 // acceptSingle is accept for a request for one key or row.
 func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
-	var q core.Request
+	var q clientop.Request
 	timeout, err := t.service.read(&q, r)
 	if err == nil && t.access != nil {
 		err = checkRequest(ctx, t.access, &q)
@@ -301,14 +301,14 @@ func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 	case err != nil:
 		c.refuse(refusal(q.Op, err))
 	case code != contract.CodeOK:
-		c.refuse(failed(q.Op, core.NotExecuted(code)))
+		c.refuse(failed(q.Op, clientop.NotExecuted(code)))
 	case t.service.isStopping():
-		c.refuse(failed(q.Op, core.NotExecuted(contract.CodeStopped)))
+		c.refuse(failed(q.Op, clientop.NotExecuted(contract.CodeStopped)))
 	case c.wait == nil && !c.reserve(callBytes+sizeOf(&q)):
 		c.refuse(failed(q.Op, overloaded()))
 	default:
 		c.request.Value, c.request.Update, c.request.Guarded = q.Value, q.Update, q.Guarded
-		c.present = q.Op == core.OpGuardedWrite && t.returnsPresent(ctx, r, &q)
+		c.present = q.Op == clientop.OpGuardedWrite && t.returnsPresent(ctx, r, &q)
 		t.service.startTrace(ctx, &c.requestInfo, &c.request, r.Traceparent)
 		switch {
 		case c.wait != nil:
@@ -338,7 +338,7 @@ func (c *call) reserve(n int64) bool {
 }
 
 // read parses a request and returns its timeout.
-func (s *Service) read(q *core.Request, r *dynamov1.Request) (time.Duration, error) {
+func (s *Service) read(q *clientop.Request, r *dynamov1.Request) (time.Duration, error) {
 	if err := s.parse(q, r); err != nil {
 		return 0, err
 	}
@@ -349,13 +349,13 @@ func (s *Service) read(q *core.Request, r *dynamov1.Request) (time.Duration, err
 		return 0, rules.Invalidf("repeat is %d; it must be between 0 and %d", r.Repeat, dynamov1.RepeatKind_REPEAT_KIND_NAMED)
 	}
 	if !q.Options.WriteID.IsZero() {
-		q.Options.Repeat = core.Repeat(r.Repeat) // the numbers are the same
+		q.Options.Repeat = clientop.Repeat(r.Repeat) // the numbers are the same
 	}
 	q.BeginBy = time.Duration(r.BeginBy)
 	return s.timeoutOf(q, r.Timeout)
 }
 
-func (s *Service) parse(q *core.Request, r *dynamov1.Request) error {
+func (s *Service) parse(q *clientop.Request, r *dynamov1.Request) error {
 	switch op := r.Op.(type) {
 	case *dynamov1.Request_Get:
 		return s.parseGet(q, op.Get)
@@ -378,7 +378,7 @@ func (s *Service) parse(q *core.Request, r *dynamov1.Request) error {
 	case *dynamov1.Request_Row:
 		return s.parseRow(q, op.Row, r)
 	case *dynamov1.Request_GuardedGet:
-		return parseGuardedKey(q, core.OpGuardedGet, op.GuardedGet)
+		return parseGuardedKey(q, clientop.OpGuardedGet, op.GuardedGet)
 	case *dynamov1.Request_GuardedPut:
 		return s.parseGuardedPut(q, op.GuardedPut)
 	case *dynamov1.Request_GuardedDelete:
@@ -388,19 +388,19 @@ func (s *Service) parse(q *core.Request, r *dynamov1.Request) error {
 	case *dynamov1.Request_Hit:
 		return s.parseHit(q, op.Hit)
 	}
-	q.Op = core.OpGet // so that the failure has no outcome of a write
+	q.Op = clientop.OpGet // so that the failure has no outcome of a write
 	return rules.Invalidf("the request has no known operation; it must have get, put, delete, keys, fields, update, or one for expiries, rows or guarded keys")
 }
 
-// Take implements core.ResultReceiver. It gets the result of the call.
-func (c *call) Take(reply *core.Reply) core.Flusher {
+// Take implements clientop.ResultReceiver. It gets the result of the call.
+func (c *call) Take(reply *clientop.Reply) clientop.Flusher {
 	c.session.enqueued.Add(-1)
 	c.session.service.Top.End(&c.begun, &reply.Result)
 	return c.complete(reply.Result)
 }
 
 // complete completes the call with a result.
-func (c *call) complete(result core.Result) core.Flusher {
+func (c *call) complete(result clientop.Result) clientop.Flusher {
 	q := &c.request
 	r := rules.AsValue(q, result)
 	c.endTrace(r)
@@ -426,14 +426,14 @@ func (c *call) complete(result core.Result) core.Flusher {
 }
 
 // refuse completes the call with a failure.
-func (c *call) refuse(f *failure) core.Flusher {
+func (c *call) refuse(f *failure) clientop.Flusher {
 	f.RequestId = c.name()
 	c.failure = f
 	return c.session.finish(c)
 }
 
 // finish queues the reply to a call. The caller must flush the result, unless it is nil.
-func (t *session) finish(c *call) core.Flusher {
+func (t *session) finish(c *call) clientop.Flusher {
 	slow := c.held+c.waiterBytes > maxPrompt || t.service.logs(t.ctx, c)
 	t.mu.Lock()
 	if t.closed {
@@ -448,11 +448,11 @@ func (t *session) finish(c *call) core.Flusher {
 	return t
 }
 
-// Flush implements core.Flusher. It sends the replies to all completed calls.
+// Flush implements clientop.Flusher. It sends the replies to all completed calls.
 func (t *session) Flush() { t.sender.Flush() }
 
 // reject queues the reply to a rejected request.
-func (t *session) reject(id uint64, op core.Op) {
+func (t *session) reject(id uint64, op clientop.Op) {
 	t.mu.Lock()
 	if !t.closed {
 		t.rejections = append(t.rejections, rejection{id, op})

@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -91,7 +91,7 @@ func TestStream(t *testing.T) {
 	if f.timeout != time.Second {
 		t.Errorf("the timeout is %v; want 1 s", f.timeout)
 	}
-	f.result = core.Result{Code: contract.CodeQuorum, Outcome: core.Unknown}
+	f.result = clientop.Result{Code: contract.CodeQuorum, Outcome: clientop.Unknown}
 	if err := stream.Send(&dynamov1.Requests{Requests: []*dynamov1.Request{put(9, "v")}}); err != nil {
 		t.Fatal(err)
 	}
@@ -398,13 +398,13 @@ func TestCorpus(t *testing.T) {
 func TestEncoderKeepsNothing(t *testing.T) {
 	var used encoder
 	for _, calls := range [][]*call{
-		{{id: 1, request: core.Request{Op: core.OpGet, Key: kvstore.NewKey("k")}, result: found(dotted("a", "b", "c"))}},
+		{{id: 1, request: clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey("k")}, result: found(dotted("a", "b", "c"))}},
 		{
-			{id: 2, request: core.Request{Op: core.OpPut, Key: kvstore.NewKey("k")}, result: found(dotted("x"))},
-			{id: 3, failure: failed(core.OpPut, overloaded())},
-			{id: 4, request: core.Request{Op: core.OpGet, Key: kvstore.NewKey("k")}, result: core.Result{Code: contract.CodeNotFound}},
+			{id: 2, request: clientop.Request{Op: clientop.OpPut, Key: kvstore.NewKey("k")}, result: found(dotted("x"))},
+			{id: 3, failure: failed(clientop.OpPut, overloaded())},
+			{id: 4, request: clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey("k")}, result: clientop.Result{Code: contract.CodeNotFound}},
 		},
-		{{id: 5, request: core.Request{Op: core.OpGet, Key: kvstore.NewKey("k")}, result: found(dotted("d"))}},
+		{{id: 5, request: clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey("k")}, result: found(dotted("d"))}},
 	} {
 		var fresh encoder
 		var want, got frame.Message
@@ -425,8 +425,8 @@ func TestContextWithoutKey(t *testing.T) {
 	s := New(Options{Backend: &fake{}, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
 	seen := version.NewContext([]byte("k"), dotted("a").Clock).AppendBinary(nil)
 	for _, err := range []error{
-		s.parseGet(new(core.Request), &dynamov1.GetRequest{Seen: seen}),
-		s.parsePut(new(core.Request), &dynamov1.PutRequest{Context: seen}),
+		s.parseGet(new(clientop.Request), &dynamov1.GetRequest{Seen: seen}),
+		s.parsePut(new(clientop.Request), &dynamov1.PutRequest{Context: seen}),
 	} {
 		if err == nil || !strings.Contains(err.Error(), "the key is empty") {
 			t.Errorf("the error is %v", err)

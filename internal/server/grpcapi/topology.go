@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -35,7 +36,7 @@ func (s *Service) Watch(_ *dynamov1.TopologyRequest, stream grpc.ServerStreaming
 	access := s.sessionOf(stream.Context())
 	for {
 		if err := checkCall(stream.Context(), access, dynamov1.KV_Watch_FullMethodName, usedKeys{}); err != nil {
-			return refusal(core.OpGet, err).status()
+			return refusal(clientop.OpGet, err).status()
 		}
 		changed := s.Backend.Changed()
 		st := s.Backend.Status()

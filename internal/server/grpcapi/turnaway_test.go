@@ -6,8 +6,8 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 )
@@ -25,7 +25,7 @@ func requestsOf(t testing.TB, all ...*dynamov1.Request) []byte {
 // TestRejectedOnArrival checks that requests which the backend would refuse as overloaded
 // are not started, and that other requests of the message are.
 func TestRejectedOnArrival(t *testing.T) {
-	f := &fake{result: core.Result{Code: contract.CodeOK, Outcome: core.Written}, full: map[string]bool{"full": true, "k": true}}
+	f := &fake{result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written}, full: map[string]bool{"full": true, "k": true}}
 	kv, s := start(t, f)
 	stream, err := kv.Stream(t.Context())
 	if err != nil {
@@ -117,13 +117,13 @@ type rejecting struct {
 	early bool
 }
 
-func (f *rejecting) Refuses(core.Connection, core.Op, kvstore.Key, time.Duration) contract.Code {
+func (f *rejecting) Refuses(clientop.Connection, clientop.Op, kvstore.Key, time.Duration) contract.Code {
 	if f.early {
 		return contract.CodeOverloaded
 	}
 	return contract.CodeOK
 }
 
-func (f *rejecting) Enqueue(_ *core.Request, _ time.Duration, to core.ResultReceiver) {
+func (f *rejecting) Enqueue(_ *clientop.Request, _ time.Duration, to clientop.ResultReceiver) {
 	give(to, f.result)
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -16,24 +16,24 @@ import (
 
 // Fields handles a unary call.
 func (s *Service) Fields(ctx context.Context, m *dynamov1.FieldsRequest) (*dynamov1.FieldsReply, error) {
-	var q core.Request
-	reply := func(q *core.Request, r core.Result) *dynamov1.FieldsReply { return fieldsOf(q, &r, m.Names) }
+	var q clientop.Request
+	reply := func(q *clientop.Request, r clientop.Result) *dynamov1.FieldsReply { return fieldsOf(q, &r, m.Names) }
 	return unary(ctx, s, &q, s.parseFields(&q, m), reply)
 }
 
 // Update handles a unary call.
 func (s *Service) Update(ctx context.Context, m *dynamov1.UpdateRequest) (*dynamov1.UpdateReply, error) {
-	var q core.Request
+	var q clientop.Request
 	return unary(ctx, s, &q, s.parseUpdate(&q, m), updatedOf)
 }
 
-func (s *Service) parseFields(q *core.Request, m *dynamov1.FieldsRequest) error {
+func (s *Service) parseFields(q *clientop.Request, m *dynamov1.FieldsRequest) error {
 	q.Options.Typed, q.Names = true, types.NamesOf(m.Names...)
 	return s.parseRead(q, m)
 }
 
-func (s *Service) parseUpdate(q *core.Request, m *dynamov1.UpdateRequest) error {
-	q.Op, q.Options.W = core.OpUpdate, int(m.W)
+func (s *Service) parseUpdate(q *clientop.Request, m *dynamov1.UpdateRequest) error {
+	q.Op, q.Options.W = clientop.OpUpdate, int(m.W)
 	if err := cmp.Or(parseKey(q, m), parseWriteID(q, m.WriteId), parseLifetime(q, m.Ttl, m.Expires)); err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func (s *Service) parseUpdate(q *core.Request, m *dynamov1.UpdateRequest) error 
 }
 
 // fieldsOf returns the reply to a read of a set or map. names says which fields it has; none: all of them.
-func fieldsOf(q *core.Request, r *core.Result, names [][]byte) *dynamov1.FieldsReply {
+func fieldsOf(q *clientop.Request, r *clientop.Result, names [][]byte) *dynamov1.FieldsReply {
 	typ, fields := types.Read(r.Set, time.Now().UnixNano())
 	out := &dynamov1.FieldsReply{
 		Type: dynamov1.KeyType(typ), Replicas: uint32(r.Acknowledged), Fallbacks: uint32(r.Fallbacks), Required: uint32(r.Required),
@@ -66,7 +66,7 @@ func fieldsOf(q *core.Request, r *core.Result, names [][]byte) *dynamov1.FieldsR
 }
 
 // updatedOf returns the reply to an update.
-func updatedOf(q *core.Request, r core.Result) *dynamov1.UpdateReply {
+func updatedOf(q *clientop.Request, r clientop.Result) *dynamov1.UpdateReply {
 	return &dynamov1.UpdateReply{
 		Number: r.Number, Replicas: uint32(r.Acknowledged), Hinted: uint32(r.Fallbacks), Required: uint32(r.Required),
 		Context: coveredBy(q, &r),
@@ -74,7 +74,7 @@ func updatedOf(q *core.Request, r core.Result) *dynamov1.UpdateReply {
 }
 
 // coveredBy returns the encoded context of a result, even an empty one.
-func coveredBy(q *core.Request, r *core.Result) []byte {
+func coveredBy(q *clientop.Request, r *clientop.Result) []byte {
 	return version.ContextAt(uint64(q.Key.Position()), r.Context).AppendBinary(make([]byte, 0, usualContextBytes))
 }
 

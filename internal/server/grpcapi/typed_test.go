@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -21,7 +21,7 @@ func TestTypes(t *testing.T) {
 		{Action: types.Put, Field: []byte("name"), Value: []byte("Ada")}, {Action: types.Add, Field: []byte("visits"), Number: 3},
 	}}
 	user, _ := u.Apply(version.Siblings{}, types.Stamp{Actor: version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}}, Wall: 1})
-	f := &fake{result: core.Result{Code: contract.CodeOK, Set: user.Set, Number: 7, Acknowledged: 2, Fallbacks: 1, Required: 2}}
+	f := &fake{result: clientop.Result{Code: contract.CodeOK, Set: user.Set, Number: 7, Acknowledged: 2, Fallbacks: 1, Required: 2}}
 	to, _ := start(t, f)
 	stream, err := to.Stream(t.Context())
 	if err != nil {
@@ -52,7 +52,7 @@ func TestTypes(t *testing.T) {
 	if err != nil || !proto.Equal(updated, done) || !proto.Equal(replies[2].GetUpdated(), done) {
 		t.Errorf("an update returns %v, %v, and in a stream %v", updated, err, replies[2])
 	}
-	if q := f.asked[len(f.asked)-1]; q.Op != core.OpUpdate || string(q.Update.Encode()) != string(u.Encode()) || q.Options.W != 3 {
+	if q := f.asked[len(f.asked)-1]; q.Op != clientop.OpUpdate || string(q.Update.Encode()) != string(u.Encode()) || q.Options.W != 3 {
 		t.Errorf("the backend got %+v", q)
 	}
 	all, err := to.Fields(t.Context(), &dynamov1.FieldsRequest{Key: []byte("k")})

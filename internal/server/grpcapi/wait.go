@@ -7,8 +7,8 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -32,7 +32,7 @@ func checkWait(w *dynamov1.Wait) error {
 }
 
 // tagFor returns the tag of a GetReply.
-func tagFor(w *dynamov1.Wait, r *core.Result) uint64 {
+func tagFor(w *dynamov1.Wait, r *clientop.Result) uint64 {
 	if w == nil {
 		return 0
 	}
@@ -42,8 +42,8 @@ func tagFor(w *dynamov1.Wait, r *core.Result) uint64 {
 // await executes a get that waits. If the client has limited the time, the wait leaves a tenth of it. The error is a
 // *rules.Refused.
 func (s *Service) await(
-	ctx context.Context, waiter *rules.Waiter, q *core.Request, w *dynamov1.Wait, timeout time.Duration, limited bool,
-) (core.Result, error) {
+	ctx context.Context, waiter *rules.Waiter, q *clientop.Request, w *dynamov1.Wait, timeout time.Duration, limited bool,
+) (clientop.Result, error) {
 	if !waiter.Reserve(sizeOf(q)) {
 		return overloaded(), nil
 	}
@@ -53,21 +53,21 @@ func (s *Service) await(
 	} else {
 		deadline = deadline.Add(wait.For)
 	}
-	return waiter.Await(ctx, q, wait, func(q *core.Request) core.Result {
+	return waiter.Await(ctx, q, wait, func(q *clientop.Request) clientop.Result {
 		return s.Backend.Do(ctx, q, min(time.Until(deadline), rules.MaxTimeout))
 	})
 }
 
 // waitingClient describes the client of a watch or of a get that waits.
-func (s *Service) waitingClient(conn any, access *users.Session, op core.Op, keys usedKeys) rules.WaitingClient {
+func (s *Service) waitingClient(conn any, access *users.Session, op clientop.Op, keys usedKeys) rules.WaitingClient {
 	return rules.WaitingClient{
-		Watches: op == core.OpWatch, Conn: conn, Encoding: protoRows{},
+		Watches: op == clientop.OpWatch, Conn: conn, Encoding: protoRows{},
 		Check: func(ctx context.Context) error { return check(ctx, access, op, keys) },
 	}
 }
 
 // admitCall gives a slot to a gRPC call that watches or waits, or returns a *rules.Refused.
-func (s *Service) admitCall(ctx context.Context, op core.Op, keys usedKeys) (*rules.Waiter, error) {
+func (s *Service) admitCall(ctx context.Context, op clientop.Op, keys usedKeys) (*rules.Waiter, error) {
 	c := s.waitingClient(ctx, s.sessionOf(ctx), op, keys) // the call stands for its connection if that is not known
 	if conn := connOf(ctx); conn != nil {
 		c.Conn, c.MostOnConn = conn, maxWaitingCalls
@@ -76,7 +76,7 @@ func (s *Service) admitCall(ctx context.Context, op core.Op, keys usedKeys) (*ru
 }
 
 // execute executes the request of a unary call, and waits if w is not nil. The error is a *rules.Refused.
-func (s *Service) execute(ctx context.Context, q *core.Request, w *dynamov1.Wait) (core.Result, error) {
+func (s *Service) execute(ctx context.Context, q *clientop.Request, w *dynamov1.Wait) (clientop.Result, error) {
 	if w == nil {
 		need := sizeOf(q)
 		if !s.memory.Reserve(0, need) {
@@ -87,7 +87,7 @@ func (s *Service) execute(ctx context.Context, q *core.Request, w *dynamov1.Wait
 	}
 	waiter, err := s.admitCall(ctx, q.Op, keysOf(q))
 	if err != nil {
-		return core.Result{}, err
+		return clientop.Result{}, err
 	}
 	defer waiter.Close()
 	_, limited := ctx.Deadline()
@@ -96,28 +96,28 @@ func (s *Service) execute(ctx context.Context, q *core.Request, w *dynamov1.Wait
 
 // acceptWait starts a get that waits.
 func (t *session) acceptWait(ctx context.Context, c *call, timeout time.Duration, limited bool) {
-	t.runWaiting(ctx, c, string(c.request.Key.Name()), func(ctx context.Context) core.Flusher {
+	t.runWaiting(ctx, c, string(c.request.Key.Name()), func(ctx context.Context) clientop.Flusher {
 		r, err := t.service.await(ctx, c.waiter, &c.request, c.wait, timeout, limited)
 		if err != nil {
 			return c.refuseTraced(err)
 		}
 		if ctx.Err() != nil { // nobody needs the value
-			r = core.NotExecuted(contract.CodeTimeout)
+			r = clientop.NotExecuted(contract.CodeTimeout)
 		}
 		return c.complete(r)
 	})
 }
 
 // refuseTraced completes a call whose trace may have begun with a *rules.Refused.
-func (c *call) refuseTraced(err error) core.Flusher {
+func (c *call) refuseTraced(err error) clientop.Flusher {
 	f := refusal(c.request.Op, err)
-	c.endTrace(core.NotExecuted(f.code))
+	c.endTrace(clientop.NotExecuted(f.code))
 	return c.refuse(f)
 }
 
 // runWaiting runs a watch or a get that waits in a goroutine of its own, unless the node has too many. The context of run
 // ends when the client cancels the call. name is the key or the collection.
-func (t *session) runWaiting(ctx context.Context, c *call, name string, run func(context.Context) core.Flusher) {
+func (t *session) runWaiting(ctx context.Context, c *call, name string, run func(context.Context) clientop.Flusher) {
 	var err error
 	c.waiter, err = t.service.Watches.Admit(t.service.waitingClient(t, t.access.Clone(), c.request.Op, usedKeys{c.request.Database(), name}))
 	if err != nil {
@@ -155,7 +155,7 @@ func (t *session) endWaits(calls ...*call) {
 			continue
 		}
 		c.waiter.Close()
-		c.waiter, c.page, c.result = nil, nil, core.Result{}
+		c.waiter, c.page, c.result = nil, nil, clientop.Result{}
 		t.mu.Lock()
 		delete(t.waiters, c.id)
 		t.waiting--

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
@@ -31,7 +32,7 @@ type Totals struct {
 // TotalsOf returns the totals in the counters and the status of a node.
 func TotalsOf(c *core.Counters, st *core.ClusterStatus) *Totals {
 	t := &Totals{Repairs: st.Repairs.Sent + st.Repairs.Own + st.Trees.Repaired + st.Hints.Delivered}
-	for _, op := range core.AsRequest.Ops() {
+	for _, op := range clientop.AsRequest.Ops() {
 		t.Durations.Add(&c.Durations[op])
 		for code := contract.CodeOK; code < contract.Codes; code++ {
 			t.Requests += c.Requests[op][code]

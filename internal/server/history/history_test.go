@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
@@ -18,7 +19,7 @@ func record(t *testing.T, d time.Duration, step func(*core.Counters, *core.Clust
 	ctx, cancel := context.WithTimeout(t.Context(), d+time.Second)
 	defer cancel()
 	h, counters, status := new(History), new(core.Counters), new(core.ClusterStatus)
-	counters.Durations[core.OpGet] = histogram.New([]time.Duration{time.Second})
+	counters.Durations[clientop.OpGet] = histogram.New([]time.Duration{time.Second})
 	h.Record(ctx, func() *Totals {
 		step(counters, status)
 		return TotalsOf(counters, status)
@@ -29,11 +30,11 @@ func record(t *testing.T, d time.Duration, step func(*core.Counters, *core.Clust
 func TestRates(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		got := record(t, 2*Interval, func(c *core.Counters, st *core.ClusterStatus) {
-			c.Requests[core.OpGet][contract.CodeOK] += 80
-			c.Requests[core.OpGet][contract.CodeNotFound] += 10
-			c.Requests[core.OpUpdate][contract.CodeWrongType] += 5
-			c.Requests[core.OpPut][contract.CodeQuorum] += 5
-			c.Requests[core.OpInspect][contract.CodeOK] += 1000 // not of a client
+			c.Requests[clientop.OpGet][contract.CodeOK] += 80
+			c.Requests[clientop.OpGet][contract.CodeNotFound] += 10
+			c.Requests[clientop.OpUpdate][contract.CodeWrongType] += 5
+			c.Requests[clientop.OpPut][contract.CodeQuorum] += 5
+			c.Requests[clientop.OpInspect][contract.CodeOK] += 1000 // not of a client
 			st.Repairs.Sent++
 			st.Trees.Repaired += 2
 			st.Hints.Delivered += 7
@@ -51,10 +52,10 @@ func TestLatencies(t *testing.T) {
 		usual := 100 * time.Millisecond
 		got := record(t, 2*Interval, func(c *core.Counters, _ *core.ClusterStatus) {
 			for range 98 {
-				c.Durations[core.OpGet].Observe(usual)
+				c.Durations[clientop.OpGet].Observe(usual)
 			}
-			c.Durations[core.OpGet].Observe(10 * usual)
-			c.Durations[core.OpGet].Observe(100 * usual)
+			c.Durations[clientop.OpGet].Observe(10 * usual)
+			c.Durations[clientop.OpGet].Observe(100 * usual)
 			usual /= 100
 		}).Since(time.Time{})
 		for i, want := range []float32{100, 1000, 1, 10} {

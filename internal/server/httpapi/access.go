@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -108,12 +108,12 @@ type rightsJSON struct {
 func (s *Server) rights(w http.ResponseWriter, r *http.Request) {
 	key, err := parseKey(r.URL.EscapedPath())
 	if err != nil {
-		s.fail(w, r, refusal(core.OpGet, err))
+		s.fail(w, r, refusal(clientop.OpGet, err))
 		return
 	}
 	ctx, session := r.Context(), s.sessionOf(r)
-	may := func(op core.Op) bool { return session.Check(ctx, users.NeedOfOp(op), key.String()) == nil }
-	s.writeJSON(w, http.StatusOK, rightsJSON{Read: may(core.OpGet), Write: may(core.OpPut), Admin: may(core.OpInspect)})
+	may := func(op clientop.Op) bool { return session.Check(ctx, users.NeedOfOp(op), key.String()) == nil }
+	s.writeJSON(w, http.StatusOK, rightsJSON{Read: may(clientop.OpGet), Write: may(clientop.OpPut), Admin: may(clientop.OpInspect)})
 }
 
 // authorizationIn returns what the client says about itself. Several headers count as a wrong one.

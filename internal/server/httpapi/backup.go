@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -38,13 +38,13 @@ const (
 // answer may end earlier.
 func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	if !s.transfers.TryAcquire(1) {
-		s.fail(w, r, failed(core.OpGet, core.Result{Code: contract.CodeOverloaded}))
+		s.fail(w, r, failed(clientop.OpGet, clientop.Result{Code: contract.CodeOverloaded}))
 		return
 	}
 	defer s.transfers.Release(1)
 	q, err := s.parseBackup(w, r)
 	if err != nil {
-		s.fail(w, r, refusal(core.OpGet, err))
+		s.fail(w, r, refusal(clientop.OpGet, err))
 		return
 	}
 	s.audit.Record(s.Logger, top.SenderOf(r.Context()), auditlog.Backup, auditlog.Prefix(q.Prefix))
@@ -62,13 +62,13 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 		block, result := reader.Next(ctx)
 		if err := access(r.Context()); err != nil {
 			if blocks == 0 {
-				s.fail(w, r, refusal(core.OpGet, err))
+				s.fail(w, r, refusal(clientop.OpGet, err))
 			}
 			return
 		}
 		if what := tooNew(block, r.Header.Get(backup.FormatHeader)); result.Code == contract.CodeOK && what != "" {
 			if blocks == 0 {
-				s.fail(w, r, refusal(core.OpGet, &rules.Refused{
+				s.fail(w, r, refusal(clientop.OpGet, &rules.Refused{
 					Code: contract.CodeUnsupported, Message: "the cluster has " + what + ", which this program cannot back up; use a newer one",
 				}))
 			}
@@ -76,7 +76,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 		}
 		if result.Code != contract.CodeOK {
 			if blocks == 0 { // otherwise the client asks again, and gets the error if it lasts
-				s.fail(w, r, failed(core.OpGet, result))
+				s.fail(w, r, failed(clientop.OpGet, result))
 			}
 			return
 		}

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -21,7 +21,7 @@ func TestBackupRefusals(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fake{result: core.Result{Code: contract.CodeQuorum, Required: 2}}
+	f := &fake{result: clientop.Result{Code: contract.CodeQuorum, Required: 2}}
 	f.status.Layouts.Live = []*ring.Layout{layout}
 	other := kvstore.NewKey("k")
 	partition := 1 - int(layout.At(other.Position()))
@@ -68,13 +68,13 @@ func TestBackupRefusals(t *testing.T) {
 
 // TestRestoreReadsQuorum checks that --min-r does not apply to the question whether a key has values.
 func TestRestoreReadsQuorum(t *testing.T) {
-	f := &fake{result: core.Result{Code: contract.CodeNotFound}}
+	f := &fake{result: clientop.Result{Code: contract.CodeNotFound}}
 	f.status.Quorums = ring.Quorums{R: 2, W: 2}
 	block := string(backup.NewCodec(1<<20).AppendBlock(nil, &backup.Block{
 		Records: []backup.Record{{Key: kvstore.NewKey("k"), Digest: 1, Values: []backup.Value{{Data: []byte("v")}}}},
 	}))
 	wantStatus(t, call(t, f, http.MethodPost, "/v1/restore?dry_run=true", block), http.StatusOK)
-	if f.asked == nil || f.asked.Op != core.OpGet || f.asked.Options.R != 2 {
+	if f.asked == nil || f.asked.Op != clientop.OpGet || f.asked.Options.R != 2 {
 		t.Errorf("asked %+v; want a get with R = 2", f.asked)
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -59,7 +59,7 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) {
 		return s.parseParam(&p, name, value)
 	})
 	if err = cmp.Or(err, refuseBatchHeaders(r.Header)); err != nil {
-		s.fail(w, r, refusal(core.OpPut, err))
+		s.fail(w, r, refusal(clientop.OpPut, err))
 		return
 	}
 	body, release, err := s.bodies.read(byProgress(w, r), r.ContentLength, rules.Limits{MaxValueBytes: maxBatchBytes})
@@ -75,7 +75,7 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) {
 		err = parseBody(body, &in, example)
 	}
 	if err != nil {
-		s.fail(w, r, refusal(core.OpPut, err))
+		s.fail(w, r, refusal(clientop.OpPut, err))
 		return
 	}
 	n := len(in.Requests)
@@ -155,17 +155,17 @@ func (b *batchRun) run(byKey [][]int) {
 // execute executes one request, and sets its result.
 func (b *batchRun) execute(i int) {
 	c := b.requests[i]
-	var result core.Result
+	var result clientop.Result
 	switch {
 	case b.stopped.Load():
-		result = core.NotExecuted(contract.CodeStopped)
+		result = clientop.NotExecuted(contract.CodeStopped)
 	case time.Now().After(b.until) || b.r.Context().Err() != nil:
-		result = core.NotExecuted(contract.CodeTimeout)
+		result = clientop.NotExecuted(contract.CodeTimeout)
 	default:
 		c.beginTTL()
 		result = b.do(b.w, b.r, c)
 	}
-	if result.Code == contract.CodeOK && c.Op == core.OpGet && !b.setValues(i, rules.Show(nil, result.Set)) {
+	if result.Code == contract.CodeOK && c.Op == clientop.OpGet && !b.setValues(i, rules.Show(nil, result.Set)) {
 		return
 	}
 	if result.Code == contract.CodeOK || result.Code == contract.CodeNotFound {
@@ -185,7 +185,7 @@ func (b *batchRun) setValues(i int, shown []rules.Shown) (ok bool) {
 		return false
 	}
 	if b.releases[i], ok = b.bodies.hold(size); !ok {
-		b.setError(i, failed(core.OpGet, core.Result{Code: contract.CodeOverloaded}))
+		b.setError(i, failed(clientop.OpGet, clientop.Result{Code: contract.CodeOverloaded}))
 		return false
 	}
 	b.results[i].Values = valuesOf(shown)

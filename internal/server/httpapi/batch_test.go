@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -25,7 +25,7 @@ type table struct {
 	delay  time.Duration
 }
 
-func (b *table) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
+func (b *table) Do(_ context.Context, q *clientop.Request, _ time.Duration) clientop.Result {
 	time.Sleep(b.delay)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -33,13 +33,13 @@ func (b *table) Do(_ context.Context, q *core.Request, _ time.Duration) core.Res
 	value, exists := b.values[key]
 	switch {
 	case key == "down":
-		return core.Result{Code: contract.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Required: 2}
-	case q.Op == core.OpPut:
+		return clientop.Result{Code: contract.CodeQuorum, Outcome: clientop.Unknown, Acknowledged: 1, Required: 2}
+	case q.Op == clientop.OpPut:
 		b.values[key] = string(q.Value)
-	case q.Op == core.OpDelete:
+	case q.Op == clientop.OpDelete:
 		delete(b.values, key)
 	case !exists:
-		return core.Result{Code: contract.CodeNotFound}
+		return clientop.Result{Code: contract.CodeNotFound}
 	}
 	return found(siblings(value))
 }

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -74,14 +74,14 @@ func (b *batchRequests) UnmarshalJSON(list []byte) error {
 
 // parse returns the request, which has the options of its batch. After an error it has at least an operation.
 func (in *batchRequestJSON) parse(of params, keyOf func(*batchRequestJSON) (kvstore.Key, error)) (c *keyRequest, err error) {
-	ops := map[string]core.Op{"get": core.OpGet, "put": core.OpPut, "delete": core.OpDelete}
-	c = &keyRequest{Request: core.Request{Op: ops[in.Op], Options: of.options}, params: of}
+	ops := map[string]clientop.Op{"get": clientop.OpGet, "put": clientop.OpPut, "delete": clientop.OpDelete}
+	c = &keyRequest{Request: clientop.Request{Op: ops[in.Op], Options: of.options}, params: of}
 	c.Options.Overwrite, c.Options.Latest, c.Value = in.Overwrite, in.Latest, in.ValueBase64
 	if in.Value != nil {
 		c.Value = []byte(*in.Value)
 	}
 	if c.Op.IsWrite() {
-		c.Options.Repair = core.RepairBackground // the parameter is for the gets
+		c.Options.Repair = clientop.RepairBackground // the parameter is for the gets
 	}
 	if err := in.checkFields(c.Op); err != nil {
 		return c, err
@@ -97,23 +97,23 @@ func (in *batchRequestJSON) parse(of params, keyOf func(*batchRequestJSON) (kvst
 	}
 	if in.IdempotencyKey != "" {
 		c.Options.WriteID, err = rules.WriteIDFrom(in.IdempotencyKey)
-		c.Options.Repeat = core.RepeatNamed
+		c.Options.Repeat = clientop.RepeatNamed
 	}
 	return c, cmp.Or(err, in.parseLifetime(c))
 }
 
 // checkFields refuses fields that do not fit the operation or each other.
-func (in *batchRequestJSON) checkFields(op core.Op) error {
+func (in *batchRequestJSON) checkFields(op clientop.Op) error {
 	switch {
 	case op == 0:
 		return rules.Invalidf("op is %.20q; it must be get, put or delete", in.Op)
 	case in.Key != "" && in.KeyBase64 != nil, in.Row != "" && in.RowBase64 != nil, in.Value != nil && in.ValueBase64 != nil:
 		return rules.Invalidf("the key or the value is given as text and in base64; use one of them")
-	case (op == core.OpPut) != (in.Value != nil || in.ValueBase64 != nil):
+	case (op == clientop.OpPut) != (in.Value != nil || in.ValueBase64 != nil):
 		return rules.Invalidf("a put needs value or value_base64, and other requests must not have them")
-	case op == core.OpGet && (in.Context != "" || in.IdempotencyKey != ""):
+	case op == clientop.OpGet && (in.Context != "" || in.IdempotencyKey != ""):
 		return rules.Invalidf("context and idempotency_key are only allowed for writes; a get covers the context in seen")
-	case op != core.OpGet && in.Seen != "":
+	case op != clientop.OpGet && in.Seen != "":
 		return rules.Invalidf("seen is only allowed for gets; use context to say which versions the write replaces")
 	}
 	return nil

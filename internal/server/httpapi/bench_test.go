@@ -7,19 +7,22 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // instant is a backend that returns its result at once.
-type instant struct{ result core.Result }
+type instant struct{ result clientop.Result }
 
-func (b instant) Do(context.Context, *core.Request, time.Duration) core.Result { return b.result }
+func (b instant) Do(context.Context, *clientop.Request, time.Duration) clientop.Result {
+	return b.result
+}
 
 func (instant) Status() core.ClusterStatus { return core.ClusterStatus{} }
 
-func (instant) Refuses(core.Connection, core.Op, kvstore.Key, time.Duration) contract.Code {
+func (instant) Refuses(clientop.Connection, clientop.Op, kvstore.Key, time.Duration) contract.Code {
 	return contract.CodeOK
 }
 
@@ -35,14 +38,14 @@ func (s *sink) Write(b []byte) (int, error) { return len(b), nil }
 
 // served returns a function that handles a request with a value of 100 bytes, without
 // net/http and without a node.
-func served(tb testing.TB, op core.Op) (once func()) {
+func served(tb testing.TB, op clientop.Op) (once func()) {
 	tb.Helper()
 	value := make([]byte, 100)
 	set := siblings(string(value))
 	method, target, result := http.MethodGet, "/v1/kv/key-1234", found(set)
-	if op == core.OpPut {
+	if op == clientop.OpPut {
 		method, target = http.MethodPut, target+"?overwrite"
-		result = core.Result{Code: contract.CodeOK, Outcome: core.Written, Context: set.Clock, Acknowledged: 2, Required: 2}
+		result = clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Context: set.Clock, Acknowledged: 2, Required: 2}
 	}
 	s := newServer(instant{result}).Server // the checker would be measured too
 	body := bytes.NewReader(value)
@@ -65,7 +68,7 @@ func served(tb testing.TB, op core.Op) (once func()) {
 // and three are its growth: the response to a get has nine headers, and the smallest Go map
 // has space for eight.
 func TestAllocations(t *testing.T) {
-	for op, most := range map[core.Op]float64{core.OpGet: 12, core.OpPut: 12} {
+	for op, most := range map[clientop.Op]float64{clientop.OpGet: 12, clientop.OpPut: 12} {
 		if n := testing.AllocsPerRun(100, served(t, op)); n > most {
 			t.Errorf("a %s allocates %v times; want at most %v", op, n, most)
 		}
@@ -75,7 +78,7 @@ func TestAllocations(t *testing.T) {
 // BenchmarkServeHTTP measures what this package adds to a request with a value of 100
 // bytes.
 func BenchmarkServeHTTP(b *testing.B) {
-	for _, op := range []core.Op{core.OpGet, core.OpPut} {
+	for _, op := range []clientop.Op{clientop.OpGet, clientop.OpPut} {
 		b.Run(op.String(), func(b *testing.B) {
 			once := served(b, op)
 			b.ReportAllocs()

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -19,25 +19,25 @@ import (
 // Changer changes the cluster, and returns when the change is decided. The code of the reply is
 // CodeOK, or says with the detail why nothing was changed. The plan says what moves. A dry run
 // changes nothing, and has the same reply and plan.
-type Changer func(ctx context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan)
+type Changer func(ctx context.Context, c *clientop.Change, dryRun bool, timeout time.Duration) (clientop.Reply, nodestatus.Plan)
 
 // changeRoute is a path that changes the cluster.
 type changeRoute struct {
-	kind       core.ChangeKind
+	kind       clientop.ChangeKind
 	parameters []string
 }
 
 // changeRoutes returns the paths that change the cluster.
 func changeRoutes() map[string]changeRoute {
 	return map[string]changeRoute{
-		"/v1/leave":                 {core.LeaveNode, []string{"node", "datacentre", "dry_run", "timeout"}},
-		"/v1/remove":                {core.RemoveNodes, []string{"node", "datacentre", "force", "dry_run", "timeout"}},
-		"/v1/replace":               {core.ReplaceNode, []string{"node", "with", "force", "dry_run", "timeout"}},
-		"/v1/may-stop":              {core.StopNode, []string{"node", "timeout"}},
-		layoutPath:                  {core.SetReplicas, []string{"replicas", "r", "w", "dry_run", "timeout"}},
-		layoutPath + "/fallbacks":   {core.SetFallbacks, []string{"limit", "dry_run", "timeout"}},
-		layoutPath + "/cancel":      {core.CancelChange, []string{"dry_run", "timeout"}},
-		layoutPath + "/accept-loss": {core.AcceptLoss, []string{"force", "dry_run", "timeout"}},
+		"/v1/leave":                 {clientop.LeaveNode, []string{"node", "datacentre", "dry_run", "timeout"}},
+		"/v1/remove":                {clientop.RemoveNodes, []string{"node", "datacentre", "force", "dry_run", "timeout"}},
+		"/v1/replace":               {clientop.ReplaceNode, []string{"node", "with", "force", "dry_run", "timeout"}},
+		"/v1/may-stop":              {clientop.StopNode, []string{"node", "timeout"}},
+		layoutPath:                  {clientop.SetReplicas, []string{"replicas", "r", "w", "dry_run", "timeout"}},
+		layoutPath + "/fallbacks":   {clientop.SetFallbacks, []string{"limit", "dry_run", "timeout"}},
+		layoutPath + "/cancel":      {clientop.CancelChange, []string{"dry_run", "timeout"}},
+		layoutPath + "/accept-loss": {clientop.AcceptLoss, []string{"force", "dry_run", "timeout"}},
 	}
 }
 
@@ -45,7 +45,7 @@ func changeRoutes() map[string]changeRoute {
 func (s *Server) change(w http.ResponseWriter, r *http.Request, route changeRoute) {
 	q, err := parseChange(route, r)
 	if err != nil {
-		s.fail(w, r, refusal(core.OpGet, err))
+		s.fail(w, r, refusal(clientop.OpGet, err))
 		return
 	}
 	reply, plan := s.Change(r.Context(), &q.change, q.dryRun, cmp.Or(q.timeout, rules.ChangeTimeout))
@@ -56,7 +56,7 @@ func (s *Server) change(w http.ResponseWriter, r *http.Request, route changeRout
 			f.status = http.StatusConflict
 		}
 		s.fail(w, r, f)
-	case route.kind == core.StopNode:
+	case route.kind == clientop.StopNode:
 		st := s.Backend.Status()
 		s.writeJSON(w, http.StatusOK, nodestatus.StopOf(st.Decisions.Stop, time.UTC))
 	default:
@@ -66,34 +66,34 @@ func (s *Server) change(w http.ResponseWriter, r *http.Request, route changeRout
 
 // changeQuery is a parsed request that changes the cluster.
 type changeQuery struct {
-	change  core.Change
+	change  clientop.Change
 	dryRun  bool
 	timeout time.Duration // 0: the default
 }
 
 // parseChange parses and checks a request that changes the cluster.
 func parseChange(route changeRoute, r *http.Request) (changeQuery, error) {
-	q := changeQuery{change: core.Change{Kind: route.kind}}
+	q := changeQuery{change: clientop.Change{Kind: route.kind}}
 	if err := http.NewCrossOriginProtection().Check(r); err != nil {
 		return q, rules.Invalidf("web pages must not change the cluster; send the request from a program")
 	}
-	if route.kind != core.StopNode { // it changes no data
+	if route.kind != clientop.StopNode { // it changes no data
 		if err := checkNoBody(r); err != nil {
 			return q, err
 		}
 	}
 	repeatable := ""
-	if route.kind == core.RemoveNodes {
+	if route.kind == clientop.RemoveNodes {
 		repeatable = "node"
 	}
 	if err := eachParam(r.URL.RawQuery, route.parameters, repeatable, q.parse); err != nil {
 		return q, err
 	}
-	if route.kind == core.SetFallbacks && !r.URL.Query().Has("limit") {
+	if route.kind == clientop.SetFallbacks && !r.URL.Query().Has("limit") {
 		return q, rules.Invalidf("the query parameter limit is missing; it must be between 1 and %d, or all", ring.MaxFallbacks)
 	}
-	if route.kind == core.LeaveNode && q.change.Datacentre != "" {
-		q.change.Kind = core.DrainDatacentre
+	if route.kind == clientop.LeaveNode && q.change.Datacentre != "" {
+		q.change.Kind = clientop.DrainDatacentre
 	}
 	return q, rules.CheckChange(&q.change)
 }

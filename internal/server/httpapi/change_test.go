@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -21,14 +22,14 @@ import (
 
 // changer is a Changer that returns a fixed reply and records the latest change.
 type changer struct {
-	reply   core.Reply
+	reply   clientop.Reply
 	plan    nodestatus.Plan
-	change  *core.Change // nil: there was none
+	change  *clientop.Change // nil: there was none
 	dryRun  bool
 	timeout time.Duration
 }
 
-func (o *changer) do(_ context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {
+func (o *changer) do(_ context.Context, c *clientop.Change, dryRun bool, timeout time.Duration) (clientop.Reply, nodestatus.Plan) {
 	o.change, o.dryRun, o.timeout = c, dryRun, timeout
 	return o.reply, o.plan
 }
@@ -47,22 +48,22 @@ func (o *changer) ask(t *testing.T, st core.ClusterStatus, method, target string
 }
 
 func TestChangesAreParsed(t *testing.T) {
-	for target, want := range map[string]core.Change{
-		"/v1/leave?node=n4":                       {Kind: core.LeaveNode, Nodes: []id.Node{"n4"}},
-		"/v1/remove?node=n5&node=n4&node=n5":      {Kind: core.RemoveNodes, Nodes: []id.Node{"n4", "n5"}},
-		"/v1/remove?node=n4&force=true":           {Kind: core.RemoveNodes, Nodes: []id.Node{"n4"}, Force: true},
-		"/v1/replace?node=n4&with=n9":             {Kind: core.ReplaceNode, Nodes: []id.Node{"n4"}, Replacement: "n9"},
-		"/v1/replace?node=n4&with=n9&force":       {Kind: core.ReplaceNode, Nodes: []id.Node{"n4"}, Replacement: "n9", Force: true},
-		"/v1/layout?replicas=5":                   {Kind: core.SetReplicas, Replicas: 5},
-		"/v1/layout?replicas=5&r=2&w=4":           {Kind: core.SetReplicas, Replicas: 5, Quorums: ring.Quorums{R: 2, W: 4}},
-		"/v1/layout/fallbacks?limit=3":            {Kind: core.SetFallbacks, Fallbacks: 3},
-		"/v1/layout/fallbacks?limit=all":          {Kind: core.SetFallbacks},
-		"/v1/layout/cancel":                       {Kind: core.CancelChange},
-		"/v1/layout/accept-loss?force=true":       {Kind: core.AcceptLoss, Force: true},
+	for target, want := range map[string]clientop.Change{
+		"/v1/leave?node=n4":                       {Kind: clientop.LeaveNode, Nodes: []id.Node{"n4"}},
+		"/v1/remove?node=n5&node=n4&node=n5":      {Kind: clientop.RemoveNodes, Nodes: []id.Node{"n4", "n5"}},
+		"/v1/remove?node=n4&force=true":           {Kind: clientop.RemoveNodes, Nodes: []id.Node{"n4"}, Force: true},
+		"/v1/replace?node=n4&with=n9":             {Kind: clientop.ReplaceNode, Nodes: []id.Node{"n4"}, Replacement: "n9"},
+		"/v1/replace?node=n4&with=n9&force":       {Kind: clientop.ReplaceNode, Nodes: []id.Node{"n4"}, Replacement: "n9", Force: true},
+		"/v1/layout?replicas=5":                   {Kind: clientop.SetReplicas, Replicas: 5},
+		"/v1/layout?replicas=5&r=2&w=4":           {Kind: clientop.SetReplicas, Replicas: 5, Quorums: ring.Quorums{R: 2, W: 4}},
+		"/v1/layout/fallbacks?limit=3":            {Kind: clientop.SetFallbacks, Fallbacks: 3},
+		"/v1/layout/fallbacks?limit=all":          {Kind: clientop.SetFallbacks},
+		"/v1/layout/cancel":                       {Kind: clientop.CancelChange},
+		"/v1/layout/accept-loss?force=true":       {Kind: clientop.AcceptLoss, Force: true},
 		"/v1/layout/cancel?force=false&dry_run=x": {},
-		"/v1/may-stop?node=n2":                    {Kind: core.StopNode, Nodes: []id.Node{"n2"}},
+		"/v1/may-stop?node=n2":                    {Kind: clientop.StopNode, Nodes: []id.Node{"n2"}},
 	} {
-		o := &changer{reply: core.Reply{Result: core.Result{Code: contract.CodeOK}}}
+		o := &changer{reply: clientop.Reply{Result: clientop.Result{Code: contract.CodeOK}}}
 		w := o.ask(t, core.ClusterStatus{}, http.MethodPost, target)
 		if want.Kind == 0 {
 			wantStatus(t, w, http.StatusBadRequest)
@@ -72,7 +73,7 @@ func TestChangesAreParsed(t *testing.T) {
 		if !reflect.DeepEqual(*o.change, want) || o.dryRun || o.timeout != 10*time.Second {
 			t.Errorf("%s: %+v, dry run %v, %v; want %+v", target, *o.change, o.dryRun, o.timeout, want)
 		}
-		if want.Kind == core.StopNode {
+		if want.Kind == clientop.StopNode {
 			continue // asking changes something, so it cannot be dry
 		}
 		options := "?dry_run=true&timeout=3s"
@@ -145,7 +146,7 @@ func TestChangesThatFail(t *testing.T) {
 		{contract.CodeStopped, "", 503, `{"code":"stopped","message":"the node is stopping"`},
 		{contract.CodeTimeout, "", 504, `{"code":"timeout","message":"the nodes have not agreed in time; the change may still take effect`},
 	} {
-		o := &changer{reply: core.Reply{Result: core.Result{Code: test.code}, Detail: test.detail}}
+		o := &changer{reply: clientop.Reply{Result: clientop.Result{Code: test.code}, Detail: test.detail}}
 		for _, target := range []string{"/v1/leave?node=n1", "/v1/may-stop?node=n1"} {
 			w := o.ask(t, core.ClusterStatus{}, http.MethodPost, target)
 			if w.Code != test.status || !strings.HasPrefix(w.Body.String(), `{"error":`+test.body) {
@@ -195,13 +196,13 @@ func TestAnswersToChanges(t *testing.T) {
 		},
 		{nil, nodestatus.PlanOf(first, quorums, nodestatus.Rates{Second: 30}), `{"moves":[],"least_bytes":0,"seconds":0}`},
 	} {
-		o := &changer{reply: core.Reply{Result: core.Result{Code: contract.CodeOK}, Notes: test.notes}, plan: test.plan}
+		o := &changer{reply: clientop.Reply{Result: clientop.Result{Code: contract.CodeOK}, Notes: test.notes}, plan: test.plan}
 		w := o.ask(t, core.ClusterStatus{}, http.MethodPost, "/v1/leave?node=n1")
 		if w.Code != http.StatusOK || w.Body.String() != test.want+"\n" {
 			t.Errorf("%d %swant %s", w.Code, w.Body, test.want)
 		}
 	}
-	o := &changer{reply: core.Reply{Result: core.Result{Code: contract.CodeOK}}}
+	o := &changer{reply: clientop.Reply{Result: clientop.Result{Code: contract.CodeOK}}}
 	st := core.ClusterStatus{Decisions: decision.State{Stop: decision.Stop{Node: "n2", Until: int64(90*time.Second + time.Millisecond)}}}
 	w := o.ask(t, st, http.MethodPost, "/v1/may-stop?node=n2")
 	if want := `{"node":"n2","until":"1970-01-01T00:01:30Z"}` + "\n"; w.Code != http.StatusOK || w.Body.String() != want {

@@ -3,8 +3,8 @@ package httpapi
 import (
 	"net/http"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -37,7 +37,7 @@ type sweptJSON struct {
 // collections answers with a page of the collections that exist.
 func (s *Server) collections(w http.ResponseWriter, r *http.Request) {
 	q := rules.KeysQuery{Collections: true, Timeout: rules.KeysTimeout}
-	err := eachParam(r.URL.RawQuery, pageParams(core.OpListCollections, "prefix", "limit", "cursor"), "", func(name, value string) error {
+	err := eachParam(r.URL.RawQuery, pageParams(clientop.OpListCollections, "prefix", "limit", "cursor"), "", func(name, value string) error {
 		return s.parseKeysParam(&q, name, value)
 	})
 	s.sendKeys(w, r, q, err)
@@ -53,23 +53,23 @@ func collectionsOf(page rules.KeysPage) collectionsJSON {
 }
 
 func (s *Server) countRows(w http.ResponseWriter, r *http.Request) {
-	s.sweep(w, r, core.OpRange, rules.CountRows)
+	s.sweep(w, r, clientop.OpRange, rules.CountRows)
 }
 
 func (s *Server) deleteRows(w http.ResponseWriter, r *http.Request) {
 	for _, name := range []string{HeaderContext, "If-Match", "If-None-Match"} {
 		if _, given := r.Header[name]; given { // the client expects that less is deleted
-			s.fail(w, r, refusal(core.OpDelete, rules.Invalidf("the %s header is not allowed for a collection; select rows with from, to and prefix", name)))
+			s.fail(w, r, refusal(clientop.OpDelete, rules.Invalidf("the %s header is not allowed for a collection; select rows with from, to and prefix", name)))
 			return
 		}
 	}
 	if s.hasNoBody(w, r) {
-		s.sweep(w, r, core.OpDelete, rules.DeleteRows, "w")
+		s.sweep(w, r, clientop.OpDelete, rules.DeleteRows, "w")
 	}
 }
 
 // sweep counts or deletes rows, and answers with how far it has come.
-func (s *Server) sweep(w http.ResponseWriter, r *http.Request, op core.Op, run rules.Sweeper, moreParams ...string) {
+func (s *Server) sweep(w http.ResponseWriter, r *http.Request, op clientop.Op, run rules.Sweeper, moreParams ...string) {
 	q, err := s.parseRangeWith(r, append([]string{"from", "to", "prefix", "limit", "cursor", "r", "quorum", "timeout"}, moreParams...))
 	if err != nil {
 		s.fail(w, r, refusal(op, err))
@@ -77,7 +77,7 @@ func (s *Server) sweep(w http.ResponseWriter, r *http.Request, op core.Op, run r
 	}
 	release, ok := s.bodies.reserve(rules.MaxPageBytes)
 	if !ok {
-		s.fail(w, r, failed(op, core.NotExecuted(contract.CodeOverloaded)))
+		s.fail(w, r, failed(op, clientop.NotExecuted(contract.CodeOverloaded)))
 		return
 	}
 	defer release()

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -89,29 +89,29 @@ func parseETags(list string) (versions []uint64) {
 }
 
 // write returns a write with the condition, and without a value. Of several versions it takes the last one.
-func (c condition) write() (core.GuardedWrite, error) {
+func (c condition) write() (clientop.GuardedWrite, error) {
 	switch {
 	case c.header == "":
-		return core.GuardedWrite{}, nil
+		return clientop.GuardedWrite{}, nil
 	case c.header == headerIfMatch && c.any:
-		return core.GuardedWrite{If: core.IfExists}, nil
+		return clientop.GuardedWrite{If: clientop.IfExists}, nil
 	case c.header == headerIfMatch:
 		return rules.IfVersion(c.versions[len(c.versions)-1]), nil
 	case c.any:
-		return core.GuardedWrite{If: core.IfMissing}, nil
+		return clientop.GuardedWrite{If: clientop.IfMissing}, nil
 	}
-	return core.GuardedWrite{}, rules.Invalidf("%s of a write must be *, which means that the key does not exist; use %s for a version",
+	return clientop.GuardedWrite{}, rules.Invalidf("%s of a write must be *, which means that the key does not exist; use %s for a version",
 		headerIfNoneMatch, headerIfMatch)
 }
 
 // retry returns the write to try after one has found another version. It returns nil unless the condition names that
 // version too. It returns each version once.
-func (c *condition) retry(tried *core.Guarded, found uint64) *core.Guarded {
+func (c *condition) retry(tried *clientop.Guarded, found uint64) *clientop.Guarded {
 	c.versions = slices.DeleteFunc(c.versions, func(v uint64) bool { return v == tried.Write.Version })
 	if !slices.Contains(c.versions, found) {
 		return nil
 	}
-	next := &core.Guarded{Database: tried.Database, Write: rules.IfVersion(found)}
+	next := &clientop.Guarded{Database: tried.Database, Write: rules.IfVersion(found)}
 	next.Write.Value = tried.Write.Value
 	return next
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -40,7 +40,7 @@ func TestLongestContextOnTheWire(t *testing.T) {
 	if got.status != http.StatusOK || len(context) < 100<<10 || len(context) > id.MaxContextBytes {
 		t.Fatalf("%d, with a context of %d characters", got.status, len(context))
 	}
-	f.result = core.Result{Code: contract.CodeOK, Context: set.Clock}
+	f.result = clientop.Result{Code: contract.CodeOK, Context: set.Clock}
 	got = roundTrip(t, f, "PUT /v1/kv/"+key+" HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\nDynamo-Context: "+context+"\r\n\r\n")
 	if got.status != http.StatusNoContent || !f.asked.Context.Equal(set.Clock) {
 		t.Errorf("%d: %s", got.status, got.body)

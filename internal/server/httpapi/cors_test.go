@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 const shop = "https://shop.example"
@@ -68,7 +68,7 @@ func TestPostsOfPages(t *testing.T) {
 	}{
 		{shop, "/v1/counters/k", true}, {"https://other.example", "/v1/counters/k", false}, {shop, "/v1/leave", false}, {shop, "/v1/restore", false},
 	} {
-		f := &fake{result: core.Result{Code: contract.CodeQuorum}}
+		f := &fake{result: clientop.Result{Code: contract.CodeQuorum}}
 		s := newServer(f)
 		s.Origins = []string{shop}
 		w := fromPage(t, s, c.origin, http.MethodPost, c.path)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -53,7 +54,7 @@ func datacentreOf(name, datacentre string, l core.LayoutState) core.Datacentre {
 func TestHintsForDatacentres(t *testing.T) {
 	b := &holder{copy: siblings("v")}
 	b.status = dividedStatus(t)
-	b.hint = &core.HintItem{Owners: []core.HintOwner{{Node: core.DatacentreOwner(""), Since: 1}, {Node: core.DatacentreOwner("ap"), Since: 1}}}
+	b.hint = &clientop.HintItem{Owners: []clientop.HintOwner{{Node: core.DatacentreOwner(""), Since: 1}, {Node: core.DatacentreOwner("ap"), Since: 1}}}
 
 	w := call(t, &b.fake, http.MethodGet, "/v1/status", "")
 	var got nodestatus.Status

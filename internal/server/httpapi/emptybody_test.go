@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 func TestBodyIsNotIgnored(t *testing.T) {
@@ -24,8 +24,8 @@ func TestBodyIsNotIgnored(t *testing.T) {
 	} {
 		for body, want := range accepted {
 			for _, length := range []int{len(body), -1} { // -1: in chunks
-				f := &fake{result: core.NotExecuted(contract.CodeOverloaded), status: dividedStatus(t)}
-				c := &changer{reply: core.Reply{Result: f.result}}
+				f := &fake{result: clientop.NotExecuted(contract.CodeOverloaded), status: dividedStatus(t)}
+				c := &changer{reply: clientop.Reply{Result: f.result}}
 				method, target, _ := strings.Cut(request, " ")
 				w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), method, target, strings.NewReader(body))
 				r.ContentLength = int64(length)

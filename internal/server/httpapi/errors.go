@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -62,7 +62,7 @@ func notAllowed(w http.ResponseWriter, r *http.Request, methods ...string) failu
 }
 
 // refusal returns the response to a request that was not executed.
-func refusal(op core.Op, err error) failure {
+func refusal(op clientop.Op, err error) failure {
 	code, message, closes := contract.CodeInvalidRequest, err.Error(), false
 	refused, ok := errors.AsType[*rules.Refused](err)
 	switch {
@@ -79,17 +79,17 @@ func refusal(op core.Op, err error) failure {
 	f := newFailure(code, message)
 	f.closes = closes
 	if op.IsWrite() {
-		f.Outcome = core.NotWritten.String()
+		f.Outcome = clientop.NotWritten.String()
 	}
 	return f
 }
 
 // failed returns the response to a request that the backend did not complete.
-func failed(op core.Op, r core.Result) failure {
+func failed(op clientop.Op, r clientop.Result) failure {
 	f := newFailure(r.Code, rules.Explain(op, r))
 	switch {
 	case r.Code == contract.CodeConditionFailed:
-		f.Version, r.Outcome = strconv.FormatUint(r.Guarded.Version, 10), core.NotWritten
+		f.Version, r.Outcome = strconv.FormatUint(r.Guarded.Version, 10), clientop.NotWritten
 	case op.IsGuarded(): // their requests count no replicas
 	case r.Code == contract.CodeQuorum || r.Code == contract.CodeTimeout:
 		f.Acknowledged, f.Required = &r.Acknowledged, &r.Required
@@ -145,9 +145,9 @@ func encode(v any) []byte {
 }
 
 // opOf returns an operation for the failure of a request that was not parsed.
-func opOf(r *http.Request) core.Op {
+func opOf(r *http.Request) clientop.Op {
 	if isRead(r.Method) {
-		return core.OpGet
+		return clientop.OpGet
 	}
-	return core.OpPut
+	return clientop.OpPut
 }

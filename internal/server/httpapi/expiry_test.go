@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -27,7 +27,7 @@ func itoa(n int64) string { return strconv.FormatInt(n, 10) }
 // expiryOf returns the expiry that a put with this query has, or the message of the error.
 func expiryOf(t *testing.T, query string) (expires time.Time, refused string) {
 	t.Helper()
-	f := &fake{result: core.Result{Code: contract.CodeOK}}
+	f := &fake{result: clientop.Result{Code: contract.CodeOK}}
 	w := call(t, f, http.MethodPut, "/v1/kv/k?"+query, "v")
 	if w.Code == http.StatusBadRequest {
 		if f.asked != nil {

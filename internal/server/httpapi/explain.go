@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -46,12 +47,12 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) {
 	}
 	key, own, timeout, err := s.parseExplain(r)
 	if err != nil {
-		s.fail(w, r, refusal(core.OpGet, err))
+		s.fail(w, r, refusal(clientop.OpGet, err))
 		return
 	}
 	st := s.Backend.Status()
 	if st.Layouts.Reading() == nil {
-		s.fail(w, r, failed(core.OpGet, core.Result{Code: contract.CodeNotReady}))
+		s.fail(w, r, failed(clientop.OpGet, clientop.Result{Code: contract.CodeNotReady}))
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
@@ -59,14 +60,14 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) {
 	if own {
 		c, code := explain.Own(ctx, s.Backend, &st, key, timeout, s.bodies.reserve)
 		if code != contract.CodeOK {
-			s.fail(w, r, failed(core.OpGet, core.Result{Code: code}))
+			s.fail(w, r, failed(clientop.OpGet, clientop.Result{Code: code}))
 			return
 		}
 		s.writeJSON(w, http.StatusOK, c)
 		return
 	}
 	if !s.explains.TryAcquire(1) {
-		s.fail(w, r, failed(core.OpGet, core.Result{Code: contract.CodeOverloaded}))
+		s.fail(w, r, failed(clientop.OpGet, clientop.Result{Code: contract.CodeOverloaded}))
 		return
 	}
 	defer s.explains.Release(1)
@@ -84,7 +85,7 @@ func (s *Server) askReplica(ctx context.Context, st *core.ClusterStatus, q nodeQ
 		}
 		held, code := explain.Own(ctx, s.Backend, st, q.key, q.timeout, s.bodies.reserve)
 		if code != contract.CodeOK {
-			return nil, errors.New(rules.Explain(core.OpGet, core.Result{Code: code}))
+			return nil, errors.New(rules.Explain(clientop.OpGet, clientop.Result{Code: code}))
 		}
 		return held, nil
 	}
@@ -103,12 +104,12 @@ func (s *Server) parseExplain(r *http.Request) (key kvstore.Key, own bool, timeo
 func (s *Server) explainGuarded(w http.ResponseWriter, r *http.Request) {
 	get, timeout, err := s.parseExplainGuarded(r)
 	if err != nil {
-		s.fail(w, r, refusal(core.OpGuardedGet, err))
+		s.fail(w, r, refusal(clientop.OpGuardedGet, err))
 		return
 	}
 	st := s.Backend.Status()
 	if st.Layouts.Newest() == nil {
-		s.fail(w, r, failed(core.OpGuardedGet, core.Result{Code: contract.CodeNotReady}))
+		s.fail(w, r, failed(clientop.OpGuardedGet, clientop.Result{Code: contract.CodeNotReady}))
 		return
 	}
 	out := explainGuardedJSON{keyOf(get.Key.Bytes()), explain.Guarded(r.Context(), s.Backend, &st, get, timeout)}
@@ -116,8 +117,8 @@ func (s *Server) explainGuarded(w http.ResponseWriter, r *http.Request) {
 }
 
 // parseExplainGuarded returns the read of the key that is to be explained.
-func (s *Server) parseExplainGuarded(r *http.Request) (get *core.Request, timeout time.Duration, err error) {
-	get, timeout = &core.Request{Op: core.OpGuardedGet, Guarded: new(core.Guarded)}, s.Limits.Timeout
+func (s *Server) parseExplainGuarded(r *http.Request) (get *clientop.Request, timeout time.Duration, err error) {
+	get, timeout = &clientop.Request{Op: clientop.OpGuardedGet, Guarded: new(clientop.Guarded)}, s.Limits.Timeout
 	if get.Key, err = parseKey(r.URL.EscapedPath()); err != nil {
 		return nil, 0, err
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -25,13 +26,13 @@ import (
 type holder struct {
 	fake
 	copy version.Siblings
-	hint *core.HintItem
+	hint *clientop.HintItem
 	code contract.Code // of every result, unless it is 0
 }
 
-func (h *holder) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
-	r := core.Result{Code: contract.CodeOK}
-	if q.Op == core.OpInspectHint {
+func (h *holder) Do(_ context.Context, q *clientop.Request, _ time.Duration) clientop.Result {
+	r := clientop.Result{Code: contract.CodeOK}
+	if q.Op == clientop.OpInspectHint {
 		r.Hint = h.hint
 	} else {
 		r.Set = h.copy
@@ -116,8 +117,8 @@ func explained(t *testing.T, set version.Siblings) explain.Set {
 
 func TestExplainAsksEveryNode(t *testing.T) {
 	here, there := siblings("v1", tombstone), siblings("v1")
-	kept := &core.HintItem{
-		Owners: []core.HintOwner{{Node: "n1", Since: time.Second.Nanoseconds()}, {Node: "n3", Data: true}}, Set: siblings("kept"),
+	kept := &clientop.HintItem{
+		Owners: []clientop.HintOwner{{Node: "n1", Since: time.Second.Nanoseconds()}, {Node: "n3", Data: true}}, Set: siblings("kept"),
 	}
 	n1 := &holder{copy: here}
 	s := explainCluster(t, n1, &holder{copy: there}, &holder{hint: kept})

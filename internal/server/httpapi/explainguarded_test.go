@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -19,17 +20,17 @@ func TestExplainOfGuardedKeys(t *testing.T) {
 	}
 	live := []*ring.Layout{l}
 	guard := decision.NewGuard(1, false, decision.NewGroup(live, []decision.Disk{{Node: "n1", Instance: 10}}))
-	found := core.Result{Code: contract.CodeOK, Guarded: &core.GuardedValue{Type: types.Set, Data: []byte("secret"), Expires: 1e18, Version: 1<<60 + 1}}
+	found := clientop.Result{Code: contract.CodeOK, Guarded: &clientop.GuardedValue{Type: types.Set, Data: []byte("secret"), Expires: 1e18, Version: 1<<60 + 1}}
 	for _, c := range []struct {
 		query  string
 		guard  *decision.Guard
-		result core.Result
+		result clientop.Result
 		status int
 		want   string
 	}{
 		{"db=2", guard, found, 200, `"available":true,"held":{"type":"set","version":"1152921504606846977","expires":"2001-09-09T01:46:40Z","bytes":6}}`},
-		{"db=2", guard, core.Result{Code: contract.CodeNotFound}, 200, `"disk":"000000000000000a","disk_lost":false}]}],"available":true}`},
-		{"db=2&timeout=1s", guard, core.Result{Code: contract.CodeNoMajority}, 200, `"error":"a guarded key needs more than half`},
+		{"db=2", guard, clientop.Result{Code: contract.CodeNotFound}, 200, `"disk":"000000000000000a","disk_lost":false}]}],"available":true}`},
+		{"db=2&timeout=1s", guard, clientop.Result{Code: contract.CodeNoMajority}, 200, `"error":"a guarded key needs more than half`},
 		{"db=2", nil, found, 200, `"groups":[],"available":false}`}, // the key is not read
 		{"db=0", guard, found, 400, "databases 1 to 15"},
 		{"db=16", guard, found, 400, "databases 1 to 15"},

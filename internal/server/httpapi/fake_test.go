@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -21,19 +22,19 @@ import (
 
 // fake is a backend that returns a fixed result and records requests.
 type fake struct {
-	result  core.Result
+	result  clientop.Result
 	status  core.ClusterStatus
 	mu      sync.Mutex
-	asked   *core.Request // the latest request
+	asked   *clientop.Request // the latest request
 	timeout time.Duration
 	refuses contract.Code // the result of Refuses; 0 means CodeOK
 }
 
-func (f *fake) Refuses(core.Connection, core.Op, kvstore.Key, time.Duration) contract.Code {
+func (f *fake) Refuses(clientop.Connection, clientop.Op, kvstore.Key, time.Duration) contract.Code {
 	return cmp.Or(f.refuses, contract.CodeOK)
 }
 
-func (f *fake) Do(_ context.Context, q *core.Request, timeout time.Duration) core.Result {
+func (f *fake) Do(_ context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.asked, f.timeout = q, timeout
@@ -104,6 +105,6 @@ func siblings(values ...string) version.Siblings {
 const tombstone = "\x00tombstone"
 
 // found returns the result of a read that has found s.
-func found(s version.Siblings) core.Result {
-	return core.Result{Code: contract.CodeOK, Set: s, Context: s.Clock, Acknowledged: 2, Required: 2}
+func found(s version.Siblings) clientop.Result {
+	return clientop.Result{Code: contract.CodeOK, Set: s, Context: s.Clock, Acknowledged: 2, Required: 2}
 }

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
@@ -22,7 +22,7 @@ type blocking struct {
 	release chan struct{}
 }
 
-func (b *blocking) Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
+func (b *blocking) Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
 	<-b.release
 	return b.fake.Do(ctx, q, timeout)
 }
@@ -32,7 +32,7 @@ func (b *blocking) Do(ctx context.Context, q *core.Request, timeout time.Duratio
 func TestStopServesNodesWhileClientsWait(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := &blocking{release: make(chan struct{})}
-		b.result = core.Result{Code: contract.CodeNotFound}
+		b.result = clientop.Result{Code: contract.CodeNotFound}
 		s := newChecked(Options{
 			Backend: b, Limits: testLimits, Logger: slog.New(slog.DiscardHandler),
 			Others: map[string]http.Handler{"/rpc/x": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusAccepted) })},

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -40,7 +40,7 @@ func FuzzQuery(f *testing.F) {
 		if err != nil {
 			return
 		}
-		q := core.Request{Op: core.OpPut, Key: kvstore.NewKey("k"), Options: p.options}
+		q := clientop.Request{Op: clientop.OpPut, Key: kvstore.NewKey("k"), Options: p.options}
 		if err := testLimits.Check(&q); err != nil {
 			t.Fatalf("the query %q was accepted: %v", query, err)
 		}

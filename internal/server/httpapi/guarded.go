@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -24,7 +24,7 @@ const (
 
 // getGuarded answers with the value of a guarded key.
 func (s *Server) getGuarded(w http.ResponseWriter, r *http.Request) {
-	c, cond, ok := s.acceptGuarded(w, r, core.OpGuardedGet)
+	c, cond, ok := s.acceptGuarded(w, r, clientop.OpGuardedGet)
 	if !ok {
 		return
 	}
@@ -50,7 +50,7 @@ func (s *Server) getGuarded(w http.ResponseWriter, r *http.Request) {
 	case cond.header == headerIfNoneMatch && cond.matches(v.Version):
 		s.writeHeader(w, http.StatusNotModified)
 	case cond.header == headerIfMatch && !cond.matches(v.Version):
-		s.fail(w, r, failed(c.Op, core.Result{Code: contract.CodeConditionFailed, Guarded: v}))
+		s.fail(w, r, failed(c.Op, clientop.Result{Code: contract.CodeConditionFailed, Guarded: v}))
 	default:
 		s.sendGuarded(w, r, c, v.Data)
 	}
@@ -60,7 +60,7 @@ func (s *Server) getGuarded(w http.ResponseWriter, r *http.Request) {
 func (s *Server) sendGuarded(w http.ResponseWriter, r *http.Request, c *keyRequest, data []byte) {
 	release, ok := s.reserveAnswer(c, int64(len(data)))
 	if !ok {
-		s.fail(w, r, failed(core.OpGuardedGet, core.Result{Code: contract.CodeOverloaded}))
+		s.fail(w, r, failed(clientop.OpGuardedGet, clientop.Result{Code: contract.CodeOverloaded}))
 		return
 	}
 	defer release()
@@ -69,7 +69,7 @@ func (s *Server) sendGuarded(w http.ResponseWriter, r *http.Request, c *keyReque
 
 // putGuarded stores the value of a guarded key, if the condition holds.
 func (s *Server) putGuarded(w http.ResponseWriter, r *http.Request) {
-	c, cond, ok := s.acceptGuarded(w, r, core.OpGuardedWrite)
+	c, cond, ok := s.acceptGuarded(w, r, clientop.OpGuardedWrite)
 	if !ok {
 		return
 	}
@@ -88,7 +88,7 @@ func (s *Server) putGuarded(w http.ResponseWriter, r *http.Request) {
 
 // addGuarded adds to the integer in a guarded key, and answers with the sum.
 func (s *Server) addGuarded(w http.ResponseWriter, r *http.Request) {
-	c, _, ok := s.acceptGuarded(w, r, core.OpGuardedWrite)
+	c, _, ok := s.acceptGuarded(w, r, clientop.OpGuardedWrite)
 	if !ok {
 		return
 	}
@@ -115,7 +115,7 @@ func (s *Server) addGuarded(w http.ResponseWriter, r *http.Request) {
 
 // deleteGuarded deletes a guarded key, if the condition holds.
 func (s *Server) deleteGuarded(w http.ResponseWriter, r *http.Request) {
-	if c, cond, ok := s.acceptGuarded(w, r, core.OpGuardedWrite); ok && s.hasNoBody(w, r) {
+	if c, cond, ok := s.acceptGuarded(w, r, clientop.OpGuardedWrite); ok && s.hasNoBody(w, r) {
 		s.writeGuarded(w, r, c, cond)
 	}
 }
@@ -128,7 +128,7 @@ func (s *Server) writeGuarded(w http.ResponseWriter, r *http.Request, c *keyRequ
 		if next == nil {
 			break
 		}
-		c = &keyRequest{Request: core.Request{Op: c.Op, Key: c.Key, Guarded: next}, params: c.params}
+		c = &keyRequest{Request: clientop.Request{Op: c.Op, Key: c.Key, Guarded: next}, params: c.params}
 		result = s.do(w, r, c)
 	}
 	if result.Code == contract.CodeOK || result.Code == contract.CodeConditionFailed && result.Guarded.Exists() {
@@ -146,8 +146,8 @@ func setETag(w http.ResponseWriter, version uint64) {
 }
 
 // acceptGuarded is accept for a guarded key. The condition of a write is also in its request.
-func (s *Server) acceptGuarded(w http.ResponseWriter, r *http.Request, op core.Op) (c *keyRequest, cond condition, ok bool) {
-	c = &keyRequest{Request: core.Request{Op: op, Guarded: &core.Guarded{Database: kvstore.DefaultDatabase}}}
+func (s *Server) acceptGuarded(w http.ResponseWriter, r *http.Request, op clientop.Op) (c *keyRequest, cond condition, ok bool) {
+	c = &keyRequest{Request: clientop.Request{Op: op, Guarded: &clientop.Guarded{Database: kvstore.DefaultDatabase}}}
 	err := s.parseGuarded(c, r)
 	if err == nil {
 		cond, err = parseCondition(r.Header)
@@ -188,7 +188,7 @@ func (s *Server) parseGuarded(c *keyRequest, r *http.Request) (err error) {
 // eachGuardedParam is eachParam for a request for guarded keys. It says why the parameters of ordinary keys are refused.
 func eachGuardedParam(r *http.Request, names []string, f func(name, value string) error) error {
 	given := r.URL.Query()
-	for _, name := range core.Flags.AppendFlags([]string{"r", "w", "quorum", "repair"}) {
+	for _, name := range clientop.Flags.AppendFlags([]string{"r", "w", "quorum", "repair"}) {
 		if given.Has(name) {
 			return rules.Invalidf("%s does not apply to guarded keys; a majority of the owners decides each request, and there are no siblings", name)
 		}

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 )
@@ -16,11 +16,11 @@ import (
 const bigVersion, bigETag = 1<<62 + 1, `"4611686018427387905"`
 
 func withGuardedValue(code contract.Code, typ types.Type) *fake {
-	v := &core.GuardedValue{Type: typ}
+	v := &clientop.GuardedValue{Type: typ}
 	if typ != types.None {
 		v.Data, v.Version, v.Expires = []byte("ann"), bigVersion, time.Date(2100, 1, 31, 0, 0, 0, 0, time.UTC).UnixNano()
 	}
-	return &fake{result: core.Result{Code: code, Guarded: v}}
+	return &fake{result: clientop.Result{Code: code, Guarded: v}}
 }
 
 func TestGetGuardedKey(t *testing.T) {
@@ -30,7 +30,7 @@ func TestGetGuardedKey(t *testing.T) {
 	if h := w.Header(); w.Body.String() != "ann" || h.Get("ETag") != bigETag || h.Get(HeaderExpires) != "2100-01-31T00:00:00Z" {
 		t.Errorf("%s with %v", w.Body, h)
 	}
-	if q := f.asked; q.Op != core.OpGuardedGet || q.Key.String() != "a/b" || q.Guarded.Database != 15 || f.timeout != time.Second {
+	if q := f.asked; q.Op != clientop.OpGuardedGet || q.Key.String() != "a/b" || q.Guarded.Database != 15 || f.timeout != time.Second {
 		t.Errorf("the backend got %+v", q)
 	}
 	for status, header := range map[int][]string{
@@ -43,14 +43,14 @@ func TestGetGuardedKey(t *testing.T) {
 }
 
 func TestConditionsOfGuardedWrites(t *testing.T) {
-	for header, want := range map[[2]string]core.GuardedWrite{
-		{"Accept", "*/*"}:      {If: core.Always},
-		{"If-None-Match", "*"}: {If: core.IfMissing},
-		{"If-Match", "*"}:      {If: core.IfExists},
-		{"If-Match", bigETag}:  {If: core.IfVersion, Version: bigVersion},
-		{"If-Match", " 42"}:    {If: core.IfVersion, Version: 42},
-		{"If-Match", `W/"42"`}: {If: core.IfVersion, Version: 42},
-		{"If-Match", `"0"`}:    {If: core.IfMissing},
+	for header, want := range map[[2]string]clientop.GuardedWrite{
+		{"Accept", "*/*"}:      {If: clientop.Always},
+		{"If-None-Match", "*"}: {If: clientop.IfMissing},
+		{"If-Match", "*"}:      {If: clientop.IfExists},
+		{"If-Match", bigETag}:  {If: clientop.IfVersion, Version: bigVersion},
+		{"If-Match", " 42"}:    {If: clientop.IfVersion, Version: 42},
+		{"If-Match", `W/"42"`}: {If: clientop.IfVersion, Version: 42},
+		{"If-Match", `"0"`}:    {If: clientop.IfMissing},
 	} {
 		for method, typ := range map[string]types.Type{http.MethodPut: types.Value, http.MethodDelete: types.None} {
 			f := withGuardedValue(contract.CodeOK, types.Value)
@@ -123,7 +123,7 @@ func TestRefusedGuardedRequests(t *testing.T) {
 			t.Errorf("%s: status %d, %s; want %s", c.request, w.Code, w.Body, text)
 		}
 	}
-	w := call(t, new(fake), http.MethodPut, "/v1/guarded/k", strings.Repeat("v", core.SmallGuardedBytes+1))
+	w := call(t, new(fake), http.MethodPut, "/v1/guarded/k", strings.Repeat("v", clientop.SmallGuardedBytes+1))
 	wantStatus(t, w, http.StatusRequestEntityTooLarge)
 }
 

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -47,7 +47,7 @@ func (h *head) number(name string, n int) {
 }
 
 // result adds the headers for the result of a request.
-func (h *head) result(q *core.Request, r *core.Result) {
+func (h *head) result(q *clientop.Request, r *clientop.Result) {
 	if r.Code == contract.CodeOK || r.Code == contract.CodeNotFound {
 		if !r.Context.IsEmpty() {
 			h.text = version.ContextAt(uint64(q.Key.Position()), r.Context).AppendToken(h.text)
@@ -64,9 +64,9 @@ func (h *head) result(q *core.Request, r *core.Result) {
 
 // appendQuorumMet appends how many nodes have answered a request, and how many of them are
 // fallbacks.
-func appendQuorumMet(b []byte, op core.Op, r *core.Result) []byte {
+func appendQuorumMet(b []byte, op clientop.Op, r *clientop.Result) []byte {
 	fallbacks := "; hinted="
-	if op == core.OpGet {
+	if op == clientop.OpGet {
 		fallbacks = "; fallbacks="
 	}
 	b = strconv.AppendInt(append(b, "replicas="...), int64(r.Acknowledged), 10)

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -53,9 +53,9 @@ func TestHeadersShareMemory(t *testing.T) {
 // maxLines is the number of headers in the largest head.
 func TestLargestHead(t *testing.T) {
 	set := siblings("v")
-	r := core.Result{Code: contract.CodeOK, Set: set, Context: set.Clock, Acknowledged: 2, Required: 2}
+	r := clientop.Result{Code: contract.CodeOK, Set: set, Context: set.Clock, Acknowledged: 2, Required: 2}
 	var h head
-	h.result(&core.Request{Op: core.OpGet, Key: kvstore.NewKey("k")}, &r)
+	h.result(&clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey("k")}, &r)
 	h.time(HeaderTimestamp, 0)
 	h.time(HeaderExpires, 1)
 	if h.count != maxLines {

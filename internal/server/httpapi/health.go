@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"strconv"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
@@ -34,7 +35,7 @@ type healthJSON struct {
 func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 	q, err := parseHealth(r.URL.RawQuery)
 	if err != nil {
-		s.fail(w, r, refusal(core.OpGet, err))
+		s.fail(w, r, refusal(clientop.OpGet, err))
 		return
 	}
 	st := s.Backend.Status()

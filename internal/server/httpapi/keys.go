@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -33,13 +33,13 @@ type keyJSON struct {
 // keys answers with a page of the keys that exist.
 func (s *Server) keys(w http.ResponseWriter, r *http.Request) {
 	q := rules.KeysQuery{Timeout: rules.KeysTimeout}
-	names := pageParams(core.OpList, "prefix", "limit", "cursor", "values")
+	names := pageParams(clientop.OpList, "prefix", "limit", "cursor", "values")
 	err := eachParam(r.URL.RawQuery, names, "", func(name, value string) error { return s.parseKeysParam(&q, name, value) })
 	s.sendKeys(w, r, q, err)
 }
 
 // pageParams returns the names of the parameters of a list or a range: its own ones, and those of its options.
-func pageParams(op core.Op, own ...string) []string {
+func pageParams(op clientop.Op, own ...string) []string {
 	return append(op.Info().Takes.AppendFlags(own), "r", "quorum", "timeout")
 }
 
@@ -53,7 +53,7 @@ func (s *Server) sendKeys(w http.ResponseWriter, r *http.Request, q rules.KeysQu
 	q.Private = s.Users != nil && q.PassesOtherKeys()
 	release, ok := s.bodies.reserve(keysMemory)
 	if !ok {
-		s.fail(w, r, failed(q.Op(), core.Result{Code: contract.CodeOverloaded}))
+		s.fail(w, r, failed(q.Op(), clientop.Result{Code: contract.CodeOverloaded}))
 		return
 	}
 	defer release()

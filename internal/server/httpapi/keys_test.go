@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -22,7 +23,7 @@ import (
 // lister is a backend with some keys. It answers a list with all of them in its range, unless its result is set.
 type lister struct {
 	fake
-	items []core.Item // in the order of the store
+	items []clientop.Item // in the order of the store
 }
 
 func newLister(t testing.TB, partitions int, keys ...string) *lister {
@@ -34,24 +35,24 @@ func newLister(t testing.TB, partitions int, keys ...string) *lister {
 	b := new(lister)
 	b.status = core.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
 	for _, key := range keys {
-		b.items = append(b.items, core.Item{Key: kvstore.NewKey(key), Set: siblings("v")})
+		b.items = append(b.items, clientop.Item{Key: kvstore.NewKey(key), Set: siblings("v")})
 	}
-	slices.SortFunc(b.items, func(x, y core.Item) int { return x.Key.Compare(y.Key) })
+	slices.SortFunc(b.items, func(x, y clientop.Item) int { return x.Key.Compare(y.Key) })
 	return b
 }
 
-func (b *lister) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
+func (b *lister) Do(_ context.Context, q *clientop.Request, _ time.Duration) clientop.Result {
 	if b.result.Code != 0 {
 		return b.result
 	}
-	page := &core.Page{Done: true}
+	page := &clientop.Page{Done: true}
 	for _, it := range b.items {
 		at := it.Key.Position()
 		if at >= q.Range.First && at <= q.Range.Last && q.Range.After.Compare(it.Key) < 0 && bytes.HasPrefix(it.Key.Bytes(), q.List.Prefix) {
 			page.Items = append(page.Items, it)
 		}
 	}
-	return core.Result{Code: contract.CodeOK, Page: page}
+	return clientop.Result{Code: contract.CodeOK, Page: page}
 }
 
 // ask sends a GET to a server with this backend.
@@ -105,7 +106,7 @@ func TestKeysOverHTTP(t *testing.T) {
 			t.Errorf("%.60s: %d %s; want %q", query, w.Code, w.Body, want)
 		}
 	}
-	b.result = core.Result{Code: contract.CodeQuorum, Acknowledged: 1, Required: 2}
+	b.result = clientop.Result{Code: contract.CodeQuorum, Acknowledged: 1, Required: 2}
 	if w := b.ask(t, "/v1/keys"); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "1 of 2 replicas answered") {
 		t.Errorf("without a quorum: %d %s", w.Code, w.Body)
 	}

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -17,7 +17,7 @@ import (
 
 // keyRequest is a parsed request for a key.
 type keyRequest struct {
-	core.Request
+	clientop.Request
 	params
 	waiter *rules.Waiter // nil unless it is a get that waits
 }
@@ -31,8 +31,8 @@ func (c *keyRequest) beginTTL() {
 
 // accept parses and checks everything except the body, so that a client that waits for 100 Continue need not send it.
 // adjust, which may be nil, changes or refuses the parsed request. If ok is false, accept has answered.
-func (s *Server) accept(w http.ResponseWriter, r *http.Request, op core.Op, adjust func(*keyRequest) error) (c *keyRequest, ok bool) {
-	c = &keyRequest{Request: core.Request{Op: op}}
+func (s *Server) accept(w http.ResponseWriter, r *http.Request, op clientop.Op, adjust func(*keyRequest) error) (c *keyRequest, ok bool) {
+	c = &keyRequest{Request: clientop.Request{Op: op}}
 	var err error
 	if c.params, err = s.parse(&c.Request, r); err == nil && adjust != nil {
 		err = adjust(c)
@@ -44,7 +44,7 @@ func (s *Server) accept(w http.ResponseWriter, r *http.Request, op core.Op, adju
 }
 
 // withoutBody returns the handler of a delete. adjust is as for accept.
-func (s *Server) withoutBody(op core.Op, adjust func(*keyRequest) error) http.HandlerFunc {
+func (s *Server) withoutBody(op clientop.Op, adjust func(*keyRequest) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if c, ok := s.accept(w, r, op, adjust); ok && s.hasNoBody(w, r) {
 			s.answer(w, r, c, s.do(w, r, c))
@@ -53,7 +53,7 @@ func (s *Server) withoutBody(op core.Op, adjust func(*keyRequest) error) http.Ha
 }
 
 func (s *Server) put(w http.ResponseWriter, r *http.Request) {
-	c, ok := s.accept(w, r, core.OpPut, nil)
+	c, ok := s.accept(w, r, clientop.OpPut, nil)
 	if !ok {
 		return
 	}
@@ -73,7 +73,7 @@ func (s *Server) readValue(w http.ResponseWriter, r *http.Request, c *keyRequest
 	q := &c.Request
 	timeout := cmp.Or(c.timeout, s.Limits.Timeout+id.TransferTime(int(r.ContentLength)))
 	if code := s.Backend.Refuses(top.SenderOf(r.Context()).Connection(), q.Op, q.Key, timeout); code != contract.CodeOK {
-		s.fail(w, r, failed(q.Op, core.NotExecuted(code)))
+		s.fail(w, r, failed(q.Op, clientop.NotExecuted(code)))
 		return nil, nil, false
 	}
 	body, release, err := s.bodies.read(byProgress(w, r), r.ContentLength, s.Limits)
@@ -85,7 +85,7 @@ func (s *Server) readValue(w http.ResponseWriter, r *http.Request, c *keyRequest
 }
 
 // parse parses everything except the body.
-func (s *Server) parse(q *core.Request, r *http.Request) (p params, err error) {
+func (s *Server) parse(q *clientop.Request, r *http.Request) (p params, err error) {
 	if q.Key, err = s.parseKeyOrRow(r); err != nil {
 		return p, err
 	}
@@ -99,19 +99,19 @@ func (s *Server) parse(q *core.Request, r *http.Request) (p params, err error) {
 	if err := parseHeaders(q, r.Header); err != nil {
 		return p, err
 	}
-	if (q.Op == core.OpPut || q.Op == core.OpUpdate) && r.ContentLength > int64(s.Limits.MaxValueBytes) {
+	if (q.Op == clientop.OpPut || q.Op == clientop.OpUpdate) && r.ContentLength > int64(s.Limits.MaxValueBytes) {
 		return p, s.Limits.TooLarge()
 	}
 	return p, nil
 }
 
 // answer sends the result of a request.
-func (s *Server) answer(w http.ResponseWriter, r *http.Request, c *keyRequest, result core.Result) {
+func (s *Server) answer(w http.ResponseWriter, r *http.Request, c *keyRequest, result clientop.Result) {
 	q := &c.Request
 	var memory [usualHead]byte
 	h := head{text: memory[:0]}
 	h.result(q, &result)
-	if result.Code == contract.CodeOK && q.Op == core.OpGet {
+	if result.Code == contract.CodeOK && q.Op == clientop.OpGet {
 		s.sendValues(w, r, c, result.Set, &h)
 		return
 	}
@@ -130,7 +130,7 @@ func (s *Server) sendValues(w http.ResponseWriter, r *http.Request, c *keyReques
 	size := sizeOf(shown)
 	release, ok := s.reserveAnswer(c, size)
 	if !ok {
-		s.fail(w, r, failed(c.Op, core.Result{Code: contract.CodeOverloaded}))
+		s.fail(w, r, failed(c.Op, clientop.Result{Code: contract.CodeOverloaded}))
 		return
 	}
 	defer release()
@@ -138,7 +138,7 @@ func (s *Server) sendValues(w http.ResponseWriter, r *http.Request, c *keyReques
 	switch len(shown) {
 	case 0: // only tombstones, and the backend did not report CodeNotFound
 		h.setIn(w.Header())
-		s.fail(w, r, failed(c.Op, core.Result{Code: contract.CodeNotFound}))
+		s.fail(w, r, failed(c.Op, clientop.Result{Code: contract.CodeNotFound}))
 	case 1:
 		h.time(HeaderTimestamp, shown[0].Timestamp)
 		if shown[0].Expires != 0 {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -25,7 +25,7 @@ func TestGetAnswers(t *testing.T) {
 	deleted := siblings(tombstone)
 	tests := []struct {
 		name    string
-		result  core.Result
+		result  clientop.Result
 		status  int
 		body    string
 		context version.Clock
@@ -39,14 +39,14 @@ func TestGetAnswers(t *testing.T) {
 			`{"data":"djI=","timestamp":"2026-11-24T10:00:01.005Z"}]}` + "\n", two.Clock},
 		{
 			"never written",
-			core.Result{Code: contract.CodeNotFound, Acknowledged: 2, Required: 2},
+			clientop.Result{Code: contract.CodeNotFound, Acknowledged: 2, Required: 2},
 			404,
 			`{"error":{"code":"not_found","message":"the key is not found","request_id":"r1"}}` + "\n",
 			version.Clock{},
 		},
 		{
 			"deleted",
-			core.Result{Code: contract.CodeNotFound, Set: deleted, Context: deleted.Clock, Acknowledged: 2, Required: 2},
+			clientop.Result{Code: contract.CodeNotFound, Set: deleted, Context: deleted.Clock, Acknowledged: 2, Required: 2},
 			404,
 			`{"error":{"code":"not_found","message":"the key is not found","request_id":"r1"}}` + "\n", deleted.Clock,
 		},
@@ -94,7 +94,7 @@ func TestGetHeaders(t *testing.T) {
 
 func TestWriteAnswers(t *testing.T) {
 	clock := version.DotClock(dot(1))
-	ok := core.Result{Code: contract.CodeOK, Outcome: core.Written, Context: clock, Acknowledged: 3, Fallbacks: 1, Required: 2}
+	ok := clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Context: clock, Acknowledged: 3, Fallbacks: 1, Required: 2}
 	for _, method := range []string{"PUT", "DELETE"} {
 		w := call(t, &fake{result: ok}, method, "/v1/kv/k?overwrite=true", "")
 		wantStatus(t, w, http.StatusNoContent)
@@ -124,75 +124,75 @@ func TestParsedRequests(t *testing.T) {
 		method, target string
 		body           string
 		headers        []string
-		want           core.Request
+		want           clientop.Request
 		timeout        time.Duration
 	}{
 		{
 			"a blind put", "PUT", "/v1/kv/k", "v", nil,
-			core.Request{Op: core.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v")},
+			clientop.Request{Op: clientop.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v")},
 			2 * time.Second,
 		},
 		{
 			"a put with everything", "PUT", "/v1/kv/k?w=3&r=1&timeout=500ms&quorum=strict", "v",
 			[]string{"Dynamo-Context", token("k", seen), "Idempotency-Key", writeID.String()},
-			core.Request{
-				Op: core.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Context: seen, HasContext: true,
-				Options: core.Options{R: 1, W: 3, Quorum: core.QuorumStrict, WriteID: writeID, Repeat: core.RepeatNamed},
+			clientop.Request{
+				Op: clientop.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Context: seen, HasContext: true,
+				Options: clientop.Options{R: 1, W: 3, Quorum: clientop.QuorumStrict, WriteID: writeID, Repeat: clientop.RepeatNamed},
 			},
 			500 * time.Millisecond,
 		},
 		{
 			"an empty context", "PUT", "/v1/kv/k", "v",
 			[]string{"Dynamo-Context", ""},
-			core.Request{Op: core.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v")},
+			clientop.Request{Op: clientop.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v")},
 			2 * time.Second,
 		},
 		{
 			"an overwriting delete", "DELETE", "/v1/kv/k?overwrite&quorum=sloppy", "", nil,
-			core.Request{
-				Op: core.OpDelete, Key: kvstore.NewKey("k"),
-				Options: core.Options{Overwrite: true, Quorum: core.QuorumSloppy},
+			clientop.Request{
+				Op: clientop.OpDelete, Key: kvstore.NewKey("k"),
+				Options: clientop.Options{Overwrite: true, Quorum: clientop.QuorumSloppy},
 			},
 			2 * time.Second,
 		},
 		{
 			"a delete with a context", "DELETE", "/v1/kv/k?overwrite=false", "",
 			[]string{"Dynamo-Context", token("k", seen)},
-			core.Request{Op: core.OpDelete, Key: kvstore.NewKey("k"), Context: seen, HasContext: true},
+			clientop.Request{Op: clientop.OpDelete, Key: kvstore.NewKey("k"), Context: seen, HasContext: true},
 			2 * time.Second,
 		},
 		{
 			"a get", "GET", "/v1/kv/k?r=3&timeout=1m", "", nil,
-			core.Request{Op: core.OpGet, Key: kvstore.NewKey("k"), Options: core.Options{R: 3}},
+			clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey("k"), Options: clientop.Options{R: 3}},
 			time.Minute,
 		},
 		{
 			"a blocking get", "GET", "/v1/kv/k?repair=blocking", "", nil,
-			core.Request{Op: core.OpGet, Key: kvstore.NewKey("k"), Options: core.Options{Repair: core.RepairBlocking}},
+			clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey("k"), Options: clientop.Options{Repair: clientop.RepairBlocking}},
 			2 * time.Second,
 		},
 		{
 			"a get with the defaults", "GET", "/v1/kv/k?repair=background&quorum=sloppy", "", nil,
-			core.Request{Op: core.OpGet, Key: kvstore.NewKey("k"), Options: core.Options{Quorum: core.QuorumSloppy}},
+			clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey("k"), Options: clientop.Options{Quorum: clientop.QuorumSloppy}},
 			2 * time.Second,
 		},
-		{"a head", "HEAD", "/v1/kv/k", "", nil, core.Request{Op: core.OpGet, Key: kvstore.NewKey("k")}, 2 * time.Second},
+		{"a head", "HEAD", "/v1/kv/k", "", nil, clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey("k")}, 2 * time.Second},
 		{
 			"a get of a client that has seen something", "GET", "/v1/kv/k", "",
 			[]string{"Dynamo-Seen", token("k", seen), "Dynamo-Context", "none"},
-			core.Request{Op: core.OpGet, Key: kvstore.NewKey("k"), Context: seen, HasContext: true},
+			clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey("k"), Context: seen, HasContext: true},
 			2 * time.Second,
 		},
 		{
 			"a get of a client that has seen nothing", "GET", "/v1/kv/k", "",
 			[]string{"Dynamo-Seen", ""},
-			core.Request{Op: core.OpGet, Key: kvstore.NewKey("k")},
+			clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey("k")},
 			2 * time.Second,
 		},
 		{
 			"a get ignores the headers of writes", "GET", "/v1/kv/k", "",
 			[]string{"Dynamo-Context", "none", "Idempotency-Key", ""},
-			core.Request{Op: core.OpGet, Key: kvstore.NewKey("k")},
+			clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey("k")},
 			2 * time.Second,
 		},
 	}
@@ -203,7 +203,7 @@ func TestParsedRequests(t *testing.T) {
 			if f.asked == nil {
 				t.Fatal("the backend was not asked")
 			}
-			if diff := cmp.Diff(&test.want, f.asked, cmp.AllowUnexported(core.Timing{})); diff != "" {
+			if diff := cmp.Diff(&test.want, f.asked, cmp.AllowUnexported(clientop.Timing{})); diff != "" {
 				t.Errorf("request (-want +got):\n%s", diff)
 			}
 			if f.timeout != test.timeout {
@@ -317,22 +317,22 @@ func errorOf(t *testing.T, body []byte) errorJSON {
 func TestFailures(t *testing.T) {
 	type failure struct {
 		method  string
-		result  core.Result
+		result  clientop.Result
 		status  int
 		body    string
 		retries bool
 	}
-	result := func(c contract.Code, o core.Outcome, acknowledged, required int) core.Result {
-		return core.Result{Code: c, Outcome: o, Acknowledged: acknowledged, Required: required}
+	result := func(c contract.Code, o clientop.Outcome, acknowledged, required int) clientop.Result {
+		return clientop.Result{Code: c, Outcome: o, Acknowledged: acknowledged, Required: required}
 	}
 	tests := map[string]failure{
 		"quorum of a put, not written": {
-			"PUT", result(contract.CodeQuorum, core.NotWritten, 0, 2), 503,
+			"PUT", result(contract.CodeQuorum, clientop.NotWritten, 0, 2), 503,
 			`{"error":{"code":"quorum","message":"0 of 2 replicas acknowledged, and no more can be reached; nothing was written",` +
 				`"acknowledged":0,"required":2,"outcome":"not_written","request_id":"r1"}}`, false,
 		},
 		"quorum of a put, unknown": {
-			"PUT", result(contract.CodeQuorum, core.Unknown, 1, 2), 503,
+			"PUT", result(contract.CodeQuorum, clientop.Unknown, 1, 2), 503,
 			`{"error":{"code":"quorum","message":"1 of 2 replicas acknowledged, and no more can be reached; ` +
 				`the outcome is unknown: read the key, or retry the write with the same idempotency key",` +
 				`"acknowledged":1,"required":2,"outcome":"unknown","request_id":"r1"}}`, false,
@@ -342,7 +342,7 @@ func TestFailures(t *testing.T) {
 			`{"error":{"code":"quorum","message":"1 of 2 replicas answered, and no more can be reached","acknowledged":1,"required":2,"request_id":"r1"}}`, false,
 		},
 		"timeout of a put": {
-			"PUT", result(contract.CodeTimeout, core.Unknown, 1, 2), 504,
+			"PUT", result(contract.CodeTimeout, clientop.Unknown, 1, 2), 504,
 			`{"error":{"code":"timeout","message":"1 of 2 replicas acknowledged in time; ` +
 				`the outcome is unknown: read the key, or retry the write with the same idempotency key",` +
 				`"acknowledged":1,"required":2,"outcome":"unknown","request_id":"r1"}}`, false,
@@ -352,33 +352,33 @@ func TestFailures(t *testing.T) {
 			`{"error":{"code":"timeout","message":"0 of 2 replicas answered in time","acknowledged":0,"required":2,"request_id":"r1"}}`, false,
 		},
 		"timeout before any answer": {
-			"PUT", result(contract.CodeTimeout, core.NotWritten, 0, 0), 504,
+			"PUT", result(contract.CodeTimeout, clientop.NotWritten, 0, 0), 504,
 			`{"error":{"code":"timeout","message":"no result in time; nothing was written","acknowledged":0,"required":0,"outcome":"not_written","request_id":"r1"}}`, false,
 		},
 		"overloaded": {
-			"PUT", result(contract.CodeOverloaded, core.NotWritten, 0, 0), 503,
+			"PUT", result(contract.CodeOverloaded, clientop.NotWritten, 0, 0), 503,
 			`{"error":{"code":"overloaded","message":"the node is overloaded; retry with exponential backoff",` +
 				`"outcome":"not_written","request_id":"r1"}}`, true,
 		},
 		"too many siblings": {
-			"PUT", result(contract.CodeTooManySiblings, core.NotWritten, 0, 0), 409,
+			"PUT", result(contract.CodeTooManySiblings, clientop.NotWritten, 0, 0), 409,
 			`{"error":{"code":"too_many_siblings","message":"the key has too many siblings, because each put without a context adds one; ` +
 				`to replace them, put with overwrite (HTTP: ?overwrite, Go: Overwrite()), or read the key and write the merged value ` +
 				`with the context of the read","outcome":"not_written","request_id":"r1"}}`, false,
 		},
 		"set too large": {
-			"PUT", result(contract.CodeSetTooLarge, core.NotWritten, 0, 0), 409,
+			"PUT", result(contract.CodeSetTooLarge, clientop.NotWritten, 0, 0), 409,
 			`{"error":{"code":"set_too_large","message":"the siblings of the key are too large in total, and each put without a context adds one; ` +
 				`to replace them, put with overwrite (HTTP: ?overwrite, Go: Overwrite()), or read the key and write the merged value ` +
 				`with the context of the read","outcome":"not_written","request_id":"r1"}}`, false,
 		},
 		"clock too long": {
-			"PUT", result(contract.CodeClockTooLong, core.NotWritten, 0, 0), 409,
+			"PUT", result(contract.CodeClockTooLong, clientop.NotWritten, 0, 0), 409,
 			`{"error":{"code":"clock_too_long","message":"the clock of the key is too long for another sibling; read the key, and write the merged value with the context of the read",` +
 				`"outcome":"not_written","request_id":"r1"}}`, false,
 		},
 		"storage full": {
-			"PUT", result(contract.CodeStorageFull, core.NotWritten, 0, 0), 507,
+			"PUT", result(contract.CodeStorageFull, clientop.NotWritten, 0, 0), 507,
 			`{"error":{"code":"storage_full","message":"too few nodes have space for this write; ` +
 				`nothing was written; reads and deletes still work","outcome":"not_written","request_id":"r1"}}`, false,
 		},
@@ -391,17 +391,17 @@ func TestFailures(t *testing.T) {
 			`{"error":{"code":"stopped","message":"the node is stopping","request_id":"r1"}}`, true,
 		},
 		"a wrong clock": {
-			"PUT", result(contract.CodeWrongClock, core.NotWritten, 0, 0), 503,
+			"PUT", result(contract.CodeWrongClock, clientop.NotWritten, 0, 0), 503,
 			`{"error":{"code":"wrong_clock","message":"the clock of this node is wrong, so the key would expire at the wrong time; ` +
 				`use another node, or set the clock","outcome":"not_written","request_id":"r1"}}`, true,
 		},
 		"not known to all nodes": {
-			"PUT", result(contract.CodeUnsupported, core.NotWritten, 0, 0), 501,
+			"PUT", result(contract.CodeUnsupported, clientop.NotWritten, 0, 0), 501,
 			`{"error":{"code":"unsupported","message":"some members may run a release that does not support this operation; ` +
 				`upgrade all nodes, and start or remove those that are down","outcome":"not_written","request_id":"r1"}}`, false,
 		},
 		"stale": {
-			"GET", result(contract.CodeStale, core.NotWritten, 2, 2), 503,
+			"GET", result(contract.CodeStale, clientop.NotWritten, 2, 2), 503,
 			`{"error":{"code":"stale","message":"the reachable nodes lack a write that this client has seen; ` +
 				`retry, or read without what it has seen","request_id":"r1"}}`, true,
 		},
@@ -464,7 +464,7 @@ func TestWriteIDFrom(t *testing.T) {
 }
 
 func TestLimitsAtTheirBounds(t *testing.T) {
-	q := core.Request{Op: core.OpPut, Key: kvstore.NewKey(make([]byte, id.MaxKeyBytes)), Value: make([]byte, testLimits.MaxValueBytes)}
+	q := clientop.Request{Op: clientop.OpPut, Key: kvstore.NewKey(make([]byte, id.MaxKeyBytes)), Value: make([]byte, testLimits.MaxValueBytes)}
 	if err := testLimits.Check(&q); err != nil {
 		t.Errorf("the longest key and value are refused: %v", err)
 	}

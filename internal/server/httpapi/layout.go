@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
@@ -34,7 +35,7 @@ const (
 func (s *Server) layout(w http.ResponseWriter, r *http.Request) {
 	q, err := parseAsk(r.URL.RawQuery, progressTime, "all", "own", "timeout")
 	if err != nil {
-		s.fail(w, r, refusal(core.OpGet, err))
+		s.fail(w, r, refusal(clientop.OpGet, err))
 		return
 	}
 	st := s.Backend.Status()

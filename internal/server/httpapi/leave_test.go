@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -143,7 +144,7 @@ func TestRefusedWithoutContinue(t *testing.T) {
 
 // A client whose header is accepted gets 100 Continue and then sends its value.
 func TestContinue(t *testing.T) {
-	f := &fake{result: core.Result{Code: contract.CodeOK}}
+	f := &fake{result: clientop.Result{Code: contract.CodeOK}}
 	srv := httptest.NewServer(newServer(f))
 	defer srv.Close()
 	var d net.Dialer
@@ -218,7 +219,7 @@ func TestVeryLargeAnswers(t *testing.T) {
 // Stop returns even if clients go on sending requests.
 func TestStopWithActiveClients(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := newServer(&fake{result: core.Result{Code: contract.CodeNotFound}})
+		s := newServer(&fake{result: clientop.Result{Code: contract.CodeNotFound}})
 		l := newPipeListener()
 		served := make(chan error, 1)
 		go func() { served <- s.Serve(l) }()

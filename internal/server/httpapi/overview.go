@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/history"
@@ -36,7 +37,7 @@ type Console struct {
 func (s *Server) overview(w http.ResponseWriter, r *http.Request) {
 	q, own, err := parseOverview(r.URL.RawQuery)
 	if err != nil {
-		s.fail(w, r, refusal(core.OpGet, err))
+		s.fail(w, r, refusal(clientop.OpGet, err))
 		return
 	}
 	st := s.Backend.Status()
@@ -45,7 +46,7 @@ func (s *Server) overview(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !s.startOverview(r.Context(), q.timeout) {
-		s.fail(w, r, failed(core.OpGet, core.Result{Code: contract.CodeOverloaded}))
+		s.fail(w, r, failed(clientop.OpGet, clientop.Result{Code: contract.CodeOverloaded}))
 		return
 	}
 	q.requestID = w.Header().Get(HeaderRequestID)

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -24,7 +24,7 @@ func TestSlowProgress(t *testing.T) {
 	)
 	value := strings.Repeat("v", size)
 	bubble.Test(t, func(t *testing.T) {
-		f := &fake{result: core.Result{Code: contract.CodeOK}}
+		f := &fake{result: clientop.Result{Code: contract.CodeOK}}
 		s := newServer(f)
 		s.Limits.MaxValueBytes = size
 		l := newPipeListener()

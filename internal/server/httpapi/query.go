@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -48,7 +48,7 @@ func parseKey(escapedPath string) (kvstore.Key, error) {
 
 // params has the values of a parsed query.
 type params struct {
-	options  core.Options
+	options  clientop.Options
 	timeout  time.Duration // 0: not set
 	lifetime contract.Lifetime
 	wait     *time.Duration // nil: not set
@@ -67,7 +67,7 @@ func (s *Server) parseQuery(r *http.Request, isRow bool) (p params, err error) {
 		return p, nil
 	}
 	names := append(make([]string, 0, usualParams), "r", "w", "timeout", "quorum", "repair")
-	names = append(core.Flags.AppendFlags(names), "ttl", "expires", "wait")
+	names = append(clientop.Flags.AppendFlags(names), "ttl", "expires", "wait")
 	if mayDeclineContext(r.URL.Path) {
 		names = append(names, "context")
 	}
@@ -172,26 +172,26 @@ func parseWindow(value string) (time.Duration, error) {
 	return d, nil
 }
 
-func parseQuorum(value string) (core.Quorum, error) {
+func parseQuorum(value string) (clientop.Quorum, error) {
 	switch value {
 	case "strict":
-		return core.QuorumStrict, nil
+		return clientop.QuorumStrict, nil
 	case "sloppy":
-		return core.QuorumSloppy, nil
+		return clientop.QuorumSloppy, nil
 	case "local":
-		return core.QuorumLocal, nil
+		return clientop.QuorumLocal, nil
 	case "each":
-		return core.QuorumEach, nil
+		return clientop.QuorumEach, nil
 	}
 	return 0, rules.Invalidf("quorum is %q; it must be sloppy, local, each or strict", value)
 }
 
-func parseRepair(value string) (core.Repair, error) {
+func parseRepair(value string) (clientop.Repair, error) {
 	switch value {
 	case "background":
-		return core.RepairBackground, nil
+		return clientop.RepairBackground, nil
 	case "blocking":
-		return core.RepairBlocking, nil
+		return clientop.RepairBlocking, nil
 	}
 	return 0, rules.Invalidf("repair is %q; it must be background or blocking", value)
 }
@@ -209,8 +209,8 @@ func parseFlag(name, value string) (bool, error) {
 }
 
 // parseHeaders adds the values of the request's headers to q.
-func parseHeaders(q *core.Request, h http.Header) error {
-	if q.Op == core.OpGet {
+func parseHeaders(q *clientop.Request, h http.Header) error {
+	if q.Op == clientop.OpGet {
 		return parseContextHeader(q, h, HeaderSeen)
 	}
 	if err := parseContextHeader(q, h, HeaderContext); err != nil {
@@ -230,12 +230,12 @@ func parseHeaders(q *core.Request, h http.Header) error {
 		return err
 	}
 	q.Options.WriteID, err = rules.WriteIDFrom(key)
-	q.Options.Repeat = core.RepeatNamed
+	q.Options.Repeat = clientop.RepeatNamed
 	return err
 }
 
 // parseContextHeader adds the context in a header to q. A client without a context may send an empty one.
-func parseContextHeader(q *core.Request, h http.Header, name string) error {
+func parseContextHeader(q *clientop.Request, h http.Header, name string) error {
 	token, err := oneHeader(h, name)
 	if err != nil || token == "" {
 		return err

@@ -10,7 +10,7 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -65,10 +65,10 @@ func (s *Server) logPanic(w http.ResponseWriter) {
 }
 
 // do executes a request, and traces and logs it if that is enabled.
-func (s *Server) do(w http.ResponseWriter, r *http.Request, c *keyRequest) core.Result {
+func (s *Server) do(w http.ResponseWriter, r *http.Request, c *keyRequest) clientop.Result {
 	q := &c.Request
 	timeout := cmp.Or(c.timeout, s.Limits.DefaultTimeout(q))
-	end := func(core.Result) {}
+	end := func(clientop.Result) {}
 	if s.Tracer != nil {
 		q.Trace, end = s.Tracer.Begin(r.Context(), q.Op, r.Header.Get("Traceparent"), w.Header().Get(HeaderRequestID))
 	}
@@ -89,7 +89,7 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request, c *keyRequest) core.
 }
 
 // logDone logs a completed request with the level debug.
-func (s *Server) logDone(ctx context.Context, w http.ResponseWriter, q *core.Request, r core.Result, took time.Duration) {
+func (s *Server) logDone(ctx context.Context, w http.ResponseWriter, q *clientop.Request, r clientop.Result, took time.Duration) {
 	attrs := []slog.Attr{
 		nameOf(w), slog.String("op", q.Op.String()), rules.KeyAttr(q.Key), slog.String("code", r.Code.String()),
 		slog.Int("acknowledged", r.Acknowledged), slog.Int("required", r.Required), slog.Duration("took", took),

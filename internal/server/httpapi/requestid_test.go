@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -54,7 +54,7 @@ func logged(t *testing.T, level slog.Level, b rules.Backend, method, target stri
 }
 
 func TestFailuresAreLoggedWithTheirID(t *testing.T) {
-	b := &fake{result: core.Result{Code: contract.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Required: 2}}
+	b := &fake{result: clientop.Result{Code: contract.CodeQuorum, Outcome: clientop.Unknown, Acknowledged: 1, Required: 2}}
 	lines, w := logged(t, slog.LevelInfo, b, "PUT", "/v1/kv/cart%2F1")
 	if len(lines) != 1 || lines[0]["request_id"] != "r7" || lines[0]["code"] != "quorum" || lines[0]["outcome"] != "unknown" ||
 		lines[0]["path"] != "/v1/kv/cart%2F1" || lines[0]["status"] != 503.0 {
@@ -89,14 +89,14 @@ type beginner struct {
 	ended                  []contract.Code
 }
 
-func (b *beginner) Begin(_ context.Context, _ core.Op, traceparent, requestID string) (*core.Trace, func(core.Result)) {
+func (b *beginner) Begin(_ context.Context, _ clientop.Op, traceparent, requestID string) (*clientop.Trace, func(clientop.Result)) {
 	b.traceparent, b.requestID = traceparent, requestID
-	return &core.Trace{ID: [16]byte{1}, Span: core.SpanID{2}}, func(r core.Result) { b.ended = append(b.ended, r.Code) }
+	return &clientop.Trace{ID: [16]byte{1}, Span: clientop.SpanID{2}}, func(r clientop.Result) { b.ended = append(b.ended, r.Code) }
 }
 
 func TestRequestsAreTraced(t *testing.T) {
 	const parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
-	f, tracer := &fake{result: core.Result{Code: contract.CodeTimeout}}, &beginner{}
+	f, tracer := &fake{result: clientop.Result{Code: contract.CodeTimeout}}, &beginner{}
 	var out bytes.Buffer
 	logger := slog.New(slog.NewJSONHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	s := newChecked(Options{Backend: f, Limits: testLimits, Tracer: tracer, Logger: logger})
@@ -107,7 +107,7 @@ func TestRequestsAreTraced(t *testing.T) {
 	if tracer.traceparent != parent || tracer.requestID != "r7" || len(tracer.ended) != 1 || tracer.ended[0] != contract.CodeTimeout {
 		t.Errorf("the tracer got %+v", tracer)
 	}
-	if f.asked.Trace == nil || f.asked.Trace.Span != (core.SpanID{2}) {
+	if f.asked.Trace == nil || f.asked.Trace.Span != (clientop.SpanID{2}) {
 		t.Errorf("the request has the trace %+v", f.asked.Trace)
 	}
 	if want := `"trace_id":"01000000000000000000000000000000"`; !strings.Contains(out.String(), want) {

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
@@ -26,7 +26,7 @@ type restoreQuery struct {
 // restore writes the records of the block in the body.
 func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
 	if !s.restores.TryAcquire(1) {
-		s.fail(w, r, failed(core.OpPut, core.NotExecuted(contract.CodeOverloaded)))
+		s.fail(w, r, failed(clientop.OpPut, clientop.NotExecuted(contract.CodeOverloaded)))
 		return
 	}
 	defer s.restores.Release(1)
@@ -35,7 +35,7 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
 		err = s.checkRestoredPrefix(r, q, block.Records)
 	}
 	if err != nil {
-		s.fail(w, r, refusal(core.OpPut, err))
+		s.fail(w, r, refusal(clientop.OpPut, err))
 		return
 	}
 	if !q.dryRun {
@@ -45,7 +45,7 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
 	writer := restore.Writer{Backend: s.Backend, Limits: s.Limits, Turns: s.restoreTurns, Replace: q.replace, DryRun: q.dryRun}
 	if q.above != 0 && !q.dryRun {
 		if result := writer.RaiseVersions(r.Context(), q.above); result.Code != contract.CodeConditionFailed {
-			s.fail(w, r, failed(core.OpGuardedWrite, result))
+			s.fail(w, r, failed(clientop.OpGuardedWrite, result))
 			return
 		}
 	}
@@ -61,8 +61,8 @@ func (s *Server) parseRestore(w http.ResponseWriter, r *http.Request) (q restore
 		case "dry_run":
 			q.dryRun, err = parseFlag(name, value)
 		case "above":
-			if q.above, err = strconv.ParseUint(value, 10, 64); err != nil || q.above > core.MaxRestoredVersion {
-				err = rules.Invalidf("above is %q; it must be a version between 0 and %d", value, uint64(core.MaxRestoredVersion))
+			if q.above, err = strconv.ParseUint(value, 10, 64); err != nil || q.above > clientop.MaxRestoredVersion {
+				err = rules.Invalidf("above is %q; it must be a version between 0 and %d", value, uint64(clientop.MaxRestoredVersion))
 			}
 		}
 		return err

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/openapi"
@@ -34,11 +34,11 @@ func read(handle http.HandlerFunc, more ...method) route {
 // beginning of others. Package users has what each of them needs.
 func (s *Server) newRoutes() map[string]route {
 	routes := map[string]route{
-		keyPrefix:          read(s.get, method{http.MethodPut, s.put}, method{http.MethodDelete, s.withoutBody(core.OpDelete, nil)}),
+		keyPrefix:          read(s.get, method{http.MethodPut, s.put}, method{http.MethodDelete, s.withoutBody(clientop.OpDelete, nil)}),
 		guardedPrefix:      read(s.getGuarded, method{http.MethodPut, s.putGuarded}, method{http.MethodDelete, s.deleteGuarded}, method{http.MethodPost, s.addGuarded}),
 		guardedPath:        read(s.guardedKeys),
 		ttlPrefix:          read(s.getTTL, method{http.MethodPut, s.setTTL}, method{http.MethodDelete, s.setTTL}),
-		rowsPrefix:         read(s.getRows, method{http.MethodPut, s.put}, method{http.MethodDelete, s.withoutBody(core.OpDelete, nil)}, method{http.MethodPost, s.batch}),
+		rowsPrefix:         read(s.getRows, method{http.MethodPut, s.put}, method{http.MethodDelete, s.withoutBody(clientop.OpDelete, nil)}, method{http.MethodPost, s.batch}),
 		rangePrefix:        read(s.getRange),
 		watchPrefix:        {{http.MethodGet, s.watch}},
 		batchPath:          {{http.MethodPost, s.batch}},
@@ -53,7 +53,7 @@ func (s *Server) newRoutes() map[string]route {
 	for path, typ := range map[string]types.Type{countersPrefix: types.Value, setsPrefix: types.Set, mapsPrefix: types.Map} {
 		routes[path] = read(func(w http.ResponseWriter, r *http.Request) { s.getTyped(w, r, typ) },
 			method{http.MethodPost, func(w http.ResponseWriter, r *http.Request) { s.update(w, r, typ) }},
-			method{http.MethodDelete, s.withoutBody(core.OpDelete, overwriteWithoutContext)})
+			method{http.MethodDelete, s.withoutBody(clientop.OpDelete, overwriteWithoutContext)})
 	}
 	routes[sizes.Path] = read(s.sizes)
 	routes[collectionsPath] = read(s.collections)

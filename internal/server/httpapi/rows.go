@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -115,13 +115,13 @@ func (s *Server) getRows(w http.ResponseWriter, r *http.Request) {
 // getRange answers with a page of a range.
 func (s *Server) getRange(w http.ResponseWriter, r *http.Request) {
 	var page rules.RowsPage
-	var result core.Result
+	var result clientop.Result
 	q, err := s.parseRange(r)
 	if err == nil {
 		page, result, err = rules.ReadRange(r.Context(), s.Backend, s.Limits, q)
 	}
 	if err != nil {
-		s.fail(w, r, refusal(core.OpRange, asInvalid(err)))
+		s.fail(w, r, refusal(clientop.OpRange, asInvalid(err)))
 		return
 	}
 	release, ok := s.bodies.reserve(int64(page.Bytes))
@@ -131,19 +131,19 @@ func (s *Server) getRange(w http.ResponseWriter, r *http.Request) {
 		result.Code = contract.CodeOverloaded
 	}
 	if result.Code != contract.CodeOK {
-		s.fail(w, r, failed(core.OpRange, result))
+		s.fail(w, r, failed(clientop.OpRange, result))
 		return
 	}
 	out := rowsJSON{Rows: make([]rowJSON, len(page.Rows)), Cursor: page.Cursor, Skipped: page.Skipped}
 	for i := range page.Rows {
 		out.Rows[i] = rowOf(&page.Rows[i])
 	}
-	w.Header().Set(HeaderQuorum, string(appendQuorumMet(nil, core.OpGet, &result)))
+	w.Header().Set(HeaderQuorum, string(appendQuorumMet(nil, clientop.OpGet, &result)))
 	s.writeJSON(answerByProgress(w, int64(page.Bytes)), http.StatusOK, out)
 }
 
 func (s *Server) parseRange(r *http.Request) (rules.RangeQuery, error) {
-	names := pageParams(core.OpRange, "from", "to", "prefix", "reverse", "limit", "cursor")
+	names := pageParams(clientop.OpRange, "from", "to", "prefix", "reverse", "limit", "cursor")
 	if patternOf(r.URL.Path) == rowsPrefix {
 		names = append([]string{"row"}, names...) // for the error about an unknown parameter
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -221,7 +222,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if s.stopped.Load() || !s.running.TryAcquire(1) {
-		s.fail(w, r, failed(opOf(r), core.NotExecuted(contract.CodeStopped)))
+		s.fail(w, r, failed(opOf(r), clientop.NotExecuted(contract.CodeStopped)))
 		return
 	}
 	defer s.running.Release(1)

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"net/http"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/sizes"
@@ -25,20 +25,20 @@ type sizesQuery struct {
 func (s *Server) sizes(w http.ResponseWriter, r *http.Request) {
 	q, err := s.parseSizes(r.URL.RawQuery)
 	if err != nil {
-		s.fail(w, r, refusal(core.OpList, err))
+		s.fail(w, r, refusal(clientop.OpList, err))
 		return
 	}
 	report, result := s.readSizes(r, q)
 	if result.Code != contract.CodeOK {
-		s.fail(w, r, failed(core.OpList, result))
+		s.fail(w, r, failed(clientop.OpList, result))
 		return
 	}
 	s.writeJSON(w, http.StatusOK, report)
 }
 
-func (s *Server) readSizes(r *http.Request, q sizesQuery) (sizes.Report, core.Result) {
+func (s *Server) readSizes(r *http.Request, q sizesQuery) (sizes.Report, clientop.Result) {
 	if !s.sizeReports.TryAcquire(1) {
-		return sizes.Report{}, core.Result{Code: contract.CodeOverloaded}
+		return sizes.Report{}, clientop.Result{Code: contract.CodeOverloaded}
 	}
 	defer s.sizeReports.Release(1)
 	if q.all {

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"net/http"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 // status answers GET /v1/status. With ?all=true it also asks the other members. It ignores unknown parameters.
@@ -13,7 +13,7 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 	maps.DeleteFunc(known, func(name string, _ []string) bool { return name != "all" && name != "timeout" })
 	q, err := parseAsk(known.Encode(), progressTime, "all", "timeout")
 	if err != nil {
-		s.fail(w, r, refusal(core.OpGet, err))
+		s.fail(w, r, refusal(clientop.OpGet, err))
 		return
 	}
 	st := s.Backend.Status()

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
@@ -33,11 +33,11 @@ func (s *Server) nameClient(r *http.Request, pattern string) {
 func (s *Server) top(w http.ResponseWriter, r *http.Request) {
 	q, limit, err := parseTop(r.URL.RawQuery)
 	if err != nil {
-		s.fail(w, r, refusal(core.OpGet, err))
+		s.fail(w, r, refusal(clientop.OpGet, err))
 		return
 	}
 	if !s.startOverview(r.Context(), q.timeout) {
-		s.fail(w, r, failed(core.OpGet, core.Result{Code: contract.CodeOverloaded}))
+		s.fail(w, r, failed(clientop.OpGet, clientop.Result{Code: contract.CodeOverloaded}))
 		return
 	}
 	q.requestID = w.Header().Get(HeaderRequestID)
@@ -46,7 +46,7 @@ func (s *Server) top(w http.ResponseWriter, r *http.Request) {
 	ctx := r.Context()
 	session := s.sessionOf(r)
 	report.Hide(func(database uint8, name string) bool {
-		return session.Check(ctx, users.NeedOfOp(core.OpGet).In(database), name) == nil
+		return session.Check(ctx, users.NeedOfOp(clientop.OpGet).In(database), name) == nil
 	})
 	if session.Check(ctx, users.NeedOfAdmin(), "") != nil {
 		report.HideOtherUsers(session.ClaimedName())

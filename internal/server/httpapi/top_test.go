@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
@@ -31,7 +32,7 @@ func TestTop(t *testing.T) {
 	s := newChecked(o)
 	from := top.NewSender(top.Client{Interface: top.HTTP})
 	for _, key := range []string{"rare", "busy", "busy"} {
-		q := &top.Request{Sender: from, Target: top.Target{Name: []byte(key)}, Code: contract.CodeOK, Measured: core.Measured{Took: time.Second}}
+		q := &top.Request{Sender: from, Target: top.Target{Name: []byte(key)}, Code: contract.CodeOK, Measured: clientop.Measured{Took: time.Second}}
 		o.Top.Count(q)
 		o.Top.KeepIfSlow(q)
 	}

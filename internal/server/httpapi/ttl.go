@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -21,7 +21,7 @@ type ttlJSON struct {
 
 // getTTL answers with the expiry of a key.
 func (s *Server) getTTL(w http.ResponseWriter, r *http.Request) {
-	c := &keyRequest{Request: core.Request{Op: core.OpGet}}
+	c := &keyRequest{Request: clientop.Request{Op: clientop.OpGet}}
 	database, err := s.parseTTLRequest(c, r)
 	rules.ReadExpiry(&c.Request, database)
 	if e, ok := s.doTTL(w, r, c, err); ok {
@@ -35,7 +35,7 @@ func (s *Server) getTTL(w http.ResponseWriter, r *http.Request) {
 
 // setTTL sets the expiry of a key for a PUT, and removes it for a DELETE.
 func (s *Server) setTTL(w http.ResponseWriter, r *http.Request) {
-	c := &keyRequest{Request: core.Request{Op: core.OpUpdate}}
+	c := &keyRequest{Request: clientop.Request{Op: clientop.OpUpdate}}
 	database, err := s.parseTTLRequest(c, r)
 	err = cmp.Or(err, refuseReplacing(c), rules.SetExpiry(&c.Request, database, c.lifetime, time.Now()))
 	if _, ok := s.doTTL(w, r, c, err); ok {
@@ -46,7 +46,7 @@ func (s *Server) setTTL(w http.ResponseWriter, r *http.Request) {
 // parseTTLRequest parses a request for an expiry, and returns its database. That is 0 for an ordinary key.
 func (s *Server) parseTTLRequest(c *keyRequest, r *http.Request) (database uint8, err error) {
 	if r.URL.Query().Has("db") {
-		c.Guarded = new(core.Guarded)
+		c.Guarded = new(clientop.Guarded)
 		err = cmp.Or(s.parseGuarded(c, r), refuseTTLConditions(r.Header))
 		database = c.Guarded.Database
 	} else {
@@ -79,7 +79,7 @@ func (s *Server) doTTL(w http.ResponseWriter, r *http.Request, c *keyRequest, re
 	}
 	result := s.do(w, r, c)
 	if e = rules.ExpiryOf(c.Op, &result, time.Now()); result.Code == contract.CodeOK && !e.Exists {
-		result.Code, result.Outcome = contract.CodeNotFound, core.NotWritten
+		result.Code, result.Outcome = contract.CodeNotFound, clientop.NotWritten
 	}
 	if !c.Op.IsGuarded() {
 		h := head{}

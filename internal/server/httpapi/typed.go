@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -26,7 +26,7 @@ func mayDeclineContext(path string) bool {
 
 // getTyped answers with the content of a counter, set or map.
 func (s *Server) getTyped(w http.ResponseWriter, r *http.Request, typ types.Type) {
-	c, ok := s.accept(w, r, core.OpGet, func(c *keyRequest) error {
+	c, ok := s.accept(w, r, clientop.OpGet, func(c *keyRequest) error {
 		c.Options.Typed = true
 		return nil
 	})
@@ -39,7 +39,7 @@ func (s *Server) getTyped(w http.ResponseWriter, r *http.Request, typ types.Type
 	if result.Code == contract.CodeOK {
 		release, ok := s.bodies.reserve(rules.DataBytes(result.Set))
 		if !ok {
-			s.fail(w, r, failed(q.Op, core.Result{Code: contract.CodeOverloaded}))
+			s.fail(w, r, failed(q.Op, clientop.Result{Code: contract.CodeOverloaded}))
 			return
 		}
 		defer release()
@@ -75,7 +75,7 @@ func refuseReplacing(c *keyRequest) error {
 
 // update changes a counter, set or map.
 func (s *Server) update(w http.ResponseWriter, r *http.Request, typ types.Type) {
-	c, ok := s.accept(w, r, core.OpUpdate, refuseReplacing)
+	c, ok := s.accept(w, r, clientop.OpUpdate, refuseReplacing)
 	if !ok {
 		return
 	}

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -19,13 +19,13 @@ type keeper struct {
 	set version.Siblings
 }
 
-func (k *keeper) Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
+func (k *keeper) Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
 	k.fake.Do(ctx, q, timeout)
-	r := core.Result{Code: contract.CodeOK, Acknowledged: 2, Required: 2, Outcome: core.Written}
-	if q.Op == core.OpUpdate {
+	r := clientop.Result{Code: contract.CodeOK, Acknowledged: 2, Required: 2, Outcome: clientop.Written}
+	if q.Op == clientop.OpUpdate {
 		var done types.Result
 		if done, r.Code = q.Update.Apply(k.set, types.Stamp{Actor: actorOf("n1"), Wall: 1}); r.Code != contract.CodeOK {
-			r.Outcome = core.NotWritten
+			r.Outcome = clientop.NotWritten
 			return r
 		}
 		k.set, r.Number = done.Set, done.Number
@@ -96,7 +96,7 @@ func TestTypedRequests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := core.Options{W: 3, Quorum: core.QuorumStrict, WriteID: id, Repeat: core.RepeatNamed}
+	want := clientop.Options{W: 3, Quorum: clientop.QuorumStrict, WriteID: id, Repeat: clientop.RepeatNamed}
 	if k.asked.Key.String() != "a/b" || k.asked.Options != want || k.timeout != 5*time.Second {
 		t.Errorf("the backend got %+v, with the timeout %v", k.asked, k.timeout)
 	}
@@ -105,7 +105,7 @@ func TestTypedRequests(t *testing.T) {
 		t.Errorf("the answer has the headers %v", w.Header())
 	}
 	wantStatus(t, callBackend(t, k, "GET", "/v1/sets/a/b?r=1", "", HeaderSeen, seen), http.StatusOK)
-	if want := (core.Options{R: 1, Typed: true}); k.asked.Options != want || !k.asked.HasContext {
+	if want := (clientop.Options{R: 1, Typed: true}); k.asked.Options != want || !k.asked.HasContext {
 		t.Errorf("the backend got %+v", k.asked)
 	}
 	wantStatus(t, callBackend(t, k, "DELETE", "/v1/sets/a/b", ""), http.StatusNoContent)

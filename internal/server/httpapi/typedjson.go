@@ -10,8 +10,8 @@ import (
 	"io"
 	"unicode/utf8"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -36,7 +36,7 @@ type mapFieldsJSON struct {
 }
 
 // contentOf returns the body for what a read has found, or the code that says why there is none.
-func contentOf(r core.Result, typ types.Type, now int64) (body any, code contract.Code) {
+func contentOf(r clientop.Result, typ types.Type, now int64) (body any, code contract.Code) {
 	found, fields := types.Read(r.Set, now)
 	switch {
 	case found == types.None:

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -27,7 +27,7 @@ func parseWait(value string) (*time.Duration, error) {
 // get answers with the values of an ordinary key or a row.
 func (s *Server) get(w http.ResponseWriter, r *http.Request) {
 	var unchanged func(tag uint64) bool
-	c, ok := s.accept(w, r, core.OpGet, func(c *keyRequest) (err error) {
+	c, ok := s.accept(w, r, clientop.OpGet, func(c *keyRequest) (err error) {
 		if c.wait != nil {
 			unchanged, err = parseTag(&c.Request, r.Header)
 		}
@@ -53,7 +53,7 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request) {
 }
 
 // parseTag returns whether a tag is that in the header If-None-Match, or nil without it. It adds the context to q.
-func parseTag(q *core.Request, h http.Header) (unchanged func(tag uint64) bool, err error) {
+func parseTag(q *clientop.Request, h http.Header) (unchanged func(tag uint64) bool, err error) {
 	value, err := oneHeader(h, headerIfNoneMatch)
 	if err != nil || value == "" {
 		return nil, err
@@ -83,14 +83,14 @@ func (c condition) unchanged() func(version uint64) bool {
 
 // doWaiting is do for a get that waits while its key is unchanged, if it asks for that. unchanged may be nil. If ok is false,
 // it has answered. The caller must call endWait after the answer.
-func (s *Server) doWaiting(w http.ResponseWriter, r *http.Request, c *keyRequest, unchanged func(tag uint64) bool) (result core.Result, ok bool) {
+func (s *Server) doWaiting(w http.ResponseWriter, r *http.Request, c *keyRequest, unchanged func(tag uint64) bool) (result clientop.Result, ok bool) {
 	if c.wait == nil || unchanged == nil {
 		return s.do(w, r, c), true
 	}
 	var err error
 	c.waiter, err = s.Watches.Admit(rules.WaitingClient{Conn: r, Check: s.accessTo(r, string(c.Key.Name()))})
 	if err == nil {
-		result, err = c.waiter.Await(r.Context(), &c.Request, rules.Wait{For: *c.wait, Unchanged: unchanged}, func(q *core.Request) core.Result {
+		result, err = c.waiter.Await(r.Context(), &c.Request, rules.Wait{For: *c.wait, Unchanged: unchanged}, func(q *clientop.Request) clientop.Result {
 			return s.do(w, r, &keyRequest{Request: *q, params: c.params})
 		})
 	}

@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -49,16 +49,16 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		t.waiter, err = s.Watches.Admit(rules.WaitingClient{Watches: true, Conn: r, Check: s.accessTo(r, q.Collection), Encoding: t.format})
 	}
-	var result core.Result
+	var result clientop.Result
 	if err == nil {
 		defer t.waiter.Close()
 		result, err = t.waiter.Stream(r.Context(), s.Limits, q, t.send)
 	}
 	switch {
 	case err != nil:
-		t.end(r, refusal(core.OpWatch, asInvalid(err)))
+		t.end(r, refusal(clientop.OpWatch, asInvalid(err)))
 	case result.Code != contract.CodeOK:
-		t.end(r, failed(core.OpWatch, result))
+		t.end(r, failed(clientop.OpWatch, result))
 	}
 }
 
@@ -102,9 +102,9 @@ func (t *watchStream) end(r *http.Request, f failure) {
 }
 
 // send sends a batch, or else why there is none. It reports whether the watch goes on.
-func (t *watchStream) send(b *rules.Batch, result core.Result) bool {
+func (t *watchStream) send(b *rules.Batch, result clientop.Result) bool {
 	if b == nil {
-		return t.write(t.errorLine(failed(core.OpWatch, result), true)) && !t.sendsAway()
+		return t.write(t.errorLine(failed(clientop.OpWatch, result), true)) && !t.sendsAway()
 	}
 	var before, after []byte
 	if b.Reset {

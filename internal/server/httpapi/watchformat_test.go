@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -26,7 +26,7 @@ func TestWatchFormatOf(t *testing.T) {
 
 // An EventSource gets the status 200 if it should connect again, and only then.
 func TestFailuresOfEventStreams(t *testing.T) {
-	f := &fake{result: core.NotExecuted(contract.CodeNotReady)}
+	f := &fake{result: clientop.NotExecuted(contract.CodeNotReady)}
 	s := newServer(f)
 	s.Watches = rules.NewWatches(f, func(ring.Position) (<-chan struct{}, func()) { return nil, func() {} }, 10, nil)
 	wantStatus(t, send(t, s, http.MethodGet, "/v1/watch/c"), http.StatusServiceUnavailable)

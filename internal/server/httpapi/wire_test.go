@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -149,7 +150,7 @@ func TestTooLargeBodies(t *testing.T) {
 
 func TestLargestBody(t *testing.T) {
 	body := strings.Repeat("x", testLimits.MaxValueBytes)
-	f := &fake{result: core.Result{Code: contract.CodeOK}}
+	f := &fake{result: clientop.Result{Code: contract.CodeOK}}
 	chunked := fmt.Sprintf("PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n", len(body), body)
 	got := roundTrip(t, f, chunked)
 	if got.status != http.StatusNoContent || string(f.asked.Value) != body {
@@ -179,7 +180,7 @@ func (brokenReader) Read([]byte) (int, error) { return 0, errors.New("connection
 
 // The body of a put that the backend refuses is not read.
 func TestRefusedBeforeBody(t *testing.T) {
-	f := &fake{result: core.Result{Code: contract.CodeOK}, refuses: contract.CodeOverloaded}
+	f := &fake{result: clientop.Result{Code: contract.CodeOK}, refuses: contract.CodeOverloaded}
 	s := newServer(f)
 	if !s.bodies.bytes.Reserve(0, rules.MaxHeldBytes) {
 		t.Fatal("the budget is in use")
@@ -199,7 +200,7 @@ func TestRefusedBeforeBody(t *testing.T) {
 // The memory of bodies is limited. A body above the limit is refused, and accepted later
 // when there is memory again.
 func TestBodyBudget(t *testing.T) {
-	f := &fake{result: core.Result{Code: contract.CodeOK}}
+	f := &fake{result: clientop.Result{Code: contract.CodeOK}}
 	s := newServer(f)
 	if !s.bodies.bytes.Reserve(0, rules.MaxHeldBytes) {
 		t.Fatal("the budget is in use")
@@ -269,7 +270,7 @@ func TestBodiesOfAllLengths(t *testing.T) {
 	for _, size := range []int{0, 1, firstBytes - 1, firstBytes, firstBytes + 1, 3*firstBytes + 7, 1 << 20} {
 		want := bytes.Repeat([]byte{byte(size), byte(size >> 8), 'x'}, size/3+1)[:size]
 		for _, length := range []int64{int64(size), -1} {
-			f := &fake{result: core.Result{Code: contract.CodeOK}}
+			f := &fake{result: clientop.Result{Code: contract.CodeOK}}
 			s := newServer(f)
 			s.Limits.MaxValueBytes = 1 << 20
 			r := httptest.NewRequestWithContext(t.Context(), "PUT", "/v1/kv/k", bytes.NewReader(want))

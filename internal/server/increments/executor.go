@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 )
@@ -15,14 +15,14 @@ import (
 // Backend executes the requests that machines know.
 type Backend interface {
 	// Do is as in rules.Backend.
-	Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result
+	Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result
 	// Process is as in rules.Pipeline.
 	Process()
-	// Mono returns the time with which core.Request.BeginBy is compared.
+	// Mono returns the time with which clientop.Request.BeginBy is compared.
 	Mono() time.Duration
 }
 
-// Executor executes the requests that have a core.Increment. It is safe for concurrent use.
+// Executor executes the requests that have a clientop.Increment. It is safe for concurrent use.
 type Executor struct {
 	backend Backend
 	batches *batch.Runner
@@ -35,7 +35,7 @@ type Executor struct {
 func New(b Backend, batches *batch.Runner) *Executor { return &Executor{backend: b, batches: batches} }
 
 // Do executes any request, like rules.Backend. The result of an increment has the new number in Number.
-func (e *Executor) Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
+func (e *Executor) Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
 	switch {
 	case q.Increment == nil:
 		return e.backend.Do(ctx, q, timeout)

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
@@ -21,36 +21,36 @@ type backend struct{ coretest.Backend }
 
 func (backend) Mono() time.Duration { return time.Hour }
 
-func newExecutor(do func(q *core.Request) core.Result) *Executor {
-	b := backend{func(q *core.Request, _ time.Duration) core.Result { return do(q) }}
+func newExecutor(do func(q *clientop.Request) clientop.Result) *Executor {
+	b := backend{func(q *clientop.Request, _ time.Duration) clientop.Result { return do(q) }}
 	return New(b, batch.New(batch.Options{Backend: b, Limits: batch.Limits{Timeout: time.Minute, MaxBytes: 100}}))
 }
 
 // slowKey is a guarded key whose requests with one operation wait until proceed is closed.
 type slowKey struct {
-	slow    core.Op
+	slow    clientop.Op
 	proceed chan struct{}
 	written []string
 }
 
-func (k *slowKey) do(q *core.Request) core.Result {
+func (k *slowKey) do(q *clientop.Request) clientop.Result {
 	if q.Op == k.slow {
 		<-k.proceed
 	}
-	if q.Op == core.OpGuardedGet {
-		return core.Result{Code: contract.CodeNotFound, Guarded: new(core.GuardedValue)}
+	if q.Op == clientop.OpGuardedGet {
+		return clientop.Result{Code: contract.CodeNotFound, Guarded: new(clientop.GuardedValue)}
 	}
 	k.written = append(k.written, string(q.Guarded.Write.Value.Data))
-	return core.Result{Code: contract.CodeOK, Guarded: &core.GuardedValue{Version: 1}}
+	return clientop.Result{Code: contract.CodeOK, Guarded: &clientop.GuardedValue{Version: 1}}
 }
 
-func guardedAdd() *core.Request {
-	return &core.Request{Op: core.OpGuardedWrite, Key: kvstore.NewKey("k"), Guarded: &core.Guarded{Database: 1}, Increment: &core.Increment{Amount: 1}}
+func guardedAdd() *clientop.Request {
+	return &clientop.Request{Op: clientop.OpGuardedWrite, Key: kvstore.NewKey("k"), Guarded: &clientop.Guarded{Database: 1}, Increment: &clientop.Increment{Amount: 1}}
 }
 
 func TestAdditionsShareAWrite(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		k := &slowKey{slow: core.OpGuardedGet, proceed: make(chan struct{})}
+		k := &slowKey{slow: clientop.OpGuardedGet, proceed: make(chan struct{})}
 		e := newExecutor(k.do)
 		numbers := make([]int64, 3)
 		var callers sync.WaitGroup
@@ -69,12 +69,12 @@ func TestAdditionsShareAWrite(t *testing.T) {
 
 func TestOutcomeOfATimeout(t *testing.T) {
 	for _, c := range []struct {
-		slow    core.Op
-		outcome core.Outcome
+		slow    clientop.Op
+		outcome clientop.Outcome
 		writes  int
 	}{
-		{core.OpGuardedGet, core.NotWritten, 0},
-		{core.OpGuardedWrite, core.Unknown, 1},
+		{clientop.OpGuardedGet, clientop.NotWritten, 0},
+		{clientop.OpGuardedWrite, clientop.Unknown, 1},
 	} {
 		bubble.Test(t, func(t *testing.T) {
 			k := &slowKey{slow: c.slow, proceed: make(chan struct{})}
@@ -104,20 +104,20 @@ func TestAdditionsThatMustNotBegin(t *testing.T) {
 
 func TestHitLeavesTheFirstOwnerOnlyForAWrongClock(t *testing.T) {
 	for _, c := range []struct {
-		ofFirstOwner core.Result
+		ofFirstOwner clientop.Result
 		want         contract.Code
 	}{
-		{core.NotExecuted(contract.CodeWrongClock), contract.CodeOK},
-		{core.NotExecuted(contract.CodeOverloaded), contract.CodeOverloaded},
-		{core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}, contract.CodeTimeout},
+		{clientop.NotExecuted(contract.CodeWrongClock), contract.CodeOK},
+		{clientop.NotExecuted(contract.CodeOverloaded), contract.CodeOverloaded},
+		{clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown}, contract.CodeTimeout},
 	} {
-		e := newExecutor(func(q *core.Request) core.Result {
+		e := newExecutor(func(q *clientop.Request) clientop.Result {
 			if q.Options.FirstOwner {
 				return c.ofFirstOwner
 			}
-			return core.Result{Code: contract.CodeOK, Found: new(types.Snapshot)}
+			return clientop.Result{Code: contract.CodeOK, Found: new(types.Snapshot)}
 		})
-		hit := &core.Request{Op: core.OpUpdate, Key: kvstore.NewKey("k"), Increment: &core.Increment{Amount: 1, Window: time.Hour}}
+		hit := &clientop.Request{Op: clientop.OpUpdate, Key: kvstore.NewKey("k"), Increment: &clientop.Increment{Amount: 1, Window: time.Hour}}
 		if r := e.Do(t.Context(), hit, time.Minute); r.Code != c.want {
 			t.Errorf("after %v at the first owner: %v, want %v", c.ofFirstOwner.Code, r.Code, c.want)
 		}

@@ -6,18 +6,18 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
-// Addition is a core.OpGuardedAdd as a command for package batch. The simulator runs it too.
+// Addition is a clientop.OpGuardedAdd as a command for package batch. The simulator runs it too.
 type Addition struct {
 	key    kvstore.Key
-	write  core.GuardedWrite // has the condition and the lifetime
+	write  clientop.GuardedWrite // has the condition and the lifetime
 	amount int64
 
 	mu        sync.Mutex    // guards the fields below
@@ -27,16 +27,16 @@ type Addition struct {
 }
 
 // NewAddition returns the addition that a request asks for.
-func NewAddition(q *core.Request) *Addition {
+func NewAddition(q *clientop.Request) *Addition {
 	return &Addition{key: q.Key, write: q.Guarded.Write, amount: q.Increment.Amount}
 }
 
 // Command returns the command for one job. Its reply is the new number, or null if it has changed nothing.
 func (a *Addition) Command() onekey.Command {
-	return onekey.Command{Key: a.key.Bytes(), Apply: a.apply, If: core.IfVersion}
+	return onekey.Command{Key: a.key.Bytes(), Apply: a.apply, If: clientop.IfVersion}
 }
 
-func (a *Addition) apply(v core.GuardedValue, _ onekey.Env) (core.GuardedValue, onekey.Reply) {
+func (a *Addition) apply(v clientop.GuardedValue, _ onekey.Env) (clientop.GuardedValue, onekey.Reply) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	number, code := sum(v.Type, v.Data, a.amount)
@@ -60,36 +60,36 @@ func (a *Addition) apply(v core.GuardedValue, _ onekey.Env) (core.GuardedValue, 
 }
 
 // abandon keeps the addition out of further writes, and returns the result for a caller whose time is over.
-func (a *Addition) abandon() core.Result {
+func (a *Addition) abandon() clientop.Result {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.abandoned = true
 	if a.applied {
-		return core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}
+		return clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown}
 	}
-	return core.NotExecuted(contract.CodeTimeout)
+	return clientop.NotExecuted(contract.CodeTimeout)
 }
 
 // resultOf converts the result of the addition's job.
-func (a *Addition) resultOf(job *batch.Result) core.Result {
+func (a *Addition) resultOf(job *batch.Result) clientop.Result {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
 	case job.Code != contract.CodeOK:
 		return job.Result
 	case a.code == contract.CodeConditionFailed: // the only condition is that the key exists
-		return core.Result{Code: a.code, Outcome: core.NotWritten, Guarded: new(core.GuardedValue)}
+		return clientop.Result{Code: a.code, Outcome: clientop.NotWritten, Guarded: new(clientop.GuardedValue)}
 	case a.code != contract.CodeOK:
-		return core.NotExecuted(a.code)
+		return clientop.NotExecuted(a.code)
 	}
-	return core.Result{Code: contract.CodeOK, Outcome: core.Written, Number: job.Reply.Number}
+	return clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Number: job.Reply.Number}
 }
 
-// addGuarded executes a core.OpGuardedAdd.
-func (e *Executor) addGuarded(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
+// addGuarded executes a clientop.OpGuardedAdd.
+func (e *Executor) addGuarded(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
 	// The requests of a batch serve several callers, so they do not carry the limits of this one.
 	if isLate := q.BeginBy != 0 && e.backend.Mono() > q.BeginBy; isLate {
-		return core.NotExecuted(contract.CodeTimeout)
+		return clientop.NotExecuted(contract.CodeTimeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -102,7 +102,7 @@ func (e *Executor) addGuarded(ctx context.Context, q *core.Request, timeout time
 		done <- r
 	}
 	if !e.start(job) { //nolint:contextcheck // its requests serve several callers
-		return core.NotExecuted(contract.CodeStopped)
+		return clientop.NotExecuted(contract.CodeStopped)
 	}
 	select {
 	case r := <-done:

@@ -5,13 +5,13 @@ import (
 	"context"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
-// hit executes a core.OpHit.
-func (e *Executor) hit(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
+// hit executes a clientop.OpHit.
+func (e *Executor) hit(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
 	now := time.Now()
 	deadline := now.Add(timeout)
 	expires := now.Add(q.Increment.Window).UnixNano()
@@ -19,7 +19,7 @@ func (e *Executor) hit(ctx context.Context, q *core.Request, timeout time.Durati
 	atFirstOwner := transactionOf(q, expires)
 	atFirstOwner.Options.FirstOwner = true
 	r := e.backend.Do(ctx, atFirstOwner, timeout)
-	if r.Code == contract.CodeWrongClock && r.Outcome == core.NotWritten {
+	if r.Code == contract.CodeWrongClock && r.Outcome == clientop.NotWritten {
 		// An owner with a wrong clock stays alive, so a retry at any node would reach it again. An inexact count is better than none.
 		r = e.backend.Do(ctx, transactionOf(q, expires), time.Until(deadline))
 	}
@@ -32,36 +32,36 @@ func (e *Executor) hit(ctx context.Context, q *core.Request, timeout time.Durati
 
 	// The owner has recognized a repeat of the request, and does not know what the first execution has found. The present
 	// count includes this hit.
-	options := core.Options{Typed: true, R: q.Options.R, Quorum: q.Options.Quorum}
-	read := &core.Request{Op: core.OpGet, Key: q.Key, Context: r.Context, HasContext: true, Options: options}
+	options := clientop.Options{Typed: true, R: q.Options.R, Quorum: q.Options.Quorum}
+	read := &clientop.Request{Op: clientop.OpGet, Key: q.Key, Context: r.Context, HasContext: true, Options: options}
 	present := e.backend.Do(ctx, read, time.Until(deadline))
 	if present.Code != contract.CodeOK && present.Code != contract.CodeNotFound {
-		return core.Result{Code: present.Code, Outcome: core.Unknown}
+		return clientop.Result{Code: present.Code, Outcome: clientop.Unknown}
 	}
 	r.Found = types.SnapshotOf(present.Set, time.Now().UnixNano())
 	if r = withCount(r, 0, expires); r.Code != contract.CodeOK {
-		r.Outcome = core.Unknown // another write may have replaced the counter after the hit
+		r.Outcome = clientop.Unknown // another write may have replaced the counter after the hit
 	}
 	return r
 }
 
 // transactionOf returns the request that the machines get for a hit. It is a copy, because they change it.
-func transactionOf(hit *core.Request, expires int64) *core.Request {
+func transactionOf(hit *clientop.Request, expires int64) *clientop.Request {
 	q := *hit
 	q.Increment = nil
-	q.Update = core.HitUpdate(hit.Increment.Amount, expires)
+	q.Update = clientop.HitUpdate(hit.Increment.Amount, expires)
 	return &q
 }
 
 // withCount completes the result of a transaction from what it has found. expires is the end of a new window.
-func withCount(r core.Result, amount, expires int64) core.Result {
+func withCount(r clientop.Result, amount, expires int64) clientop.Result {
 	var text []byte
 	if r.Found.Type == types.Value {
 		text = r.Found.Fields[0].Value
 	}
 	count, code := sum(r.Found.Type, text, amount)
 	if code != contract.CodeOK {
-		return core.NotExecuted(code) // the owner has skipped the steps for the same reason
+		return clientop.NotExecuted(code) // the owner has skipped the steps for the same reason
 	}
 	end := time.Unix(0, cmp.Or(r.Found.Expires, expires))
 	r.Number = count

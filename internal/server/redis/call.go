@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -40,7 +40,7 @@ type call struct {
 	keys     int         // number of keys, or allKeys
 	key      kvstore.Key // the first one
 	writes   bool
-	// keySet has the keys, sorted and each once, if they are 2 to core.MaxTransactionKeys guarded keys and the call is not unordered.
+	// keySet has the keys, sorted and each once, if they are 2 to clientop.MaxTransactionKeys guarded keys and the call is not unordered.
 	keySet     []string
 	unordered  bool // it names its keys, and they are in a database of Options.Unordered
 	onlyQueued bool // it names its keys, and follows MULTI
@@ -58,12 +58,12 @@ type call struct {
 
 // request is what a call asks the runtime about one key. It may ask several times, one after the other.
 type request struct {
-	core.Request
+	clientop.Request
 	call *call
 	// then gets the next result, unless the request has failed. It may ask again.
 	then   func(*request)
-	result core.Result // the latest one
-	usage  usage       // of all questions so far
+	result clientop.Result // the latest one
+	usage  usage           // of all questions so far
 
 	asked   question  // what was asked latest
 	since   time.Time // when it was
@@ -79,13 +79,13 @@ type request struct {
 	held   atomic.Int64 // bytes of call.held that are released when the request ends
 }
 
-// question has the parts of a core.Request that the runtime may change.
+// question has the parts of a clientop.Request that the runtime may change.
 type question struct {
 	value      []byte
 	update     *types.Update
 	context    version.Clock
 	hasContext bool
-	options    core.Options
+	options    clientop.Options
 }
 
 // add returns the only request of the call, which the caller must start.
@@ -97,43 +97,43 @@ func (c *call) add(key kvstore.Key) *request {
 // get reads a key, and then calls then unless it is nil.
 func (c *call) get(key kvstore.Key, then func(*request)) {
 	r := c.add(key)
-	r.Op, r.then = core.OpGet, then
+	r.Op, r.then = clientop.OpGet, then
 	r.start(&r.Request)
 }
 
 // put starts to write a value that replaces what the coordinator holds. Use expires in Unix nanoseconds, or 0.
 func (r *request) put(value []byte, expires int64) {
-	r.Op, r.Value, r.Options.Overwrite, r.Options.Expires = core.OpPut, notNil(bytes.Clone(value)), true, expires
+	r.Op, r.Value, r.Options.Overwrite, r.Options.Expires = clientop.OpPut, notNil(bytes.Clone(value)), true, expires
 	r.start(&r.Request)
 }
 
 // replace writes a value that replaces all others. It is for then, after a read. If previous is set, the next result has
 // what was replaced. It may be newer than what was read.
 func (r *request) replace(value []byte, expires int64, previous bool) {
-	q := &core.Request{Op: core.OpPut, Key: r.Key, Value: value}
-	q.Options = core.Options{Overwrite: true, Expires: expires, Previous: previous}
+	q := &clientop.Request{Op: clientop.OpPut, Key: r.Key, Value: value}
+	q.Options = clientop.Options{Overwrite: true, Expires: expires, Previous: previous}
 	r.again(q)
 }
 
 // remove deletes the key, as replace writes it.
 func (r *request) remove(previous bool) {
-	r.again(&core.Request{Op: core.OpDelete, Key: r.Key, Options: core.Options{Overwrite: true, Previous: previous}})
+	r.again(&clientop.Request{Op: clientop.OpDelete, Key: r.Key, Options: clientop.Options{Overwrite: true, Previous: previous}})
 }
 
 // again starts another request for the same key. The loop that passes the result of the first one may call it: it
 // has the same shard, so the loop only queues the request.
-func (r *request) again(q *core.Request) {
+func (r *request) again(q *clientop.Request) {
 	r.Op = q.Op
 	r.start(q)
 }
 
 // start starts q, which is r.Request or a later one for the same key.
-func (r *request) start(q *core.Request) {
+func (r *request) start(q *clientop.Request) {
 	c := r.call
 	c.running.Add(1)
 	r.steps.Add(1)
 	r.usage.addBytes(q.Size())
-	q.Options.ForWrite = q.Op == core.OpGet && c.command.Has(commands.Writes)
+	q.Options.ForWrite = q.Op == clientop.OpGet && c.command.Has(commands.Writes)
 	q.Options.ByClock = q.Options.ByClock || q.Options.ForWrite
 	err := c.session.server.Limits.Check(q)
 	if err != nil {
@@ -153,13 +153,13 @@ func (r *request) start(q *core.Request) {
 }
 
 // begin queues q in the runtime. The goroutine that reads commands calls Process before it waits.
-func (r *request) begin(q *core.Request) {
-	t, to := r.call.session, core.ResultReceiver(r)
+func (r *request) begin(q *clientop.Request) {
+	t, to := r.call.session, clientop.ResultReceiver(r)
 	s := t.server
 	q.Connection = r.call.connection()
 	q.Options.FirstOwner = s.LocalConditions
 	if s.Tracer != nil {
-		var end func(core.Result)
+		var end func(clientop.Result)
 		if q.Trace, end = s.Tracer.Begin(t.ctx, q.Op, "", ""); end != nil {
 			to = &traced{r, end}
 		}
@@ -168,22 +168,22 @@ func (r *request) begin(q *core.Request) {
 }
 
 // connection returns the connection in whose turns the requests of the call run.
-func (c *call) connection() core.Connection { return c.observed.sender.Connection() }
+func (c *call) connection() clientop.Connection { return c.observed.sender.Connection() }
 
 // traced is a request that ends its trace.
 type traced struct {
 	*request
-	end func(core.Result)
+	end func(clientop.Result)
 }
 
-// Take implements core.ResultReceiver.
-func (t *traced) Take(reply *core.Reply) core.Flusher {
+// Take implements clientop.ResultReceiver.
+func (t *traced) Take(reply *clientop.Reply) clientop.Flusher {
 	t.end(reply.Result)
 	return t.request.Take(reply)
 }
 
-// Take implements core.ResultReceiver. It gets the result of the request.
-func (r *request) Take(reply *core.Reply) core.Flusher {
+// Take implements clientop.ResultReceiver. It gets the result of the request.
+func (r *request) Take(reply *clientop.Reply) clientop.Flusher {
 	c := r.call
 	r.result = reply.Result
 	r.usage.add(&r.result)
@@ -196,15 +196,15 @@ func (r *request) Take(reply *core.Reply) core.Flusher {
 		r.explainNotNumber()
 	case r.result.Code != contract.CodeOK && r.result.Code != contract.CodeNotFound:
 		c.failRequest(r.Op, &r.result)
-	case r.reserve(core.OpGet, rules.DataBytes(r.result.Set)):
-		if r.Op != core.OpGet && r.result.Code == contract.CodeOK {
+	case r.reserve(clientop.OpGet, rules.DataBytes(r.result.Set)):
+		if r.Op != clientop.OpGet && r.result.Code == contract.CodeOK {
 			c.session.wrote(r.Key, r.since, &r.result)
 		} else if !r.result.Context.Dominates(r.asked.context) {
 			c.session.forgetWrite(r.Key.Position())
 		}
 		r.proceed()
 	default:
-		r.result = core.Result{} // its memory is not reserved, and the client may never read the error
+		r.result = clientop.Result{} // its memory is not reserved, and the client may never read the error
 	}
 	r.endStep()
 	if c.end() {
@@ -223,20 +223,20 @@ func (r *request) proceed() {
 	if askedAgain := r.steps.Load() > 1; unconfirmed && !askedAgain {
 		read := r.result
 		r.then = func(r *request) { r.result = read } // the reply is that of the read
-		r.again(core.Confirmation(r.Key, found))
+		r.again(clientop.Confirmation(r.Key, found))
 	}
 }
 
 // reserve reserves memory for the call, until its reply is sent. If there is not enough for an operation, the call fails
 // and reserve returns false.
-func (c *call) reserve(op core.Op, n int64) bool {
+func (c *call) reserve(op clientop.Op, n int64) bool {
 	switch most := c.session.server.memory.MaxRequest(); {
 	case n == 0:
 	case c.held.Load()+n > most:
 		c.fail(fmt.Sprintf("ERR the command needs more than %d bytes of memory for its values; send several commands", most))
 		return false
 	case !c.tryReserve(n):
-		c.failRequest(op, &core.Result{Code: contract.CodeOverloaded, Outcome: core.NotWritten})
+		c.failRequest(op, &clientop.Result{Code: contract.CodeOverloaded, Outcome: clientop.NotWritten})
 		return false
 	}
 	return true
@@ -253,7 +253,7 @@ func (c *call) tryReserve(n int64) bool {
 }
 
 // reserve is call.reserve for memory that the request needs.
-func (r *request) reserve(op core.Op, n int64) bool {
+func (r *request) reserve(op clientop.Op, n int64) bool {
 	ok := r.call.reserve(op, n)
 	if ok && r.ofMany {
 		r.held.Add(n)
@@ -271,10 +271,12 @@ func (c *call) fail(line string) {
 }
 
 // failRequest makes the failure of a request the reply.
-func (c *call) failRequest(op core.Op, r *core.Result) { c.failWith(op, r.Code, failureOf(op, *r)) }
+func (c *call) failRequest(op clientop.Op, r *clientop.Result) {
+	c.failWith(op, r.Code, failureOf(op, *r))
+}
 
 // failWith is failRequest with a given error line.
-func (c *call) failWith(op core.Op, code contract.Code, line string) {
+func (c *call) failWith(op clientop.Op, code contract.Code, line string) {
 	if c.keys > 1 && op.IsWrite() && !c.atomic {
 		line += "; the other keys of the command may have been written"
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
@@ -230,7 +231,7 @@ func (k *Checker) transactionOf(client string) *seenTransaction {
 func (t *seenTransaction) addKeys(c *seenCommand) {
 	for _, key := range c.keys {
 		t.databases[c.Database] = true
-		if len(t.keys) <= core.MaxTransactionKeys {
+		if len(t.keys) <= clientop.MaxTransactionKeys {
 			t.keys[xxhash.Sum64(key)] = true
 		}
 	}
@@ -281,7 +282,7 @@ func (c *seenCommand) exceedsLimit() bool {
 		}
 	}
 	needsKeysTogether := c.row.Has(commands.Atomic) || c.name == "watch"
-	tooManyKeys := needsKeysTogether && len(c.keys) > core.MaxTransactionKeys
+	tooManyKeys := needsKeysTogether && len(c.keys) > clientop.MaxTransactionKeys
 	return tooManyKeys || hasTooLongScript(c.name, c.Args)
 }
 
@@ -307,7 +308,7 @@ func (k *Checker) judgeInTransaction(c *seenCommand, cmd *command, t *Target) (s
 		return c.name, refusal.InTransaction
 	case t.Database == 0 && len(seen.keys) > 1:
 		return "multi", refusal.NeedsGuarded
-	case len(seen.keys) > core.MaxTransactionKeys, seen.size > transactionLimit(t.Database):
+	case len(seen.keys) > clientop.MaxTransactionKeys, seen.size > transactionLimit(t.Database):
 		return c.name, refusal.Limit
 	}
 	return c.name, c.judgeData(t)

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
@@ -17,7 +18,7 @@ import (
 // limits as a node. A recording does not show what the keys had before, so they begin as missing.
 type trial struct {
 	env          onekey.Env
-	values       onekey.Values // at most core.MaxTransactionKeys
+	values       onekey.Values // at most clientop.MaxTransactionKeys
 	keys         [][]byte      // of values
 	largestWrite int           // in database 0: the bytes that MaxValueBytes must allow
 	published    int           // bytes of all messages
@@ -30,7 +31,7 @@ func newOrdinaryTrial() *trial {
 
 // newGuardedTrial returns a trial for the databases 1 to 15.
 func newGuardedTrial() *trial {
-	return &trial{env: onekey.Env{Now: now(), MaxBytes: core.MaxGuardedBytes, Random: rand.New(rand.NewPCG(0, 0))}}
+	return &trial{env: onekey.Env{Now: now(), MaxBytes: clientop.MaxGuardedBytes, Random: rand.New(rand.NewPCG(0, 0))}}
 }
 
 // largestValue returns the size of the largest value that the commands have left.
@@ -101,7 +102,7 @@ func (t *trial) addKeys(keys [][]byte) bool {
 	for _, key := range keys {
 		switch {
 		case len(key) == 0, onekey.Contains(t.keys, key): // an empty key is a placeholder of a script
-		case len(t.keys) == core.MaxTransactionKeys:
+		case len(t.keys) == clientop.MaxTransactionKeys:
 			return false
 		default:
 			t.keys = append(t.keys, key)

@@ -4,15 +4,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // A command that finds nothing to do is answered only when W nodes store what it has read.
 func TestCommandWithoutAWriteConfirmsItsRead(t *testing.T) {
-	missing, lasting, expiring := core.Result{Code: contract.CodeNotFound}, withValue("v", 0), withValue("v", now()+int64(time.Hour))
+	missing, lasting, expiring := clientop.Result{Code: contract.CodeNotFound}, withValue("v", 0), withValue("v", now()+int64(time.Hour))
 	for command, c := range map[string]struct {
-		read  core.Result
+		read  clientop.Result
 		reply string
 	}{
 		"GETDEL k":        {missing, "$-1"},
@@ -31,12 +31,12 @@ func TestCommandWithoutAWriteConfirmsItsRead(t *testing.T) {
 				c.read.Unconfirmed = true
 				b.send(command)
 				b.answer("get k", c.read)
-				b.answer("update k", core.Result{Code: contract.CodeOK, Outcome: core.Written})
+				b.answer("update k", clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written})
 				b.wantReply(c.reply)
 
 				b.send(command)
 				b.answer("get k", c.read)
-				b.answer("update k", core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown})
+				b.answer("update k", clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown})
 				b.wantReply("-ERR timeout")
 			})
 		})
@@ -52,7 +52,7 @@ func TestOnlyReadsOfWritesAreConfirmed(t *testing.T) {
 				t.Errorf("%s reads with %+v", command, q.Options)
 			}
 			b.waiting <- q
-			b.answer("get k", core.Result{Code: contract.CodeNotFound})
+			b.answer("get k", clientop.Result{Code: contract.CodeNotFound})
 			b.wantReply("$-1")
 		}
 	})

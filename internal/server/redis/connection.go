@@ -11,8 +11,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
@@ -34,7 +34,7 @@ func ping(c *call, args [][]byte) {
 	case len(args) > 2:
 		c.refuse(syntax.WrongArity("ping"))
 	case !c.session.atSentinelPort && !c.session.server.Backend.Status().Serving:
-		c.refuse(failureOf(core.OpGet, core.NotExecuted(contract.CodeNotReady)))
+		c.refuse(failureOf(clientop.OpGet, clientop.NotExecuted(contract.CodeNotReady)))
 	case c.session.onlyListens():
 		c.pingOfSubscriber(args)
 	case len(args) == 2:
@@ -50,7 +50,7 @@ func echo(c *call, args [][]byte) {
 	text := bytes.Clone(args[1])
 	if c.session.transaction != nil {
 		c.queue(args, func() onekey.Reply { return onekey.Bulk(text) })
-	} else if c.reserve(core.OpGet, int64(len(text))) {
+	} else if c.reserve(clientop.OpGet, int64(len(text))) {
 		c.reply = func(_ *call, w *writer) { w.bulk(text) }
 	}
 }
@@ -356,7 +356,7 @@ func (c *call) clients(filter [][]byte) {
 			all.WriteString(other.describe())
 		}
 	}
-	c.reserve(core.OpGet, int64(all.Len()))
+	c.reserve(clientop.OpGet, int64(all.Len()))
 	c.reply = func(_ *call, w *writer) { w.verbatim(all.String()) }
 }
 

@@ -1,7 +1,7 @@
 package redis
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
@@ -22,5 +22,5 @@ func (r *request) explainNotNumber() {
 			r.call.fail(syntax.ErrInteger)
 		}
 	}
-	r.again(&core.Request{Op: core.OpGet, Key: r.Key, Options: core.Options{Typed: true}})
+	r.again(&clientop.Request{Op: clientop.OpGet, Key: r.Key, Options: clientop.Options{Typed: true}})
 }

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -26,9 +26,9 @@ const ifUnknown = "the command may still take effect; read the key before you re
 
 // failureOf returns the error line for a request that failed. Several clients repeat a command after an error with
 // LOADING, CLUSTERDOWN or TRYAGAIN, so only requests without an effect get these.
-func failureOf(op core.Op, r core.Result) string {
+func failureOf(op clientop.Op, r clientop.Result) string {
 	message := rules.ExplainTo(op, r, ifUnknown)
-	if op.IsWrite() && r.Outcome == core.Unknown {
+	if op.IsWrite() && r.Outcome == clientop.Unknown {
 		return "ERR " + r.Code.String() + ": " + message
 	}
 	switch r.Code {
@@ -50,7 +50,7 @@ func failureOf(op core.Op, r core.Result) string {
 }
 
 // failureOfJob is failureOf for a job of package batch. A timeout blames the owners only if they have caused it.
-func failureOfJob(op core.Op, r *batch.Result) string {
+func failureOfJob(op clientop.Op, r *batch.Result) string {
 	if r.Code != contract.CodeTimeout || r.Delay == batch.Owners {
 		return failureOf(op, r.Result)
 	}
@@ -58,7 +58,7 @@ func failureOfJob(op core.Op, r *batch.Result) string {
 	if r.Delay == batch.OtherWrites {
 		line = "ERR timeout: other writes to the key took precedence until the deadline; send the commands for a hot key to one node"
 	}
-	if op.IsWrite() && r.Outcome == core.Unknown {
+	if op.IsWrite() && r.Outcome == clientop.Unknown {
 		return line + "; the outcome is unknown: " + ifUnknown
 	}
 	return line + "; nothing was written"

@@ -1,7 +1,7 @@
 package redis
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -10,7 +10,7 @@ import (
 
 // removeAt deletes the key because an expiry is past. It is for then. A node with a wrong clock refuses that.
 func (r *request) removeAt(e syntax.Expiry, previous bool) {
-	r.again(&core.Request{Op: core.OpDelete, Key: r.Key, Options: core.Options{Overwrite: true, Previous: previous, ByClock: e.At != syntax.Past}})
+	r.again(&clientop.Request{Op: clientop.OpDelete, Key: r.Key, Options: clientop.Options{Overwrite: true, Previous: previous, ByClock: e.At != syntax.Past}})
 }
 
 // ifExpiredValue follows a get that has found no value. It calls remove if the value has only expired, because another node may have
@@ -26,7 +26,7 @@ func (r *request) ifExpiredValue(remove func(*request)) {
 			remove(r)
 		}
 	}
-	r.again(&core.Request{Op: core.OpGet, Key: r.Key, Context: r.result.Context, HasContext: true, Options: core.Options{Typed: true}})
+	r.again(&clientop.Request{Op: clientop.OpGet, Key: r.Key, Context: r.result.Context, HasContext: true, Options: clientop.Options{Typed: true}})
 }
 
 // expire tests its conditions on what a quorum has, so two clients can both pass them. Then the later expiry counts.
@@ -58,7 +58,7 @@ func (c *call) expire(e syntax.Expiry, only types.Condition) {
 func (c *call) extend(at int64) {
 	c.reply = func(c *call, w *writer) { w.truth(c.first.result.Number > 0) }
 	r := c.add(c.key)
-	r.Op, r.Update, r.Options = core.OpUpdate, types.ExpireUpdate(), core.Options{Expires: at, IfExists: true}
+	r.Op, r.Update, r.Options = clientop.OpUpdate, types.ExpireUpdate(), clientop.Options{Expires: at, IfExists: true}
 	r.start(&r.Request)
 }
 
@@ -80,7 +80,7 @@ func replyFound(c *call, w *writer) { w.truth(c.first.found) }
 func (c *call) getAndExpire(e syntax.Expiry, line string) {
 	var before *version.Version
 	changed := func(r *request) { // another client may have replaced or deleted the value since the read
-		if r.Op == core.OpDelete || r.result.Number == 0 || r.hasPrevious() {
+		if r.Op == clientop.OpDelete || r.result.Number == 0 || r.hasPrevious() {
 			before = r.shown()
 		}
 	}

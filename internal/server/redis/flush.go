@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -52,10 +52,10 @@ func (c *call) awaitFlush() {
 		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Done, "", "database", c.database)
 	} else {
 		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Unknown, err.Error(), "database", c.database)
-		c.failWith(core.OpGuardedList, contract.CodeTimeout, fmt.Sprintf("ERR FLUSHDB has not deleted all keys (%v); send it again", err))
+		c.failWith(clientop.OpGuardedList, contract.CodeTimeout, fmt.Sprintf("ERR FLUSHDB has not deleted all keys (%v); send it again", err))
 	}
 	if copies := queue.copies.Load(); copies > 0 {
-		c.session.wroteGuarded(&core.Result{Acknowledged: int(copies)})
+		c.session.wroteGuarded(&clientop.Result{Acknowledged: int(copies)})
 	}
 }
 
@@ -144,7 +144,7 @@ func (c *call) flushOnce(ctx context.Context, backend rules.Backend, pass *flush
 	q := rules.KeysQuery{Database: c.database, Timeout: rules.KeysTimeout, ForDelete: true}
 	for {
 		var page rules.KeysPage
-		listed, err := c.retryForFlush(pass, func() (r core.Result, err error) {
+		listed, err := c.retryForFlush(pass, func() (r clientop.Result, err error) {
 			page, r, err = rules.ListKeys(ctx, backend, q)
 			return r, err
 		})
@@ -167,7 +167,7 @@ func (c *call) deleteAll(ctx context.Context, backend rules.Backend, keys [][]by
 			break
 		}
 		deletes.Go(func() error {
-			deleted, err := c.retryForFlush(pass, func() (core.Result, error) { return c.deleteGuarded(ctx, backend, key), nil })
+			deleted, err := c.retryForFlush(pass, func() (clientop.Result, error) { return c.deleteGuarded(ctx, backend, key), nil })
 			if deleted {
 				pass.hasDeleted.Store(true)
 			}
@@ -177,9 +177,9 @@ func (c *call) deleteAll(ctx context.Context, backend rules.Backend, keys [][]by
 	return deletes.Wait()
 }
 
-func (c *call) deleteGuarded(ctx context.Context, backend rules.Backend, key []byte) core.Result {
+func (c *call) deleteGuarded(ctx context.Context, backend rules.Backend, key []byte) clientop.Result {
 	s := c.session.server
-	q := &core.Request{Op: core.OpGuardedWrite, Key: kvstore.NewKey(key), Guarded: &core.Guarded{Database: c.database}}
+	q := &clientop.Request{Op: clientop.OpGuardedWrite, Key: kvstore.NewKey(key), Guarded: &clientop.Guarded{Database: c.database}}
 	q.Connection = c.connection()
 	q.Background = true
 	r := backend.Do(ctx, q, s.Limits.DefaultTimeout(q))
@@ -191,7 +191,7 @@ func (c *call) deleteGuarded(ctx context.Context, backend rules.Backend, key []b
 
 // retryForFlush repeats a request until it succeeds, lacks space, the node stops or the tries are used up. It notes a lack of space in
 // the pass, and does not return that as an error.
-func (c *call) retryForFlush(pass *flushPass, request func() (core.Result, error)) (succeeded bool, err error) {
+func (c *call) retryForFlush(pass *flushPass, request func() (clientop.Result, error)) (succeeded bool, err error) {
 	for try := 1; ; try++ {
 		r, err := request()
 		switch {

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -41,11 +42,11 @@ func TestFlushDeletesTheKeysOfAllPages(t *testing.T) {
 		b.send("FLUSHDB")
 		for _, name := range []string{"first", "second"} {
 			key := kvstore.NewGuardedKey(2, kvstore.NewKey(name))
-			b.answer(list, core.Result{Code: contract.CodeOK, GuardedPage: &core.GuardedPage{Items: []core.GuardedItem{{Key: key}}, Through: key}})
-			b.answer(list, core.Result{Code: contract.CodeTimeout}) // this ends the page
-			b.answer("guarded_write "+name, core.Result{Code: contract.CodeOK, Outcome: core.Written, Guarded: &core.GuardedValue{}})
+			b.answer(list, clientop.Result{Code: contract.CodeOK, GuardedPage: &clientop.GuardedPage{Items: []clientop.GuardedItem{{Key: key}}, Through: key}})
+			b.answer(list, clientop.Result{Code: contract.CodeTimeout}) // this ends the page
+			b.answer("guarded_write "+name, clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Guarded: &clientop.GuardedValue{}})
 		}
-		b.answer(list, core.Result{Code: contract.CodeOK, GuardedPage: &core.GuardedPage{Done: true}})
+		b.answer(list, clientop.Result{Code: contract.CodeOK, GuardedPage: &clientop.GuardedPage{Done: true}})
 		b.wantReply("+OK")
 	})
 }
@@ -57,13 +58,13 @@ func TestFlushReturnsToKeysThatLackedSpace(t *testing.T) {
 		t.Fatal(err)
 	}
 	const list = "guarded_list "
-	deleted := core.Result{Code: contract.CodeOK, Outcome: core.Written, Guarded: &core.GuardedValue{}}
+	deleted := clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Guarded: &clientop.GuardedValue{}}
 	withStepper(t, func(b *stepper) {
-		page := func(name string, isLast bool, result core.Result) {
+		page := func(name string, isLast bool, result clientop.Result) {
 			key := kvstore.NewGuardedKey(2, kvstore.NewKey(name))
-			b.answer(list, core.Result{Code: contract.CodeOK, GuardedPage: &core.GuardedPage{Items: []core.GuardedItem{{Key: key}}, Through: key, Done: isLast}})
+			b.answer(list, clientop.Result{Code: contract.CodeOK, GuardedPage: &clientop.GuardedPage{Items: []clientop.GuardedItem{{Key: key}}, Through: key, Done: isLast}})
 			if !isLast {
-				b.answer(list, core.Result{Code: contract.CodeTimeout}) // this ends the page
+				b.answer(list, clientop.Result{Code: contract.CodeTimeout}) // this ends the page
 			}
 			b.answer("guarded_write "+name, result)
 		}
@@ -71,7 +72,7 @@ func TestFlushReturnsToKeysThatLackedSpace(t *testing.T) {
 		b.server.Backend = withLayout{b, layout}
 		b.ask("SELECT 2", "+OK")
 		b.send("FLUSHDB")
-		page("small", false, core.Result{Code: contract.CodeStorageFull})
+		page("small", false, clientop.Result{Code: contract.CodeStorageFull})
 		b.wantWaiting(0)
 		time.Sleep(flushPause) // in the bubble
 		page("large", true, deleted)
@@ -129,7 +130,7 @@ func TestCloseEndsThePauseOfFlush(t *testing.T) {
 		b.server.Backend = withLayout{b, layout}
 		b.ask("SELECT 2", "+OK")
 		b.send("FLUSHDB")
-		b.answer("guarded_list ", core.Result{Code: contract.CodeTimeout})
+		b.answer("guarded_list ", clientop.Result{Code: contract.CodeTimeout})
 		b.wantWaiting(0) // the pause has begun
 		began := time.Now()
 		b.server.Close()

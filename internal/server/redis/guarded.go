@@ -4,8 +4,8 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
@@ -81,7 +81,7 @@ func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 		c.countIfAtLimit(r)
 	}
 	switch {
-	case len(cmd.Others) >= core.MaxTransactionKeys:
+	case len(cmd.Others) >= clientop.MaxTransactionKeys:
 		c.unsupported(refusal.Limit, onekey.TooManyKeys())
 	case len(cmd.Others) > 0 && c.database == 0:
 		c.startWithOthers(cmd, size, keep)
@@ -103,7 +103,7 @@ func (c *call) runWithoutKey(cmd onekey.Command, size int64, then func(onekey.Re
 	if reply.Kind != onekey.KindDiscarded {
 		then(reply)
 		c.awaitTurnToPublish()
-		c.reserve(core.OpGuardedGet, int64(reply.Size()))
+		c.reserve(clientop.OpGuardedGet, int64(reply.Size()))
 		return
 	}
 	// The call has not waited for any other, because it seemed to have no key.
@@ -120,9 +120,9 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 
 // startJobWith is startJob for a command that is known to need some keys which it has not declared.
 func (c *call) startJobWith(cmd onekey.Command, unread [][]byte, size int64, then func(onekey.Reply)) bool {
-	op := core.OpGuardedWrite
+	op := clientop.OpGuardedWrite
 	if cmd.ReadOnly {
-		op = core.OpGuardedGet
+		op = clientop.OpGuardedGet
 	}
 	many := c.keys > 1
 	if !c.reserve(op, size) || !c.beginKey() {
@@ -139,7 +139,7 @@ func (c *call) startJobWith(cmd onekey.Command, unread [][]byte, size int64, the
 		} else {
 			then(r.Reply)
 		}
-		if r.Outcome == core.Written && !cmd.ReadOnly {
+		if r.Outcome == clientop.Written && !cmd.ReadOnly {
 			c.session.wroteGuarded(&r.Result)
 		}
 		if many {
@@ -207,9 +207,9 @@ func (t *session) needsKeyOrder() bool {
 
 // reserving returns apply with a step that reserves the memory for its reply. That must happen before the write: without the
 // memory the call fails, and then it must change nothing.
-func (c *call) reserving(op core.Op, apply onekey.Apply) onekey.Apply {
+func (c *call) reserving(op clientop.Op, apply onekey.Apply) onekey.Apply {
 	reserved, failed := int64(0), false
-	return func(before core.GuardedValue, env onekey.Env) (core.GuardedValue, onekey.Reply) {
+	return func(before clientop.GuardedValue, env onekey.Env) (clientop.GuardedValue, onekey.Reply) {
 		others := slices.Clone(env.Values)
 		v, reply := apply(before, env)
 		more := max(0, int64(reply.Size())-reserved)
@@ -233,7 +233,7 @@ func (c *call) runForEachKey(spec *onekey.Spec, args [][]byte) {
 	case "mset":
 		then = func(int, onekey.Reply) {}
 	case "mget":
-		if !c.reserve(core.OpGuardedGet, int64(c.keys)*onekey.ItemBytes) {
+		if !c.reserve(clientop.OpGuardedGet, int64(c.keys)*onekey.ItemBytes) {
 			return
 		}
 		values := make([]onekey.Reply, c.keys)

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // ask sends a command that needs no request, and checks how its reply begins.
@@ -18,25 +18,25 @@ func (b *stepper) ask(command, reply string) {
 }
 
 // answerGuarded answers the only request that runs.
-func (b *stepper) answerGuarded(op core.Op, key string, code contract.Code) {
+func (b *stepper) answerGuarded(op clientop.Op, key string, code contract.Code) {
 	b.t.Helper()
-	b.answer(fmt.Sprint(op, " ", key), core.Result{Code: code, Outcome: core.NotWritten, Guarded: &core.GuardedValue{}})
+	b.answer(fmt.Sprint(op, " ", key), clientop.Result{Code: code, Outcome: clientop.NotWritten, Guarded: &clientop.GuardedValue{}})
 }
 
 func TestFailedWatchLeavesNothing(t *testing.T) {
 	withStepper(t, func(b *stepper) {
 		b.ask("SELECT 1", "+OK")
 		b.send("WATCH a")
-		b.answerGuarded(core.OpGuardedGet, "a", contract.CodeNoMajority)
+		b.answerGuarded(clientop.OpGuardedGet, "a", contract.CodeNoMajority)
 		b.wantReply("-CLUSTERDOWN")
 		b.send("WATCH b")
-		b.answerGuarded(core.OpGuardedGet, "b", contract.CodeNotFound)
+		b.answerGuarded(clientop.OpGuardedGet, "b", contract.CodeNotFound)
 		b.wantReply("+OK")
 		b.ask("MULTI", "+OK")
 		b.ask("SET b 1", "+QUEUED")
 		b.send("EXEC")
-		b.answerGuarded(core.OpGuardedGet, "b", contract.CodeNotFound)
-		b.answerGuarded(core.OpGuardedWrite, "b", contract.CodeOK)
+		b.answerGuarded(clientop.OpGuardedGet, "b", contract.CodeNotFound)
+		b.answerGuarded(clientop.OpGuardedWrite, "b", contract.CodeOK)
 		b.wantReply("*1")
 		b.wantReply("+OK")
 	})
@@ -46,10 +46,10 @@ func TestTimeoutNamesOtherWrites(t *testing.T) {
 	withStepper(t, func(b *stepper) {
 		b.ask("SELECT 1", "+OK")
 		b.send("INCR a")
-		b.answerGuarded(core.OpGuardedGet, "a", contract.CodeNotFound)
+		b.answerGuarded(clientop.OpGuardedGet, "a", contract.CodeNotFound)
 		for range 4 {
 			time.Sleep(b.server.Limits.Timeout / 4)
-			b.answerGuarded(core.OpGuardedWrite, "a", contract.CodeConditionFailed)
+			b.answerGuarded(clientop.OpGuardedWrite, "a", contract.CodeConditionFailed)
 		}
 		b.wantReply("-ERR timeout: other writes to the key took precedence")
 	})
@@ -62,7 +62,7 @@ func TestPipelineWritesKeysInOrder(t *testing.T) {
 		const n = 200
 		b.send(strings.Repeat("SET data 1\r\n", n) + "SET lock 0\r\nPING\r\nSET lock 1\r\nSET data 2")
 		for _, key := range []string{"data", "lock", "data"} {
-			b.answerGuarded(core.OpGuardedWrite, key, contract.CodeOK)
+			b.answerGuarded(clientop.OpGuardedWrite, key, contract.CodeOK)
 		}
 		for range n + 4 {
 			b.wantReply("+")

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
@@ -279,7 +280,7 @@ func (c *call) replyKeys(cmd *command, args [][]byte) {
 		return
 	}
 	keys := cloneAll(slices.Collect(cmd.keysIn(args)))
-	if c.reserve(core.OpGet, bytesOf(keys)) {
+	if c.reserve(clientop.OpGet, bytesOf(keys)) {
 		c.reply = func(_ *call, w *writer) { writeKeys(w, keys) }
 	}
 }

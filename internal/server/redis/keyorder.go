@@ -103,7 +103,7 @@ func (o *keyOrder) track(job *batch.Job) *jobGroup {
 	return g
 }
 
-// Flush implements core.Flusher. It starts the groups that have become unblocked.
+// Flush implements clientop.Flusher. It starts the groups that have become unblocked.
 func (o *keyOrder) Flush() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

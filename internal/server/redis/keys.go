@@ -3,7 +3,7 @@ package redis
 import (
 	"sync/atomic"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -20,7 +20,7 @@ func (c *call) deleteEach(args [][]byte) {
 		if r == nil {
 			return
 		}
-		r.Op, r.Options, r.then = core.OpDelete, core.Options{Overwrite: true, Previous: true, IfExists: true}, deleted
+		r.Op, r.Options, r.then = clientop.OpDelete, clientop.Options{Overwrite: true, Previous: true, IfExists: true}, deleted
 		r.start(&r.Request)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -52,7 +52,7 @@ func (c *call) list(pattern []byte, read func(*listing)) {
 func (c *call) inBackground(work func()) {
 	t := c.session
 	if !t.server.lists.TryAcquire(1) {
-		c.fail(failureOf(core.OpList, core.Result{Code: contract.CodeOverloaded}))
+		c.fail(failureOf(clientop.OpList, clientop.Result{Code: contract.CodeOverloaded}))
 		return
 	}
 	c.running.Add(1)
@@ -160,7 +160,7 @@ func (l *listing) scan(begin uint64, count int) {
 	if l.ofType != "" {
 		found = slices.DeleteFunc(found, func(key []byte) bool { return !l.hasType(key) })
 	}
-	if !l.call.reserve(core.OpList, bytesOf(found)) {
+	if !l.call.reserve(clientop.OpList, bytesOf(found)) {
 		return
 	}
 	l.call.reply = func(_ *call, w *writer) {
@@ -173,9 +173,9 @@ func (l *listing) scan(begin uint64, count int) {
 // hasType reports whether a key has the type. Lists of keys do not show it, so the key is read.
 func (l *listing) hasType(key []byte) bool {
 	s := l.call.session.server
-	q := &core.Request{Op: core.OpGet, Key: kvstore.NewKey(key), Options: core.Options{Typed: true}}
+	q := &clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey(key), Options: clientop.Options{Typed: true}}
 	if l.call.database != 0 {
-		q = &core.Request{Op: core.OpGuardedGet, Key: q.Key, Guarded: &core.Guarded{Database: l.call.database, Peeks: true}}
+		q = &clientop.Request{Op: clientop.OpGuardedGet, Key: q.Key, Guarded: &clientop.Guarded{Database: l.call.database, Peeks: true}}
 	}
 	q.Connection = l.call.connection()
 	q.Background = true
@@ -287,7 +287,7 @@ func keys(c *call, args [][]byte) {
 				c.fail("ERR there are too many keys for one reply; use SCAN")
 				return false
 			}
-			return c.reserve(core.OpList, size)
+			return c.reserve(clientop.OpList, size)
 		})
 		if ok {
 			c.reply = func(_ *call, w *writer) { writeKeys(w, found) }

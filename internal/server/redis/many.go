@@ -1,7 +1,7 @@
 package redis
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -16,7 +16,7 @@ func (c *call) next(key []byte) *request {
 	if !c.beginKey() {
 		return nil
 	}
-	return &request{call: c, ofMany: true, Request: core.Request{Key: kvstore.NewKey(key)}}
+	return &request{call: c, ofMany: true, Request: clientop.Request{Key: kvstore.NewKey(key)}}
 }
 
 // beginKey waits until the work on a further key may begin, and counts it until endKey. It returns false if the call has failed.
@@ -62,7 +62,7 @@ func (r *request) endStep() {
 
 // release forgets the result of a request of next, and releases the memory that the request has reserved so far.
 func (r *request) release() {
-	r.result = core.Result{}
+	r.result = clientop.Result{}
 	r.call.release(r.held.Swap(0))
 }
 

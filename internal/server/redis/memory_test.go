@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -22,7 +23,7 @@ type pages struct {
 
 	t      *testing.T
 	server *Server
-	result core.Result
+	result clientop.Result
 	reply  string // to GET
 	others int64  // bytes of each memory that the test has taken
 }
@@ -31,8 +32,8 @@ func (*pages) Process() {}
 
 func (*pages) Status() core.ClusterStatus { return core.ClusterStatus{Serving: true} }
 
-func (p *pages) Enqueue(q *core.Request, _ time.Duration, to core.ResultReceiver) {
-	if f := to.Take(&core.Reply{Request: q, Result: p.result}); f != nil {
+func (p *pages) Enqueue(q *clientop.Request, _ time.Duration, to clientop.ResultReceiver) {
+	if f := to.Take(&clientop.Reply{Request: q, Result: p.result}); f != nil {
 		f.Flush()
 	}
 }

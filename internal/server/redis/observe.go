@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -33,16 +33,16 @@ type observed struct {
 	published atomic.Int64 // bytes of messages
 
 	// session.mu guards these fields while the call runs.
-	counted bool          // it has counted for a key
-	bytes   int           // of the values of all its keys
-	slowest core.Measured // among its requests and jobs
-	code    contract.Code // of the first one that has failed, or 0
+	counted bool              // it has counted for a key
+	bytes   int               // of the values of all its keys
+	slowest clientop.Measured // among its requests and jobs
+	code    contract.Code     // of the first one that has failed, or 0
 }
 
 // usage is what the work on one key has cost.
 type usage struct {
 	bytes   int // of values
-	slowest core.Measured
+	slowest clientop.Measured
 }
 
 // addBytes adds values that a request writes, or has read.
@@ -52,7 +52,7 @@ func (u *usage) addBytes(n int) {
 }
 
 // add adds the result of a request.
-func (u *usage) add(r *core.Result) {
+func (u *usage) add(r *clientop.Result) {
 	u.addBytes(r.Size())
 	u.slowest = u.slowest.Slower(r.Measured)
 }
@@ -110,7 +110,7 @@ func (c *call) count(q *top.Request) {
 
 // timed returns apply with a step that counts its running time for the call.
 func (c *call) timed(apply onekey.Apply) onekey.Apply {
-	return func(before core.GuardedValue, env onekey.Env) (core.GuardedValue, onekey.Reply) {
+	return func(before clientop.GuardedValue, env onekey.Env) (clientop.GuardedValue, onekey.Reply) {
 		began := time.Now()
 		after, reply := apply(before, env)
 		c.observed.cpu.Add(int64(time.Since(began)))
@@ -122,18 +122,18 @@ func (c *call) timed(apply onekey.Apply) onekey.Apply {
 type observedBackend struct {
 	rules.Backend
 	call  *call
-	spent core.Spent // session.mu guards it
+	spent clientop.Spent // session.mu guards it
 }
 
 func (c *call) newObservedBackend() *observedBackend {
 	c.session.mu.Lock()
 	defer c.session.mu.Unlock()
-	c.observed.slowest.Cause = core.CauseQueue // a FLUSHDB sends no request if it shares the flush of another client
+	c.observed.slowest.Cause = clientop.CauseQueue // a FLUSHDB sends no request if it shares the flush of another client
 	return &observedBackend{Backend: c.session.server.Backend, call: c}
 }
 
 // Do implements rules.Backend.
-func (b *observedBackend) Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
+func (b *observedBackend) Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
 	r := b.Backend.Do(ctx, q, timeout)
 	o := &b.call.observed
 	o.cpu.Add(int64(top.RequestCPU + r.Measured.CPU))
@@ -142,7 +142,7 @@ func (b *observedBackend) Do(ctx context.Context, q *core.Request, timeout time.
 	defer b.call.session.mu.Unlock()
 	b.spent[r.Measured.Cause] += r.Measured.Took
 	o.slowest.Cause = cmp.Or(b.spent.Longest(), o.slowest.Cause)
-	if r.Measured.Cause == core.CausePeer && r.Measured.Took >= o.slowest.Took {
+	if r.Measured.Cause == clientop.CausePeer && r.Measured.Took >= o.slowest.Took {
 		o.slowest.Took = r.Measured.Took
 		o.slowest.Peer = r.Measured.Peer
 	}
@@ -194,7 +194,7 @@ func (c *call) endObserving() {
 	}
 	slow.Took = o.took
 	if isScript && !o.counted { // it has not asked the runtime for anything
-		slow.Cause = core.CauseCPU
+		slow.Cause = clientop.CauseCPU
 	}
 	s.Top.KeepIfSlow(&slow)
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 )
@@ -29,7 +29,7 @@ func (t *session) describeOrder(c *call, args [][]byte) {
 	case c.database == 0:
 	case t.server.isUnordered(c.database):
 		c.unordered = true
-	case c.keys == 1, c.keys > core.MaxTransactionKeys:
+	case c.keys == 1, c.keys > clientop.MaxTransactionKeys:
 	case isExec:
 		c.keySet = newKeySet(t.transaction.keys)
 		c.atomic = true

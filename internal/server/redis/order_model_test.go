@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -23,8 +23,8 @@ type faultyStore struct {
 
 	mu      sync.Mutex
 	random  *rand.Rand
-	values  map[string]core.GuardedValue
-	held    map[uint64]map[string]core.GuardedValue // by attempt
+	values  map[string]clientop.GuardedValue
+	held    map[uint64]map[string]clientop.GuardedValue // by attempt
 	writes  uint64
 	writeOf map[string]uint64 // for each word in a value, the number of the write that has stored it first
 }
@@ -32,7 +32,7 @@ type faultyStore struct {
 func newFaultyStore(b *stepper, seed uint64, faultPercent int) *faultyStore {
 	return &faultyStore{
 		stepper: b, faultPercent: faultPercent, random: rand.New(rand.NewPCG(seed, 1)),
-		values: map[string]core.GuardedValue{}, held: map[uint64]map[string]core.GuardedValue{}, writeOf: map[string]uint64{},
+		values: map[string]clientop.GuardedValue{}, held: map[uint64]map[string]clientop.GuardedValue{}, writeOf: map[string]uint64{},
 	}
 }
 
@@ -42,54 +42,54 @@ func (s *faultyStore) draw(n int) int {
 	return s.random.IntN(n)
 }
 
-func (s *faultyStore) do(q *core.Request, _ time.Duration) core.Result {
+func (s *faultyStore) do(q *clientop.Request, _ time.Duration) clientop.Result {
 	time.Sleep(time.Duration(1 + s.draw(int(5*time.Millisecond))))
 	if s.draw(100) >= s.faultPercent {
 		return s.execute(q, false)
 	}
 	switch s.draw(6) {
 	case 0:
-		return core.NotExecuted(contract.CodeOverloaded)
+		return clientop.NotExecuted(contract.CodeOverloaded)
 	case 1:
-		return core.NotExecuted(contract.CodeNoMajority)
+		return clientop.NotExecuted(contract.CodeNoMajority)
 	case 2:
-		return core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}
+		return clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown}
 	case 3:
 		s.execute(q, false)
-		return core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}
+		return clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown}
 	}
 	return s.execute(q, true)
 }
 
 // execute executes a request. If overtaken is set, another client first rewrites the key with the same value.
-func (s *faultyStore) execute(q *core.Request, overtaken bool) core.Result {
+func (s *faultyStore) execute(q *clientop.Request, overtaken bool) clientop.Result {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key, step, write := q.Key.String(), q.Guarded.Step, q.Guarded.Write
 	if overtaken {
-		s.store(map[string]core.GuardedValue{key: s.values[key]})
+		s.store(map[string]clientop.GuardedValue{key: s.values[key]})
 	}
 	stored := s.values[key]
 	switch {
-	case q.Op == core.OpGuardedGet, step.CleansUp():
-		return core.Result{Code: contract.CodeOK, Outcome: core.NotWritten, Guarded: &stored}
+	case q.Op == clientop.OpGuardedGet, step.CleansUp():
+		return clientop.Result{Code: contract.CodeOK, Outcome: clientop.NotWritten, Guarded: &stored}
 	case step == nil && !write.Holds(&stored), step != nil && step.Stamp != stored.Stamp:
-		return core.Result{Code: contract.CodeConditionFailed, Outcome: core.NotWritten, Guarded: &stored}
+		return clientop.Result{Code: contract.CodeConditionFailed, Outcome: clientop.NotWritten, Guarded: &stored}
 	case step == nil:
-		s.store(map[string]core.GuardedValue{key: write.Value})
+		s.store(map[string]clientop.GuardedValue{key: write.Value})
 	case step.Writes:
 		if s.held[step.ID] == nil {
-			s.held[step.ID] = map[string]core.GuardedValue{}
+			s.held[step.ID] = map[string]clientop.GuardedValue{}
 		}
 		s.held[step.ID][key] = write.Value
 	}
-	if step.Is(core.CommitStep) {
+	if step.Is(clientop.CommitStep) {
 		s.store(s.held[step.ID])
 	}
-	return core.Result{Code: contract.CodeOK, Outcome: core.Written, Guarded: new(s.values[key])}
+	return clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Guarded: new(s.values[key])}
 }
 
-func (s *faultyStore) store(values map[string]core.GuardedValue) {
+func (s *faultyStore) store(values map[string]clientop.GuardedValue) {
 	s.writes++
 	for key, v := range values {
 		v.Stamp = s.writes

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
 
@@ -18,7 +18,7 @@ func (b *stepper) runInRounds(commands ...string) (rounds []string) {
 	for synctest.Wait(); len(b.waiting) > 0; synctest.Wait() {
 		var keys []string
 		for range len(b.waiting) {
-			request := b.answerNext(core.Result{Code: contract.CodeOK, Guarded: &core.GuardedValue{}})
+			request := b.answerNext(clientop.Result{Code: contract.CodeOK, Guarded: &clientop.GuardedValue{}})
 			keys = append(keys, request[strings.LastIndex(request, " ")+1:])
 		}
 		slices.Sort(keys)

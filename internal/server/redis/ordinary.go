@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
@@ -45,7 +45,7 @@ func hasCondition(options [][]byte) bool {
 
 // startWithOthers is startOrdinary for a script with several keys. It first reads all keys but the first one.
 func (c *call) startWithOthers(cmd onekey.Command, size int64, then func(onekey.Reply)) {
-	others := make([]core.GuardedValue, len(cmd.Others))
+	others := make([]clientop.GuardedValue, len(cmd.Others))
 	for i, key := range cmd.Others {
 		if r := c.next(key); r != nil {
 			r.read(func(r *request) {
@@ -61,9 +61,9 @@ func (c *call) startWithOthers(cmd onekey.Command, size int64, then func(onekey.
 
 // startOrdinary is startJob for database 0.
 func (c *call) startOrdinary(cmd onekey.Command, size int64, then func(onekey.Reply)) {
-	op := core.OpUpdate
+	op := clientop.OpUpdate
 	if cmd.ReadOnly {
-		op = core.OpGet
+		op = clientop.OpGet
 	}
 	if !c.reserve(op, size) || !c.beginKey() {
 		return
@@ -71,12 +71,12 @@ func (c *call) startOrdinary(cmd onekey.Command, size int64, then func(onekey.Re
 	began := time.Now()
 	c.addJob(&batch.Job{Command: cmd, Seen: c.session.contextOf(c.key.Position())}, func(r batch.Result) {
 		switch {
-		case r.Code == contract.CodeRefused && r.Outcome == core.NotWritten:
+		case r.Code == contract.CodeRefused && r.Outcome == clientop.NotWritten:
 			c.failAndCount(refusal.Limit, fmt.Sprintf("ERR the number of writes, multiplied by the members or fields of the key, exceeds %d; "+
 				"nothing was written, so send fewer commands at a time", types.MaxWork))
 		case r.Code != contract.CodeOK:
 			c.failWith(op, r.Code, failureOfJob(op, &r))
-		case r.Outcome == core.Written && !cmd.ReadOnly:
+		case r.Outcome == clientop.Written && !cmd.ReadOnly:
 			c.session.wrote(c.key, began, &r.Result)
 			if !c.tryReserve(int64(r.Reply.Size())) { // after TRYAGAIN the client would repeat the write
 				r.Reply = onekey.Error(batch.ErrReplyLost)

@@ -3,6 +3,7 @@ package redis
 import (
 	"bytes"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -36,7 +37,7 @@ func (c *call) awaitTurnToPublish() {
 // checkChannels returns an error line if the node cannot pass messages at present.
 func (s *Server) checkChannels() string {
 	if !s.Backend.Status().Serving {
-		return failureOf(core.OpGet, core.NotExecuted(contract.CodeNotReady))
+		return failureOf(clientop.OpGet, clientop.NotExecuted(contract.CodeNotReady))
 	}
 	return ""
 }

@@ -1,7 +1,7 @@
 package redis
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -75,7 +75,7 @@ func readFields(reader *onekey.Reader) handler {
 			c.fail(line)
 			return
 		}
-		if c.reserve(core.OpGet, bytesOf(q.Names)) {
+		if c.reserve(clientop.OpGet, bytesOf(q.Names)) {
 			q.Names = cloneAll(q.Names)
 			c.answerFromFields(reader, q)
 		}
@@ -87,7 +87,7 @@ func (c *call) answerFromFields(reader *onekey.Reader, q onekey.Query) {
 	c.add(c.key).readOnly(types.NamesOf(q.Names...), func(r *request) {
 		typ, fields := r.fields(q.Names)
 		if len(q.Names) > 1 { // a name may be repeated, and then its value is too
-			c.reserve(core.OpGet, replySize(fields, q.Names))
+			c.reserve(clientop.OpGet, replySize(fields, q.Names))
 		}
 		c.reply = func(_ *call, w *writer) { reader.Answer(output{w}, onekey.View{Type: typ, Fields: fields}, q) }
 	})
@@ -112,7 +112,7 @@ func replySize(fields []types.Field, names [][]byte) (n int64) {
 // readValues returns the handler of MGET. It keeps only strings, so the reader sees a set or hash as a missing key.
 func readValues(reader *onekey.Reader) handler {
 	return func(c *call, args [][]byte) {
-		if !c.reserve(core.OpGet, int64(c.keys)*replyEntryBytes) {
+		if !c.reserve(clientop.OpGet, int64(c.keys)*replyEntryBytes) {
 			return
 		}
 		values := make([][]byte, c.keys)

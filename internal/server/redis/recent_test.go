@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -35,16 +36,16 @@ func (*recorder) Process() {}
 
 func (*recorder) Status() core.ClusterStatus { return core.ClusterStatus{} }
 
-func (b *recorder) Enqueue(q *core.Request, _ time.Duration, to core.ResultReceiver) {
+func (b *recorder) Enqueue(q *clientop.Request, _ time.Duration, to clientop.ResultReceiver) {
 	r := b.execute(q)
 	go func() {
-		if f := to.Take(&core.Reply{Request: q, Result: r}); f != nil {
+		if f := to.Take(&clientop.Reply{Request: q, Result: r}); f != nil {
 			f.Flush()
 		}
 	}()
 }
 
-func (b *recorder) execute(q *core.Request) core.Result {
+func (b *recorder) execute(q *clientop.Request) clientop.Result {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	key := q.Key.String()
@@ -58,13 +59,13 @@ func (b *recorder) execute(q *core.Request) core.Result {
 	}
 	if code := b.next; code != 0 {
 		b.next = 0
-		return core.Result{Code: code, Outcome: core.NotWritten}
+		return clientop.Result{Code: code, Outcome: clientop.NotWritten}
 	}
-	if q.Op != core.OpGet {
+	if q.Op != clientop.OpGet {
 		set, _ = set.Put(set.Clock, version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}}, version.Write{Data: []byte("1")})
 		b.stored[key] = set
 	}
-	return core.Result{Code: contract.CodeOK, Set: set, Context: set.Clock, Acknowledged: 1, Required: 1}
+	return clientop.Result{Code: contract.CodeOK, Set: set, Context: set.Clock, Acknowledged: 1, Required: 1}
 }
 
 // recorded is a connection to a server with a recorder.

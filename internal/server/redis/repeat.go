@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 // slowDown halves the number of commands that the session runs at the same time. The caller holds t.mu.
@@ -38,7 +38,7 @@ func (r *request) repeat() bool {
 	pause := min(firstPause<<min(r.refused, 10), lastPause)
 	r.refused++
 	time.AfterFunc(pause/2+rand.N(pause), func() {
-		r.begin(&core.Request{
+		r.begin(&clientop.Request{
 			Op: r.Op, Key: r.Key, Names: r.Names, Value: r.asked.value, Update: r.asked.update,
 			Context: r.asked.context, HasContext: r.asked.hasContext, Options: r.asked.options,
 		})

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -22,13 +22,13 @@ type busy struct {
 
 func (*busy) Process() {}
 
-func (b *busy) Enqueue(q *core.Request, _ time.Duration, to core.ResultReceiver) {
-	r := core.Result{Code: contract.CodeOK, Outcome: core.Written, Acknowledged: 1, Required: 1}
+func (b *busy) Enqueue(q *clientop.Request, _ time.Duration, to clientop.ResultReceiver) {
+	r := clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Acknowledged: 1, Required: 1}
 	if b.refusals.Add(-1) >= 0 {
-		r = core.Result{Code: contract.CodeOverloaded, Outcome: core.NotWritten}
+		r = clientop.Result{Code: contract.CodeOverloaded, Outcome: clientop.NotWritten}
 	}
 	go func() {
-		if f := to.Take(&core.Reply{Request: q, Result: r}); f != nil {
+		if f := to.Take(&clientop.Reply{Request: q, Result: r}); f != nil {
 			f.Flush()
 		}
 	}()

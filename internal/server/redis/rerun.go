@@ -1,8 +1,8 @@
 package redis
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
@@ -16,7 +16,7 @@ import (
 
 // inTurn returns apply with a step that discards the run if an earlier job of the group must run again.
 func (o *keyOrder) inTurn(j *orderedJob, apply onekey.Apply) onekey.Apply {
-	return func(v core.GuardedValue, env onekey.Env) (core.GuardedValue, onekey.Reply) {
+	return func(v clientop.GuardedValue, env onekey.Env) (clientop.GuardedValue, onekey.Reply) {
 		reply := onekey.Unread(nil)
 		if !o.followsDiscarded(j) {
 			v, reply = apply(v, env)
@@ -52,7 +52,7 @@ func (o *keyOrder) keepForRerun(j *orderedJob, r *batch.Result) bool {
 		// All runs share one timeout, or a script that finds one further key in each run could go on for minutes.
 		j.Spent = j.Measure().Took
 		if line := j.Extend(unread); line != "" {
-			*r = batch.Result{Reply: onekey.Abort(line), Result: core.NotExecuted(contract.CodeOK)}
+			*r = batch.Result{Reply: onekey.Abort(line), Result: clientop.NotExecuted(contract.CodeOK)}
 			return false
 		}
 	}

@@ -3,7 +3,7 @@ package redis
 import (
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -52,7 +52,7 @@ func findScript(t *session, sha []byte) (*script.Script, string) {
 func eval(find func(*session, []byte) (*script.Script, string)) handler {
 	return func(c *call, args [][]byte) {
 		keys, line := countKeys(args)
-		if keys > core.MaxTransactionKeys {
+		if keys > clientop.MaxTransactionKeys {
 			c.countRefusal(c.command.Name, refusal.Limit)
 			line = onekey.TooManyKeys()
 		}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/sentinel"
@@ -78,7 +78,7 @@ func (c *call) answerAboutName(d *sentinel.Directory, question, name string) {
 
 // reserveNodes reserves the memory for descriptions of nodes. If it returns false, the call has failed.
 func (c *call) reserveNodes(count int) bool {
-	return c.reserve(core.OpGet, int64(count)*nodeReplyBytes)
+	return c.reserve(clientop.OpGet, int64(count)*nodeReplyBytes)
 }
 
 // replyWithNodes replies with a list of descriptions.

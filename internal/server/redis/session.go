@@ -195,7 +195,7 @@ func (t *session) markDone(c *call) {
 	}
 }
 
-// Flush implements core.Flusher. It sends the replies that are due.
+// Flush implements clientop.Flusher. It sends the replies that are due.
 func (t *session) Flush() { t.sender.Flush() }
 
 // Next implements frame.Source. It writes the next replies.

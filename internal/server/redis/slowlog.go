@@ -4,7 +4,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
@@ -58,7 +58,7 @@ func (c *call) slowEntries(args [][]byte) {
 		}
 		size += slowEntryBytes + len(entries[i].Name())
 	}
-	c.reserve(core.OpGet, int64(size))
+	c.reserve(clientop.OpGet, int64(size))
 	c.reply = func(_ *call, w *writer) {
 		w.array(len(entries))
 		for i := range entries {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
@@ -20,7 +20,7 @@ func TestSlowlog(t *testing.T) {
 	for _, key := range []string{"cart/1", "session/1"} {
 		testaccess.Service(n).Parts().Top.KeepIfSlow(&top.Request{
 			Sender: from, Operation: "SET", Target: top.Target{Name: []byte(key)}, Code: contract.CodeOK,
-			Measured: core.Measured{Took: 12345 * time.Microsecond, Cause: core.CauseDisk},
+			Measured: clientop.Measured{Took: 12345 * time.Microsecond, Cause: clientop.CauseDisk},
 		})
 	}
 	c := connect(t, n.Addr())

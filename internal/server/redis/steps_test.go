@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
@@ -30,7 +31,7 @@ type stepper struct {
 	server  *Server
 	conn    net.Conn
 	replies *bufio.Reader
-	waiting chan *core.Request
+	waiting chan *clientop.Request
 }
 
 func (*stepper) Process() {}
@@ -40,21 +41,21 @@ func (*stepper) Status() (s core.ClusterStatus) {
 	return s
 }
 
-func (b *stepper) Enqueue(q *core.Request, _ time.Duration, to core.ResultReceiver) {
+func (b *stepper) Enqueue(q *clientop.Request, _ time.Duration, to clientop.ResultReceiver) {
 	q.To = to
 	b.waiting <- q
 }
 
-func (b *stepper) Do(_ context.Context, q *core.Request, timeout time.Duration) core.Result {
+func (b *stepper) Do(_ context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
 	result := make(waiter)
 	b.Enqueue(q, timeout, result)
 	return <-result
 }
 
 // waiter passes a result to the goroutine that waits for it.
-type waiter chan core.Result
+type waiter chan clientop.Result
 
-func (w waiter) Take(r *core.Reply) core.Flusher {
+func (w waiter) Take(r *clientop.Reply) clientop.Flusher {
 	w <- r.Result
 	return nil
 }
@@ -67,7 +68,7 @@ func withStepper(t *testing.T, test func(b *stepper)) {
 	t.Helper()
 	bubble.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
-		b := &stepper{t: t, conn: here, replies: bufio.NewReader(here), waiting: make(chan *core.Request, 2*maxKeysAtOnce)}
+		b := &stepper{t: t, conn: here, replies: bufio.NewReader(here), waiting: make(chan *clientop.Request, 2*maxKeysAtOnce)}
 		b.server = New(Options{
 			Backend: b, Batches: newBatches(b), Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),
 			Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 100, Timeout: time.Second},
@@ -100,7 +101,7 @@ func (b *stepper) wantWaiting(n int) {
 }
 
 // answer answers the only request that runs, which must be want, as in "get k".
-func (b *stepper) answer(want string, r core.Result) {
+func (b *stepper) answer(want string, r clientop.Result) {
 	b.t.Helper()
 	b.wantWaiting(1)
 	if got := b.answerNext(r); got != want {
@@ -109,11 +110,11 @@ func (b *stepper) answer(want string, r core.Result) {
 }
 
 // answerNext answers the next request, and returns its operation and key.
-func (b *stepper) answerNext(r core.Result) string {
+func (b *stepper) answerNext(r clientop.Result) string {
 	q := <-b.waiting
 	name := fmt.Sprint(q.Op, " ", q.Key) // after the answer, the server may use q for the next step
 	go func() {
-		if f := q.To.Take(&core.Reply{Request: q, Result: r}); f != nil {
+		if f := q.To.Take(&clientop.Reply{Request: q, Result: r}); f != nil {
 			f.Flush()
 		}
 	}()
@@ -137,27 +138,27 @@ func testStamp() types.Stamp {
 }
 
 // withValue returns a result with a value.
-func withValue(value string, expires int64) core.Result {
+func withValue(value string, expires int64) clientop.Result {
 	set, _ := version.Siblings{}.Put(version.Clock{}, testStamp().Actor, version.Write{Data: []byte(value), Expires: expires})
-	return core.Result{Code: contract.CodeOK, Set: set, Number: 1}
+	return clientop.Result{Code: contract.CodeOK, Set: set, Number: 1}
 }
 
 // withLargeMap returns a result with a map that has an expiry, and is too large for one update.
-func withLargeMap() core.Result {
+func withLargeMap() clientop.Result {
 	large := make([]byte, 60)
 	fill := types.Update{Type: types.Map, Changes: []types.Change{
 		{Action: types.Put, Field: []byte("f"), Value: large}, {Action: types.Put, Field: []byte("g"), Value: large},
 	}}
 	filled, _ := fill.Apply(version.Siblings{}, testStamp())
 	expiring, _ := (&types.Update{Changes: []types.Change{{Action: types.Expire}}}).Apply(filled.Set, testStamp())
-	return core.Result{Code: contract.CodeOK, Set: expiring.Set}
+	return clientop.Result{Code: contract.CodeOK, Set: expiring.Set}
 }
 
 // RENAME makes one request at a time, deletes the old key last, and makes none after one has failed.
 func TestRenameDeletesLast(t *testing.T) {
 	withStepper(t, func(b *stepper) {
 		for _, test := range []struct {
-			old   core.Result
+			old   clientop.Result
 			steps []string
 		}{
 			{withValue("v", 0), []string{"put new", "delete old"}},
@@ -167,13 +168,13 @@ func TestRenameDeletesLast(t *testing.T) {
 				b.send("RENAME old new")
 				b.answer("get old", test.old)
 				for _, step := range test.steps[:succeeding] {
-					b.answer(step, core.Result{Code: contract.CodeOK})
+					b.answer(step, clientop.Result{Code: contract.CodeOK})
 				}
 				if succeeding == len(test.steps) {
 					b.wantReply("+OK")
 					continue
 				}
-				b.answer(test.steps[succeeding], core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown})
+				b.answer(test.steps[succeeding], clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown})
 				b.wantReply("-ERR timeout")
 			}
 		}
@@ -183,10 +184,10 @@ func TestRenameDeletesLast(t *testing.T) {
 // Another client changes the key between the read and the write of a command.
 func TestRepliesComeFromTheWrite(t *testing.T) {
 	withStepper(t, func(b *stepper) {
-		gone, unknown := core.Result{Code: contract.CodeOK}, core.Result{Code: contract.CodeOK, Number: 1}
+		gone, unknown := clientop.Result{Code: contract.CodeOK}, clientop.Result{Code: contract.CodeOK, Number: 1}
 		for _, test := range []struct {
 			command, write string
-			result         core.Result
+			result         clientop.Result
 			reply          string
 		}{
 			{"EXPIRE k 100 XX", "update k", gone, ":0"},
@@ -211,7 +212,7 @@ func TestRepliesComeFromTheWrite(t *testing.T) {
 // The coordinator reads the key for these commands, so they need one request.
 func TestDelAndExpireDoNotRead(t *testing.T) {
 	withStepper(t, func(b *stepper) {
-		missing := core.Result{Code: contract.CodeNotFound, Outcome: core.NotWritten}
+		missing := clientop.Result{Code: contract.CodeNotFound, Outcome: clientop.NotWritten}
 		for command, request := range map[string]string{"DEL k": "delete k", "EXPIRE k 100": "update k"} {
 			b.send(command)
 			b.answer(request, withValue("old", 0))
@@ -232,11 +233,11 @@ func TestManyKeysStopAtAFailure(t *testing.T) {
 			if held, want := b.server.memory.Held(), int64(maxKeysAtOnce*len("0001v")); held != want {
 				t.Fatalf("%d bytes are reserved; want %d", held, want)
 			}
-			b.answerNext(core.Result{Code: contract.CodeOK})
+			b.answerNext(clientop.Result{Code: contract.CodeOK})
 		}
 		b.wantWaiting(maxKeysAtOnce)
 		for range maxKeysAtOnce {
-			b.answerNext(core.Result{Code: contract.CodeQuorum, Outcome: core.NotWritten})
+			b.answerNext(clientop.Result{Code: contract.CodeQuorum, Outcome: clientop.NotWritten})
 		}
 		b.wantReply("-CLUSTERDOWN")
 	})
@@ -246,7 +247,7 @@ func TestManyKeysStopAtAFailure(t *testing.T) {
 // missing key.
 func TestDeleteOfExpiredKey(t *testing.T) {
 	expired := withValue("v", 1)
-	missing := core.Result{Code: contract.CodeNotFound, Set: expiry.ReadAt(expired.Set, 2)}
+	missing := clientop.Result{Code: contract.CodeNotFound, Set: expiry.ReadAt(expired.Set, 2)}
 	for command, reply := range map[string]string{"DEL k": ":0", "EXPIRE k -1": ":0", "GETDEL k": "$-1", "GETEX k EXAT 1": "$-1"} {
 		withStepper(t, func(b *stepper) {
 			b.send(command)

@@ -3,7 +3,7 @@ package redis
 import (
 	"bytes"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -63,7 +63,7 @@ func writeVersion(w *writer, v *version.Version) {
 // delete starts to delete the only key of the call.
 func (c *call) delete() {
 	r := c.add(c.key)
-	r.Op, r.Options.Overwrite, r.Options.ByClock = core.OpDelete, true, true
+	r.Op, r.Options.Overwrite, r.Options.ByClock = clientop.OpDelete, true, true
 	r.start(&r.Request)
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -107,7 +108,7 @@ func unsubscribe(kind pubsub.Kind) handler {
 
 // subscriptionNames returns copies of channels or patterns. If they are too large, the call fails.
 func (c *call) subscriptionNames(args [][]byte) (names []string, ok bool) {
-	if !c.reserve(core.OpGet, bytesOf(args)+int64(len(args))*pushBytes) {
+	if !c.reserve(clientop.OpGet, bytesOf(args)+int64(len(args))*pushBytes) {
 		return nil, false
 	}
 	for _, arg := range args {
@@ -154,7 +155,7 @@ func isForSubscribers(name string) bool {
 // pingOfSubscriber replies to PING in the form of a message.
 func (c *call) pingOfSubscriber(args [][]byte) {
 	text := slices.Concat(args[1:]...)
-	c.reserve(core.OpGet, int64(len(text)))
+	c.reserve(clientop.OpGet, int64(len(text)))
 	c.reply = func(_ *call, w *writer) { writeKeys(w, [][]byte{[]byte("pong"), text}) }
 }
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -114,7 +114,7 @@ func (t *transaction) add(c *call, cmd onekey.Command, size int64) {
 	case cmd.Key != nil && c.database == 0 && len(t.keys)+len(added) > 1:
 		c.countRefusal("multi", refusal.NeedsGuarded)
 		c.refuse(errSecondKey)
-	case len(t.keys)+len(added) > core.MaxTransactionKeys:
+	case len(t.keys)+len(added) > clientop.MaxTransactionKeys:
 		c.unsupported(refusal.Limit, onekey.TooManyKeys())
 	case cmd.Versioned:
 		c.refuse("ERR a key gets its version after the transaction; send " + strings.ToUpper(c.command.Name) + " after EXEC")
@@ -152,8 +152,8 @@ func (t *transaction) reserve(from *rules.Memory) bool {
 
 // queue adds a command that uses no key to the transaction. EXEC calls reply.
 func (c *call) queue(args [][]byte, reply func() onekey.Reply) {
-	apply := func(v core.GuardedValue, _ onekey.Env) (core.GuardedValue, onekey.Reply) { return v, reply() }
-	c.session.transaction.add(c, onekey.Command{Apply: apply, ReadOnly: true, If: core.IfVersion}, sizeOf(args))
+	apply := func(v clientop.GuardedValue, _ onekey.Env) (clientop.GuardedValue, onekey.Reply) { return v, reply() }
+	c.session.transaction.add(c, onekey.Command{Apply: apply, ReadOnly: true, If: clientop.IfVersion}, sizeOf(args))
 }
 
 func replyOK() onekey.Reply { return onekey.Status("OK") }
@@ -213,7 +213,7 @@ func watchKeys(c *call, args [][]byte) {
 	case before.database != c.database:
 		c.unsupported(refusal.InTransaction, errSecondDatabase)
 		return
-	case len(keys) > core.MaxTransactionKeys:
+	case len(keys) > clientop.MaxTransactionKeys:
 		c.unsupported(refusal.Limit, onekey.TooManyKeys())
 		return
 	}

@@ -1,7 +1,7 @@
 package redis
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 )
@@ -11,7 +11,7 @@ func (c *call) read(then func(*request)) { c.add(c.key).read(then) }
 
 // read is call.read for the key of the request.
 func (r *request) read(then func(*request)) {
-	r.Op, r.Options.Typed, r.then = core.OpGet, true, then
+	r.Op, r.Options.Typed, r.then = clientop.OpGet, true, then
 	r.start(&r.Request)
 }
 
@@ -49,13 +49,13 @@ func (c *call) update(u types.Update) {
 // update starts to change the key of the request.
 func (r *request) update(u types.Update) {
 	u.Detach() // from the arguments
-	r.Op, r.Update = core.OpUpdate, &u
+	r.Op, r.Update = clientop.OpUpdate, &u
 	r.start(&r.Request)
 }
 
 // setExpiry changes when the key of the request expires. If previous is set, the next result has the key as it was just before that.
 func (r *request) setExpiry(at int64, previous bool) {
-	r.again(&core.Request{Op: core.OpUpdate, Key: r.Key, Update: types.ExpireUpdate(), Options: core.Options{Expires: at, Previous: previous}})
+	r.again(&clientop.Request{Op: clientop.OpUpdate, Key: r.Key, Update: types.ExpireUpdate(), Options: clientop.Options{Expires: at, Previous: previous}})
 }
 
 // hasPrevious reports whether the result of expire has the key as it was. A node that has recognized the request as a

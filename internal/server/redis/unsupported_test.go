@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/redis"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/monitor"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
@@ -63,7 +63,7 @@ func TestOperatorSeesRefusals(t *testing.T) {
 // entry also stands for the following ones. "lua" begins a command of the script before it.
 func refusalCases() map[string][]string {
 	const noScripts = "EVAL needs_conditions"
-	half := strings.Repeat("v", core.SmallGuardedBytes/2+1)
+	half := strings.Repeat("v", clientop.SmallGuardedBytes/2+1)
 	return map[string][]string{
 		"GET a; MULTI; INCR a; PUBLISH a b; EXEC":                        {""},
 		"CLIENT MAINT_NOTIFICATIONS on; CLUSTER INFO; SET a; INCRBY a x": {""},
@@ -165,7 +165,7 @@ func predict(commands string) []redis.Target {
 
 func TestNodeAndCheckerCountTheSame(t *testing.T) {
 	long.Only(t)
-	largeValues := func(c *dynamo.Config) { c.MaxValueBytes = 2 * core.SmallGuardedBytes } // as the checker advises
+	largeValues := func(c *dynamo.Config) { c.MaxValueBytes = 2 * clientop.SmallGuardedBytes } // as the checker advises
 	nodes := map[bool]*dynamo.Node{false: startNode(t, largeValues), true: startNode(t, func(c *dynamo.Config) {
 		largeValues(c)
 		localConditions(c)

@@ -1,7 +1,7 @@
 package redis
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -51,11 +51,11 @@ func checkMemoryUsage(args [][]byte) string {
 
 // guardedUsage returns MEMORY USAGE for a guarded key.
 func guardedUsage(key []byte) onekey.Command {
-	measure := func(v core.GuardedValue, _ onekey.Env) (core.GuardedValue, onekey.Reply) {
+	measure := func(v clientop.GuardedValue, _ onekey.Env) (clientop.GuardedValue, onekey.Reply) {
 		if visible := onekey.Visible(v); !visible.Exists() {
 			return v, onekey.Reply{}
 		}
 		return v, onekey.Integer(int64(len(key) + len(v.Data)))
 	}
-	return onekey.Command{Key: key, Apply: measure, ReadOnly: true, If: core.IfVersion}
+	return onekey.Command{Key: key, Apply: measure, ReadOnly: true, If: clientop.IfVersion}
 }

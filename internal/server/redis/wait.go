@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -22,7 +22,7 @@ type written struct {
 }
 
 // wrote records a write that was answered.
-func (t *session) wrote(key kvstore.Key, began time.Time, r *core.Result) {
+func (t *session) wrote(key kvstore.Key, began time.Time, r *clientop.Result) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.recent.add(recentWrite{key.Position(), r.Context, began})
@@ -30,7 +30,7 @@ func (t *session) wrote(key kvstore.Key, began time.Time, r *core.Result) {
 }
 
 // wroteGuarded records a write of a guarded key that was answered. No request can wait for further copies of it.
-func (t *session) wroteGuarded(r *core.Result) {
+func (t *session) wroteGuarded(r *clientop.Result) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.written.add(max(1, r.Acknowledged), kvstore.Key{}, version.Clock{})
@@ -84,8 +84,8 @@ func wait(c *call, args [][]byte) {
 		if timeout > 0 {
 			r.timeout = min(r.timeout, time.Duration(min(timeout, rules.MaxTimeout.Milliseconds()))*time.Millisecond)
 		}
-		r.Op, r.Context, r.HasContext = core.OpGet, w.context, true
-		r.Options.R, r.Options.Repair, r.Options.Typed = needed, core.RepairBlocking, true
+		r.Op, r.Context, r.HasContext = clientop.OpGet, w.context, true
+		r.Options.R, r.Options.Repair, r.Options.Typed = needed, clientop.RepairBlocking, true
 		r.start(&r.Request)
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -76,21 +76,21 @@ func sharePartition(layout *ring.Layout, records []backup.Record, i, j int) bool
 }
 
 // list lists the keys behind after in the partition of a key, to look up n records. The page is empty if that fails.
-func (w *Writer) list(ctx context.Context, layout *ring.Layout, key, after kvstore.Key, n int) (page *core.Page, unconfirmed []core.Item) {
-	span := core.Range{After: after}
+func (w *Writer) list(ctx context.Context, layout *ring.Layout, key, after kvstore.Key, n int) (page *clientop.Page, unconfirmed []clientop.Item) {
+	span := clientop.Range{After: after}
 	span.First, span.Last = layout.Range(layout.At(key.Position()))
-	result := w.Backend.Do(ctx, &core.Request{
-		Op: core.OpList, Range: &span, Options: core.Options{ForWrite: !w.DryRun},
-		List: &core.ListOptions{Limit: kvstore.Limit{Keys: min(maxLookup, listedPerGet*n)}},
+	result := w.Backend.Do(ctx, &clientop.Request{
+		Op: clientop.OpList, Range: &span, Options: clientop.Options{ForWrite: !w.DryRun},
+		List: &clientop.ListOptions{Limit: kvstore.Limit{Keys: min(maxLookup, listedPerGet*n)}},
 	}, rules.KeysTimeout)
 	if result.Code != contract.CodeOK {
-		return &core.Page{Through: after}, nil
+		return &clientop.Page{Through: after}, nil
 	}
 	return result.Page, result.UnconfirmedItems
 }
 
 // covered returns the first records, as far as the page says what their keys have.
-func covered(page *core.Page, layout *ring.Layout, records []backup.Record) []backup.Record {
+func covered(page *clientop.Page, layout *ring.Layout, records []backup.Record) []backup.Record {
 	for i := range records {
 		if !page.Done && records[i].Key.Compare(page.Through) > 0 || !sharePartition(layout, records, 0, i) {
 			return records[:i]
@@ -100,14 +100,14 @@ func covered(page *core.Page, layout *ring.Layout, records []backup.Record) []ba
 }
 
 // targetsOf returns records with what the items of a page have of their keys.
-func targetsOf(records []backup.Record, items, unconfirmed []core.Item) []target {
+func targetsOf(records []backup.Record, items, unconfirmed []clientop.Item) []target {
 	targets, nothing := make([]target, len(records)), new(version.Siblings)
 	for i := range records {
 		targets[i] = target{Record: &records[i], stored: nothing}
 		for ; len(items) > 0 && items[0].Key.Compare(records[i].Key) <= 0; items = items[1:] {
 			if items[0].Key.Equal(records[i].Key) {
 				targets[i].stored = &items[0].Set
-				targets[i].unconfirmed = slices.ContainsFunc(unconfirmed, func(it core.Item) bool { return it.Key.Equal(records[i].Key) })
+				targets[i].unconfirmed = slices.ContainsFunc(unconfirmed, func(it clientop.Item) bool { return it.Key.Equal(records[i].Key) })
 			}
 		}
 	}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 const (
@@ -19,7 +19,7 @@ const (
 // writeSlice writes the keys of which the cluster has no record in one request, if there are enough of them. The targets must
 // be sorted, and belong to one partition. It returns those that are left, and whether a slice has failed.
 func (w *Writer) writeSlice(ctx context.Context, targets []target) (left []target, failed bool) {
-	q := &core.Request{Op: core.OpRestoreSlice}
+	q := &clientop.Request{Op: clientop.OpRestoreSlice}
 	var sliced []target
 	now := time.Now().UnixNano()
 	for i, t := range targets {
@@ -33,7 +33,7 @@ func (w *Writer) writeSlice(ctx context.Context, targets []target) (left []targe
 			left = append(left, t) // restoreKey says why
 			continue
 		}
-		sliced, q.Slice = append(sliced, t), append(q.Slice, core.RestoredKey{Key: t.Key, Writes: writes})
+		sliced, q.Slice = append(sliced, t), append(q.Slice, clientop.RestoredKey{Key: t.Key, Writes: writes})
 		q.Options.Typed = q.Options.Typed || hasParts(writes)
 	}
 	if len(sliced) < minSliceKeys {

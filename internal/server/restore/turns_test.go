@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -24,9 +25,9 @@ func (b slowBackend) Status() core.ClusterStatus {
 	return core.ClusterStatus{Background: core.Background{Yielding: b.yielding}}
 }
 
-func (slowBackend) Do(context.Context, *core.Request, time.Duration) core.Result {
+func (slowBackend) Do(context.Context, *clientop.Request, time.Duration) clientop.Result {
 	time.Sleep(time.Second)
-	return core.Result{Code: contract.CodeOK}
+	return clientop.Result{Code: contract.CodeOK}
 }
 
 func TestKeysTakeTurnsOnlyUnderClientLoad(t *testing.T) {

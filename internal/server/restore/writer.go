@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -56,9 +57,9 @@ const (
 
 // RaiseVersions makes all later versions of guarded keys exceed one, and then returns CodeConditionFailed. A write with
 // Above waits for a guard whose versions are higher. This one changes no key, because none can have the version 1.
-func (w *Writer) RaiseVersions(ctx context.Context, above uint64) core.Result {
-	write := core.GuardedWrite{If: core.IfVersion, Version: 1, Above: above}
-	q := &core.Request{Op: core.OpGuardedWrite, Key: kvstore.NewKey("restore"), Guarded: &core.Guarded{Database: kvstore.MaxDatabase, Write: write}}
+func (w *Writer) RaiseVersions(ctx context.Context, above uint64) clientop.Result {
+	write := clientop.GuardedWrite{If: clientop.IfVersion, Version: 1, Above: above}
+	q := &clientop.Request{Op: clientop.OpGuardedWrite, Key: kvstore.NewKey("restore"), Guarded: &clientop.Guarded{Database: kvstore.MaxDatabase, Write: write}}
 	return w.Backend.Do(ctx, q, rules.ChangeTimeout)
 }
 
@@ -82,7 +83,7 @@ func (w *Writer) Write(ctx context.Context, records []backup.Record) *backup.Res
 				case err != nil:
 					failed := backup.NewFailedKey(r.Name(), err.Code.String(), err.Message)
 					if f == unknown || !r.minted.IsEmpty() {
-						failed.Outcome = core.Unknown.String()
+						failed.Outcome = clientop.Unknown.String()
 					}
 					out.Failed = append(out.Failed, failed)
 				case f == written:
@@ -110,7 +111,7 @@ func (w *Writer) distribute(ctx context.Context, records []backup.Record, next c
 	maySlice := func() bool { return !w.DryRun && !failed && atOnce(w.Backend.Status().Background) == maxWriters }
 	most := func() int {
 		if maySlice() {
-			return core.MaxSliceKeys
+			return clientop.MaxSliceKeys
 		}
 		return maxLookup
 	}
@@ -164,11 +165,11 @@ func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused
 	stored := r.stored
 	if stored == nil || w.Replace && differs(r.Record, stored, now) { // its data is needed
 		// A request with an own R never has a reduced quorum, which could miss the values that the key has.
-		options := core.Options{R: w.Backend.Status().Quorums.R, Typed: true, ForWrite: !w.DryRun}
-		get := &core.Request{Op: core.OpGet, Key: r.Key, Background: true, Options: options}
+		options := clientop.Options{R: w.Backend.Status().Quorums.R, Typed: true, ForWrite: !w.DryRun}
+		get := &clientop.Request{Op: clientop.OpGet, Key: r.Key, Background: true, Options: options}
 		found := w.Backend.Do(ctx, get, w.Limits.DefaultTimeout(get))
 		if found.Code != contract.CodeOK && found.Code != contract.CodeNotFound {
-			return 0, &rules.Refused{Code: found.Code, Message: rules.Explain(core.OpGet, found)}
+			return 0, &rules.Refused{Code: found.Code, Message: rules.Explain(clientop.OpGet, found)}
 		}
 		stored, r.unconfirmed = &found.Set, found.Unconfirmed
 	}
@@ -185,14 +186,14 @@ func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused
 	if err != nil {
 		return 0, &rules.Refused{Code: contract.CodeInvalidRequest, Message: err.Error()}
 	}
-	siblings, _ := version.Siblings{}.PutAll(version.Clock{}, core.NotMinted(), writes)
+	siblings, _ := version.Siblings{}.PutAll(version.Clock{}, clientop.NotMinted(), writes)
 	return w.writeKey(ctx, r.Key, siblings, stored.Clock)
 }
 
 // confirm brings a key that is present to W nodes. An earlier restore may have failed after it had written the key to one.
 func (w *Writer) confirm(ctx context.Context, key kvstore.Key, found version.Clock) (fate, *rules.Refused) {
-	q := core.Confirmation(key, found)
-	if f, err := fateOf(core.OpRestore, w.Backend.Do(ctx, q, w.Limits.DefaultTimeout(q))); err != nil {
+	q := clientop.Confirmation(key, found)
+	if f, err := fateOf(clientop.OpRestore, w.Backend.Do(ctx, q, w.Limits.DefaultTimeout(q))); err != nil {
 		return f, err
 	}
 	return present, nil
@@ -200,15 +201,15 @@ func (w *Writer) confirm(ctx context.Context, key kvstore.Key, found version.Clo
 
 // writeKey writes siblings in place of the versions that replaced covers.
 func (w *Writer) writeKey(ctx context.Context, key kvstore.Key, siblings version.Siblings, replaced version.Clock) (fate, *rules.Refused) {
-	restore, err := core.NewRestore(siblings)
+	restore, err := clientop.NewRestore(siblings)
 	if err != nil {
-		return 0, &rules.Refused{Code: contract.CodeRefused, Message: rules.Explain(core.OpRestore, core.NotExecuted(contract.CodeRefused))}
+		return 0, &rules.Refused{Code: contract.CodeRefused, Message: rules.Explain(clientop.OpRestore, clientop.NotExecuted(contract.CodeRefused))}
 	}
-	put := &core.Request{
-		Op: core.OpRestore, Key: key, Restore: restore, Context: replaced, HasContext: true,
-		Options: core.Options{Typed: hasParts(restore.Writes)},
+	put := &clientop.Request{
+		Op: clientop.OpRestore, Key: key, Restore: restore, Context: replaced, HasContext: true,
+		Options: clientop.Options{Typed: hasParts(restore.Writes)},
 	}
-	return fateOf(core.OpRestore, w.Backend.Do(ctx, put, w.Limits.DefaultTimeout(put)))
+	return fateOf(clientop.OpRestore, w.Backend.Do(ctx, put, w.Limits.DefaultTimeout(put)))
 }
 
 // liveValues returns the values of a record that have not expired.
@@ -219,19 +220,19 @@ func liveValues(r *backup.Record, now int64) []backup.Value {
 // restoreGuarded is restoreKey for a guarded key. Its new version is higher than that in the backup, so that fencing
 // tokens keep growing. If a client writes the key meanwhile, its value stays.
 func (w *Writer) restoreGuarded(ctx context.Context, r *backup.Record) (fate, *rules.Refused) {
-	value, stored := r.Values[0].Guarded(), new(core.GuardedValue)
-	limit := max(w.Limits.MaxValueBytes, core.SmallGuardedBytes) // each release restores small values, whatever its setting
+	value, stored := r.Values[0].Guarded(), new(clientop.GuardedValue)
+	limit := max(w.Limits.MaxValueBytes, clientop.SmallGuardedBytes) // each release restores small values, whatever its setting
 	switch {
 	case len(value.Data) > limit:
 		return 0, w.tooLarge(len(value.Data))
-	case r.Digest > core.MaxRestoredVersion:
-		return 0, &rules.Refused{Code: contract.CodeInvalidRequest, Message: fmt.Sprintf("the version in the backup is %d; the limit is %d", r.Digest, uint64(core.MaxRestoredVersion))}
+	case r.Digest > clientop.MaxRestoredVersion:
+		return 0, &rules.Refused{Code: contract.CodeInvalidRequest, Message: fmt.Sprintf("the version in the backup is %d; the limit is %d", r.Digest, uint64(clientop.MaxRestoredVersion))}
 	}
 	if !w.DryRun || w.Backend.Status().Guard != nil { // a dry run must not make the cluster decide on a guard
-		get := &core.Request{Op: core.OpGuardedGet, Key: r.Key, Background: true, Guarded: &core.Guarded{Database: r.Database}}
+		get := &clientop.Request{Op: clientop.OpGuardedGet, Key: r.Key, Background: true, Guarded: &clientop.Guarded{Database: r.Database}}
 		found := w.Backend.Do(ctx, get, w.Limits.DefaultTimeout(get))
 		if found.Code != contract.CodeOK && found.Code != contract.CodeNotFound {
-			return 0, &rules.Refused{Code: found.Code, Message: rules.Explain(core.OpGuardedGet, found)}
+			return 0, &rules.Refused{Code: found.Code, Message: rules.Explain(clientop.OpGuardedGet, found)}
 		}
 		stored = found.Guarded
 	}
@@ -244,19 +245,19 @@ func (w *Writer) restoreGuarded(ctx context.Context, r *backup.Record) (fate, *r
 	}
 	write := rules.IfVersion(stored.Version)
 	write.Value, write.Above = value, r.Digest
-	put := &core.Request{Op: core.OpGuardedWrite, Key: r.Key, Background: true, Guarded: &core.Guarded{Database: r.Database, Write: write}}
-	return fateOf(core.OpGuardedWrite, rules.AsValue(put, w.Backend.Do(ctx, put, w.Limits.DefaultTimeout(put))))
+	put := &clientop.Request{Op: clientop.OpGuardedWrite, Key: r.Key, Background: true, Guarded: &clientop.Guarded{Database: r.Database, Write: write}}
+	return fateOf(clientop.OpGuardedWrite, rules.AsValue(put, w.Backend.Do(ctx, put, w.Limits.DefaultTimeout(put))))
 }
 
 // fateOf returns what the result of a write means for its key.
-func fateOf(op core.Op, result core.Result) (fate, *rules.Refused) {
+func fateOf(op clientop.Op, result clientop.Result) (fate, *rules.Refused) {
 	f := written
 	switch {
 	case result.Code == contract.CodeOK:
 		return written, nil
 	case result.Code == contract.CodeConditionFailed:
 		return present, nil
-	case result.Outcome == core.Unknown:
+	case result.Outcome == clientop.Unknown:
 		f = unknown
 	}
 	return f, &rules.Refused{Code: result.Code, Message: rules.Explain(op, result)}
@@ -300,7 +301,7 @@ func hasParts(writes []version.Write) bool {
 	return slices.ContainsFunc(writes, func(w version.Write) bool { return w.Kind != version.Value })
 }
 
-// writesOf returns values as the writes of a core.Restore. Their write IDs are hashes of the versions in
+// writesOf returns values as the writes of a clientop.Restore. Their write IDs are hashes of the versions in
 // the backup and of the context, so that a repeated write is recognised, but not one that replaces a part
 // of these values later.
 func writesOf(r *backup.Record, values []backup.Value, context version.Clock) (writes []version.Write, err error) {
@@ -320,7 +321,7 @@ func writesOf(r *backup.Record, values []backup.Value, context version.Clock) (w
 		for i, f := range fields {
 			u.Changes[i] = types.Change{Action: types.Put, Field: f.Name, Value: f.Value}
 		}
-		parts, _ := u.Apply(version.Siblings{}, types.Stamp{Actor: core.NotMinted()}) // fails for no new key
+		parts, _ := u.Apply(version.Siblings{}, types.Stamp{Actor: clientop.NotMinted()}) // fails for no new key
 		for _, p := range parts.Set.Versions {
 			writes = append(writes, version.Write{Timestamp: v.Timestamp, Expires: v.Expires, Kind: p.Kind, Data: p.Data})
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -23,22 +24,22 @@ type loneCopy struct {
 
 func (*loneCopy) Status() (s core.ClusterStatus) { return s }
 
-func (b *loneCopy) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
-	if q.Op == core.OpGet {
-		return core.Result{Code: contract.CodeOK, Set: b.set, Context: b.set.Clock, Unconfirmed: q.Options.ForWrite}
+func (b *loneCopy) Do(_ context.Context, q *clientop.Request, _ time.Duration) clientop.Result {
+	if q.Op == clientop.OpGet {
+		return clientop.Result{Code: contract.CodeOK, Set: b.set, Context: b.set.Clock, Unconfirmed: q.Options.ForWrite}
 	}
 	if q.Update.IsTransaction() && q.Context.Equal(b.set.Clock) {
 		b.confirmations++
 	}
-	return core.Result{Code: b.code}
+	return clientop.Result{Code: b.code}
 }
 
 // An earlier restore has failed after one node had stored the key.
 func TestKeyIsPresentOnlyOnWNodes(t *testing.T) {
 	key := kvstore.NewKey("k")
-	set, _ := version.Siblings{}.Put(version.Clock{}, core.NotMinted(), version.Write{Data: []byte("v")})
+	set, _ := version.Siblings{}.Put(version.Clock{}, clientop.NotMinted(), version.Write{Data: []byte("v")})
 	record := backup.RecordOf(key, set, 0)
-	items := []core.Item{{Key: key, Set: set.Shape()}}
+	items := []clientop.Item{{Key: key, Set: set.Shape()}}
 	for name, r := range map[string]target{"read": {Record: &record}, "listed": targetsOf([]backup.Record{record}, items, items)[0]} {
 		for _, code := range []contract.Code{contract.CodeOK, contract.CodeQuorum} {
 			b := &loneCopy{set: set, code: code}

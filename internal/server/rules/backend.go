@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -14,12 +15,12 @@ type Backend interface {
 	// Do executes q, which Limits.Check has accepted. It returns when timeout has passed or
 	// ctx has ended, or earlier. The code of the result says how the request ended. The
 	// slices of the result must not be changed.
-	Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result
+	Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result
 	// Refuses returns the code with which the backend would refuse a request with this key and
 	// timeout at the moment, and counts the request as refused. CodeOK means that it would accept the
 	// request. The server calls it before it reads a body, so that the client of a refused
 	// request need not send one.
-	Refuses(from core.Connection, op core.Op, key kvstore.Key, timeout time.Duration) contract.Code
+	Refuses(from clientop.Connection, op clientop.Op, key kvstore.Key, timeout time.Duration) contract.Code
 	// Status returns a snapshot that the caller may change.
 	Status() core.ClusterStatus
 }
@@ -27,14 +28,14 @@ type Backend interface {
 // Tracer starts the trace of a request, as a child of its W3C traceparent if it has one.
 // place is nil if the request is not traced. The server calls end with the result.
 type Tracer interface {
-	Begin(ctx context.Context, op core.Op, traceparent, requestID string) (place *core.Trace, end func(core.Result))
+	Begin(ctx context.Context, op clientop.Op, traceparent, requestID string) (place *clientop.Trace, end func(clientop.Result))
 }
 
 // Pipeline is a Backend for servers that run many requests of a connection at a time, without a goroutine for each.
 type Pipeline interface {
 	Backend
 	// Enqueue queues q, which Process executes like Do. It passes the reply to to, before it returns or later.
-	Enqueue(q *core.Request, timeout time.Duration, to core.ResultReceiver)
+	Enqueue(q *clientop.Request, timeout time.Duration, to clientop.ResultReceiver)
 	// Process executes what Enqueue has queued.
 	Process()
 }

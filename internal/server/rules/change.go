@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -16,16 +16,16 @@ import (
 const ChangeTimeout = 10 * time.Second
 
 // CheckChange returns a *Refused if a change lacks something, or has numbers that are not allowed.
-func CheckChange(c *core.Change) error {
+func CheckChange(c *clientop.Change) error {
 	switch c.Kind {
-	case core.LeaveNode, core.DrainDatacentre, core.RemoveNodes, core.ReplaceNode, core.StopNode:
+	case clientop.LeaveNode, clientop.DrainDatacentre, clientop.RemoveNodes, clientop.ReplaceNode, clientop.StopNode:
 		if c.Datacentre != "" && len(c.Nodes) > 0 {
 			return Invalidf("name either nodes or a datacentre, not both")
 		}
 		if len(c.Nodes) == 0 && c.Datacentre == "" {
 			return Invalidf("no node is specified; name one")
 		}
-	case core.SetReplicas:
+	case clientop.SetReplicas:
 		if len(c.Copies) > 0 {
 			return checkDatacentreCopies(c)
 		}
@@ -40,13 +40,13 @@ func CheckChange(c *core.Change) error {
 				return Invalidf("%s is %d; it must be between 1 and %d, the number of replicas", q.name, q.value, c.Replicas)
 			}
 		}
-	case core.SetFallbacks:
+	case clientop.SetFallbacks:
 		if c.Fallbacks < 0 || c.Fallbacks > ring.MaxFallbacks {
 			return Invalidf("the fallback limit is %d; it must be between 1 and %d, or all", c.Fallbacks, ring.MaxFallbacks)
 		}
-	case core.CancelChange, core.AcceptLoss:
+	case clientop.CancelChange, clientop.AcceptLoss:
 	}
-	if c.Kind == core.ReplaceNode && c.Replacement == "" {
+	if c.Kind == clientop.ReplaceNode && c.Replacement == "" {
 		return Invalidf("no node is specified to replace %s", c.Nodes[0])
 	}
 	if len(c.Nodes) > id.MaxMembers {
@@ -58,7 +58,7 @@ func CheckChange(c *core.Change) error {
 }
 
 // checkDatacentreCopies checks a change that gives datacentres their own copies.
-func checkDatacentreCopies(c *core.Change) error {
+func checkDatacentreCopies(c *clientop.Change) error {
 	if c.Quorums != (ring.Quorums{}) {
 		return Invalidf("r and w are more than half of the copies in each datacentre; leave them out")
 	}
@@ -71,7 +71,7 @@ func checkDatacentreCopies(c *core.Change) error {
 }
 
 // ParseDatacentreCopies parses the number of copies in each datacentre, such as eu=3,us=3.
-func ParseDatacentreCopies(text string) (all []core.Copies, err error) {
+func ParseDatacentreCopies(text string) (all []clientop.Copies, err error) {
 	for part := range strings.SplitSeq(text, ",") {
 		name, number, ok := strings.Cut(part, "=")
 		name = strings.TrimSpace(name)
@@ -79,10 +79,10 @@ func ParseDatacentreCopies(text string) (all []core.Copies, err error) {
 		if !ok || name == "" || err != nil || n < 1 || n > ring.MaxReplicas {
 			return nil, Invalidf("%q is not a replica count for a datacentre; write, for example, eu=3,us=3, with numbers between 1 and %d", part, ring.MaxReplicas)
 		}
-		if slices.ContainsFunc(all, func(c core.Copies) bool { return c.Datacentre == name }) {
+		if slices.ContainsFunc(all, func(c clientop.Copies) bool { return c.Datacentre == name }) {
 			return nil, Invalidf("datacentre %s is named twice", name)
 		}
-		all = append(all, core.Copies{Datacentre: name, Replicas: n})
+		all = append(all, clientop.Copies{Datacentre: name, Replicas: n})
 	}
 	return all, nil
 }
@@ -100,7 +100,7 @@ func ParseFallbacks(text string) (int, error) {
 }
 
 // ExplainChange returns a sentence that says why the cluster was not changed.
-func ExplainChange(r *core.Reply) string {
+func ExplainChange(r *clientop.Reply) string {
 	if r.Detail != "" {
 		return r.Detail
 	}

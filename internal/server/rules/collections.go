@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
@@ -18,7 +18,7 @@ const firstSearchRows = 4
 func markBehind(c kvstore.Collection) mark { return mark{after: c.Row([]byte{0})} }
 
 // readCollections is readOrdinary for collections.
-func (w *walk) readCollections(ctx context.Context, q *core.Request, s *stretch) {
+func (w *walk) readCollections(ctx context.Context, q *clientop.Request, s *stretch) {
 	if s.searching {
 		w.search(ctx, kvstore.RowRange{Collection: s.after.Collection()}.Behind(s.after.SortKey()), s)
 		return
@@ -42,7 +42,7 @@ func (w *walk) readCollections(ctx context.Context, q *core.Request, s *stretch)
 	s.done = page.Done
 }
 
-func (w *walk) exists(row core.Item) bool { return expiry.Exists(row.Set, w.now) }
+func (w *walk) exists(row clientop.Item) bool { return expiry.Exists(row.Set, w.now) }
 
 func (s *stretch) addCollection(c kvstore.Collection) {
 	s.Keys, s.mark = append(s.Keys, []byte(c.Name())), markBehind(c)
@@ -51,9 +51,9 @@ func (s *stretch) addCollection(c kvstore.Collection) {
 // search adds a collection to a stretch if one of these rows exists. It returns false if a request has failed or the time of
 // the page is over before that is known.
 func (w *walk) search(ctx context.Context, rows kvstore.RowRange, s *stretch) bool {
-	for most := firstSearchRows; ; most = min(2*most, core.MaxRangeRows) {
-		list := &core.ListOptions{Rows: new(rows), Data: true, Limit: kvstore.Limit{Keys: most}}
-		q := &core.Request{Op: core.OpRange, List: list, Options: forRanges(w.query.Options)}
+	for most := firstSearchRows; ; most = min(2*most, clientop.MaxRangeRows) {
+		list := &clientop.ListOptions{Rows: new(rows), Data: true, Limit: kvstore.Limit{Keys: most}}
+		q := &clientop.Request{Op: clientop.OpRange, List: list, Options: forRanges(w.query.Options)}
 		if s.result = w.backend.Do(ctx, q, time.Until(w.deadline)); s.result.Code != contract.CodeOK {
 			return false
 		}
@@ -75,9 +75,9 @@ func (w *walk) search(ctx context.Context, rows kvstore.RowRange, s *stretch) bo
 }
 
 // forRanges returns the options of the ranges that another operation needs. Ranges have no quorum in each datacentre.
-func forRanges(o core.Options) core.Options {
-	if o.Quorum == core.QuorumEach {
-		o.Quorum = core.QuorumStrict
+func forRanges(o clientop.Options) clientop.Options {
+	if o.Quorum == clientop.QuorumEach {
+		o.Quorum = clientop.QuorumStrict
 	}
 	return o
 }

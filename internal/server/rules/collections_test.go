@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -30,21 +30,21 @@ func newRowLister(t *testing.T, collections map[string]string) *rowLister {
 	for name, rows := range collections {
 		for i, row := range rows {
 			key := kvstore.NewCollection(2, name).Row(fmt.Appendf(nil, "%04d", i))
-			b.items = append(b.items, core.Item{Key: key, Set: setOf(version.Write{Tombstone: row == '-'})})
+			b.items = append(b.items, clientop.Item{Key: key, Set: setOf(version.Write{Tombstone: row == '-'})})
 		}
 	}
-	slices.SortFunc(b.items, func(x, y core.Item) int { return bytes.Compare(x.Key.Bytes(), y.Key.Bytes()) })
+	slices.SortFunc(b.items, func(x, y clientop.Item) int { return bytes.Compare(x.Key.Bytes(), y.Key.Bytes()) })
 	return b
 }
 
-func (b *rowLister) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
+func (b *rowLister) Do(_ context.Context, q *clientop.Request, _ time.Duration) clientop.Result {
 	time.Sleep(b.delay)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.asked++; b.asked == b.fails {
-		return core.NotExecuted(contract.CodeQuorum)
+		return clientop.NotExecuted(contract.CodeQuorum)
 	}
-	page := &core.Page{Done: true}
+	page := &clientop.Page{Done: true}
 	for i, it := range b.items {
 		switch {
 		case it.Key.Equal(q.Key):
@@ -57,13 +57,13 @@ func (b *rowLister) Do(_ context.Context, q *core.Request, _ time.Duration) core
 		}
 	}
 	b.read += len(page.Items)
-	return core.Result{Code: contract.CodeOK, Page: page}
+	return clientop.Result{Code: contract.CodeOK, Page: page}
 }
 
 // lists reports whether a list or a range asks for an item.
-func (b *rowLister) lists(q *core.Request, i int) bool {
+func (b *rowLister) lists(q *clientop.Request, i int) bool {
 	row := b.items[i].Key
-	if q.Op == core.OpRange {
+	if q.Op == clientop.OpRange {
 		return q.List.Rows.Has(row)
 	}
 	isLast := i+1 == len(b.items) || b.items[i+1].Key.Collection() != row.Collection()
@@ -144,7 +144,7 @@ func TestSweeps(t *testing.T) {
 		b := newRowLister(t, map[string]string{"p": strings.Repeat("xx-", 150)})
 		b.delay = pageTime
 		l := Limits{Timeout: time.Minute, Partitions: func() int { return 2 }}
-		all := func(run Sweeper) (rows, calls int, failure core.Outcome) {
+		all := func(run Sweeper) (rows, calls int, failure clientop.Outcome) {
 			for q := (RangeQuery{Collection: "p"}); ; calls++ {
 				switch s, r, err := run(t.Context(), b, l, q); {
 				case err != nil:
@@ -162,7 +162,7 @@ func TestSweeps(t *testing.T) {
 			t.Errorf("%d calls count %d rows; want 3 and 300", calls, rows)
 		}
 		b.fails = b.asked + 50
-		if _, _, failure := all(DeleteRows); failure != core.Unknown {
+		if _, _, failure := all(DeleteRows); failure != clientop.Unknown {
 			t.Errorf("a delete that is half done has the outcome %v", failure)
 		}
 		if rows, _, _ := all(CountRows); rows != 0 {

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // unconfirmedRows is a rowLister whose rows are all on fewer than W nodes. Each confirmation ends with a code.
@@ -17,12 +17,12 @@ type unconfirmedRows struct {
 	confirmed []string // sort keys
 }
 
-func (b *unconfirmedRows) Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
+func (b *unconfirmedRows) Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
 	if q.Update.IsTransaction() && q.Options.W == 3 {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.confirmed = append(b.confirmed, string(q.Key.SortKey()))
-		return core.Result{Code: b.code}
+		return clientop.Result{Code: b.code}
 	}
 	r := b.rowLister.Do(ctx, q, timeout)
 	if q.Options.ForWrite && q.Options.W == 3 {
@@ -35,7 +35,7 @@ func (b *unconfirmedRows) Do(ctx context.Context, q *core.Request, timeout time.
 func TestDeleteRowsConfirmsEarlierDeletes(t *testing.T) {
 	for code, rows := range map[contract.Code]int{contract.CodeOK: 1, contract.CodeQuorum: 0} {
 		b := &unconfirmedRows{rowLister: newRowLister(t, map[string]string{"c": "-x-"}), code: code}
-		q := RangeQuery{Collection: "c", Options: core.Options{W: 3}}
+		q := RangeQuery{Collection: "c", Options: clientop.Options{W: 3}}
 		limits := Limits{Timeout: time.Minute, Replicas: func() int { return 3 }, Partitions: func() int { return 2 }}
 		swept, result, err := DeleteRows(t.Context(), b, limits, q)
 		slices.Sort(b.confirmed)

@@ -1,7 +1,7 @@
 package rules
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -45,7 +45,7 @@ func contentOf(set version.Siblings, latest bool, now int64) Content {
 }
 
 // guardedContentOf returns the content of a guarded key that exists.
-func guardedContentOf(v *core.GuardedValue) Content {
+func guardedContentOf(v *clientop.GuardedValue) Content {
 	c := Content{Type: v.Type, Version: v.Version, Expires: v.Expires, Omitted: !IsReadable(v)}
 	if !c.Omitted {
 		c.Values = []Shown{{Data: v.Data, Expires: v.Expires}}

@@ -3,28 +3,28 @@ package rules
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // ReadExpiry makes q read when its key expires. The database is 0 for an ordinary key.
-func ReadExpiry(q *core.Request, database uint8) {
-	q.Op, q.Options.OnlyExpiry, q.Options.Typed = core.OpGet, true, true
+func ReadExpiry(q *clientop.Request, database uint8) {
+	q.Op, q.Options.OnlyExpiry, q.Options.Typed = clientop.OpGet, true, true
 	if database != 0 {
-		q.Op, q.Guarded = core.OpGuardedGet, &core.Guarded{Database: database}
+		q.Op, q.Guarded = clientop.OpGuardedGet, &clientop.Guarded{Database: database}
 	}
 }
 
 // SetExpiry makes q give its key a lifetime from now on, or returns a *Refused. The database is 0 for an ordinary key.
-func SetExpiry(q *core.Request, database uint8, l contract.Lifetime, now time.Time) error {
+func SetExpiry(q *clientop.Request, database uint8, l contract.Lifetime, now time.Time) error {
 	expires, err := l.Expiry(now)
 	q.Options.OnlyExpiry = true
 	if database == 0 {
-		q.Op, q.Update, q.Options.Expires = core.OpUpdate, types.ExpireUpdate(), expires
+		q.Op, q.Update, q.Options.Expires = clientop.OpUpdate, types.ExpireUpdate(), expires
 	} else {
-		write := core.GuardedWrite{Value: core.GuardedValue{Expires: expires, TTL: l.TTL}}
-		q.Op, q.Guarded = core.OpGuardedWrite, &core.Guarded{Database: database, Write: write}
+		write := clientop.GuardedWrite{Value: clientop.GuardedValue{Expires: expires, TTL: l.TTL}}
+		q.Op, q.Guarded = clientop.OpGuardedWrite, &clientop.Guarded{Database: database, Write: write}
 	}
 	if err != nil {
 		return Invalidf("%v", err)
@@ -40,12 +40,12 @@ type Expiry struct {
 }
 
 // ExpiryOf returns what a request of ReadExpiry or SetExpiry has found. Its code is CodeOK or CodeNotFound.
-func ExpiryOf(op core.Op, r *core.Result, now time.Time) (e Expiry) {
+func ExpiryOf(op clientop.Op, r *clientop.Result, now time.Time) (e Expiry) {
 	switch {
 	case r.Code != contract.CodeOK:
 	case op.IsWrite():
-		e.Exists = op == core.OpGuardedWrite || r.Number > 0
-	case op == core.OpGuardedGet:
+		e.Exists = op == clientop.OpGuardedWrite || r.Number > 0
+	case op == clientop.OpGuardedGet:
 		e = Expiry{Exists: true, At: r.Guarded.Expires, Left: r.Guarded.Left}
 	default:
 		if typ, _ := types.Read(r.Set, now.UnixNano()); typ != types.None {

@@ -4,21 +4,23 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // Explain returns a sentence that says why a request failed and what the client can do.
-func Explain(op core.Op, r core.Result) string { return ExplainTo(op, r, op.Info().Retry.Advice()) }
+func Explain(op clientop.Op, r clientop.Result) string {
+	return ExplainTo(op, r, op.Info().Retry.Advice())
+}
 
 // ExplainTo is Explain for a protocol with other advice for writes whose outcome is unknown.
-func ExplainTo(op core.Op, r core.Result, ifUnknown string) string {
+func ExplainTo(op clientop.Op, r clientop.Result, ifUnknown string) string {
 	if op.IsGuarded() {
 		return explainGuarded(op, r, ifUnknown)
 	}
-	if r.Code == contract.CodeSetTooLarge && (op == core.OpUpdate || op == core.OpRestore) {
+	if r.Code == contract.CodeSetTooLarge && (op == clientop.OpUpdate || op == clientop.OpRestore) {
 		return fmt.Sprintf("a set or map can have at most %d members or fields, and a key at most %d MiB; "+
 			"remove some of its data, or divide it among several keys", types.MaxFields, id.MaxSetBytes>>20)
 	}
@@ -41,7 +43,7 @@ func ExplainTo(op core.Op, r core.Result, ifUnknown string) string {
 }
 
 // explainGuarded is ExplainTo for guarded keys, whose requests count no replicas.
-func explainGuarded(op core.Op, r core.Result, ifUnknown string) string {
+func explainGuarded(op clientop.Op, r clientop.Result, ifUnknown string) string {
 	message := r.Code.Info().Message
 	switch r.Code {
 	case contract.CodeTimeout:
@@ -56,9 +58,9 @@ func explainGuarded(op core.Op, r core.Result, ifUnknown string) string {
 	case contract.CodeWrongType:
 		message = "the guarded key is a set or a map, which only Redis clients can read"
 	case contract.CodeConditionFailed:
-		message = explainCondition(r.Guarded) + outcomeText(op, core.NotWritten, "")
+		message = explainCondition(r.Guarded) + outcomeText(op, clientop.NotWritten, "")
 	default:
-		if r.Outcome == core.Unknown && !strings.Contains(message, "{outcome}") {
+		if r.Outcome == clientop.Unknown && !strings.Contains(message, "{outcome}") {
 			message += "{outcome}"
 		}
 	}
@@ -66,7 +68,7 @@ func explainGuarded(op core.Op, r core.Result, ifUnknown string) string {
 }
 
 // explainCondition says what a guarded key has, for which a condition does not hold.
-func explainCondition(present *core.GuardedValue) string {
+func explainCondition(present *clientop.GuardedValue) string {
 	if present == nil || !present.Exists() {
 		return "the guarded key does not exist"
 	}
@@ -74,11 +76,11 @@ func explainCondition(present *core.GuardedValue) string {
 }
 
 // outcomeText returns a text about the outcome of a failed write.
-func outcomeText(op core.Op, o core.Outcome, ifUnknown string) string {
+func outcomeText(op clientop.Op, o clientop.Outcome, ifUnknown string) string {
 	switch {
 	case !op.IsWrite():
 		return ""
-	case o == core.NotWritten:
+	case o == clientop.NotWritten:
 		return "; nothing was written"
 	}
 	return "; the outcome is unknown: " + ifUnknown

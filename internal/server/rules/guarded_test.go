@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -33,28 +33,28 @@ func newGuardedLister(t *testing.T, keys []string) *guardedLister {
 	return b
 }
 
-func (b *guardedLister) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
+func (b *guardedLister) Do(_ context.Context, q *clientop.Request, _ time.Duration) clientop.Result {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.rng.IntN(5) == 0 {
-		return core.Result{Code: contract.CodeNoMajority}
+		return clientop.Result{Code: contract.CodeNoMajority}
 	}
 	left := min(q.List.Bounded().Limit.Keys, 1+b.rng.IntN(b.widest))
-	page := &core.GuardedPage{Done: true}
+	page := &clientop.GuardedPage{Done: true}
 	for _, key := range b.keys {
 		switch at := key.Position(); {
 		case at < q.Range.First || at > q.Range.Last || q.Guarded.After.Compare(key) >= 0:
 			continue
 		case left == 0:
 			page.Done = false
-			return core.Result{Code: contract.CodeOK, GuardedPage: page}
+			return clientop.Result{Code: contract.CodeOK, GuardedPage: page}
 		case key.Database() == q.Guarded.Database && bytes.HasPrefix(key.Bytes(), q.List.Prefix):
-			page.Items = append(page.Items, core.GuardedItem{Key: key})
+			page.Items = append(page.Items, clientop.GuardedItem{Key: key})
 		}
 		page.Through = key
 		left--
 	}
-	return core.Result{Code: contract.CodeOK, GuardedPage: page}
+	return clientop.Result{Code: contract.CodeOK, GuardedPage: page}
 }
 
 // list returns the sorted keys of all pages, and the keys in their cursors.
@@ -117,32 +117,32 @@ func TestCursorBelongsToItsDatabase(t *testing.T) {
 
 func TestExplainGuarded(t *testing.T) {
 	for code := contract.CodeNotFound; code < contract.Codes; code++ {
-		text := Explain(core.OpGuardedWrite, core.Result{Code: code, Outcome: core.Unknown})
+		text := Explain(clientop.OpGuardedWrite, clientop.Result{Code: code, Outcome: clientop.Unknown})
 		advises := strings.Contains(text, "the outcome is unknown: read the key")
 		certain := code == contract.CodeConditionFailed || code == contract.CodeWrongType
 		if advises == certain || strings.ContainsAny(text, "{}") || strings.Contains(text, "idempotency") || strings.Contains(text, "replicas") {
 			t.Errorf("%v: %s", code, text)
 		}
 	}
-	lost := core.Result{Code: contract.CodeConditionFailed, Guarded: &core.GuardedValue{Type: types.Value, Version: 42}}
-	if text := Explain(core.OpGuardedWrite, lost); !strings.Contains(text, "version 42") {
+	lost := clientop.Result{Code: contract.CodeConditionFailed, Guarded: &clientop.GuardedValue{Type: types.Value, Version: 42}}
+	if text := Explain(clientop.OpGuardedWrite, lost); !strings.Contains(text, "version 42") {
 		t.Errorf("a lost condition: %s", text)
 	}
 }
 
 func TestGuardedRequestsHaveNoOptions(t *testing.T) {
-	limits := Limits{Replicas: func() int { return 3 }, MaxValueBytes: 4 * core.SmallGuardedBytes}
-	for _, o := range []core.Options{
-		{R: 1}, {W: 2}, {Quorum: core.QuorumStrict}, {Repair: core.RepairBlocking}, {Overwrite: true}, {WriteID: version.WriteID{1}},
+	limits := Limits{Replicas: func() int { return 3 }, MaxValueBytes: 4 * clientop.SmallGuardedBytes}
+	for _, o := range []clientop.Options{
+		{R: 1}, {W: 2}, {Quorum: clientop.QuorumStrict}, {Repair: clientop.RepairBlocking}, {Overwrite: true}, {WriteID: version.WriteID{1}},
 	} {
-		err := limits.Check(&core.Request{Op: core.OpGuardedWrite, Guarded: new(core.Guarded), Options: o})
+		err := limits.Check(&clientop.Request{Op: clientop.OpGuardedWrite, Guarded: new(clientop.Guarded), Options: o})
 		if err == nil || !strings.Contains(err.Error(), "guarded key") {
 			t.Errorf("%+v: %v", o, err)
 		}
 	}
 	for size, allowed := range map[int]bool{limits.MaxValueBytes: true, limits.MaxValueBytes + 1: false} {
-		g := &core.Guarded{Write: core.GuardedWrite{Value: core.GuardedValue{Type: types.Value, Data: make([]byte, size)}}}
-		if err := limits.Check(&core.Request{Op: core.OpGuardedWrite, Guarded: g}); (err == nil) != allowed {
+		g := &clientop.Guarded{Write: clientop.GuardedWrite{Value: clientop.GuardedValue{Type: types.Value, Data: make([]byte, size)}}}
+		if err := limits.Check(&clientop.Request{Op: clientop.OpGuardedWrite, Guarded: g}); (err == nil) != allowed {
 			t.Errorf("%d bytes: %v", size, err)
 		}
 	}

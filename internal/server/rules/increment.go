@@ -3,13 +3,13 @@ package rules
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // SetHit makes an OpUpdate add to a counter with a window, or returns a *Refused.
-func SetHit(q *core.Request, amount int64, window time.Duration) error {
-	q.Increment = &core.Increment{Amount: amount, Window: window}
+func SetHit(q *clientop.Request, amount int64, window time.Duration) error {
+	q.Increment = &clientop.Increment{Amount: amount, Window: window}
 	if window <= 0 || window > contract.MaxTTL {
 		return Invalidf("the window is %v; it must be above 0 and at most 100 years", window)
 	}
@@ -20,10 +20,10 @@ func SetHit(q *core.Request, amount int64, window time.Duration) error {
 }
 
 // SetGuardedAdd makes an OpGuardedWrite add to its key, or returns a *Refused. Without a lifetime the key keeps its expiry.
-func SetGuardedAdd(q *core.Request, amount int64, l contract.Lifetime, now time.Time) error {
-	q.Increment = &core.Increment{Amount: amount}
+func SetGuardedAdd(q *clientop.Request, amount int64, l contract.Lifetime, now time.Time) error {
+	q.Increment = &clientop.Increment{Amount: amount}
 	w := &q.Guarded.Write
-	if w.If != core.Always && w.If != core.IfExists {
+	if w.If != clientop.Always && w.If != clientop.IfExists {
 		return Invalidf("the only condition of an increment is that the key exists; use a put for other conditions")
 	}
 	return SetGuardedValue(w, nil, l, now)

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
@@ -35,7 +36,7 @@ const (
 	maxAheadGuardedKeys = 1024
 
 	// fewKeys is the number of keys per request below which the further requests for a partition have no limit.
-	fewKeys = core.MaxListKeys / 2
+	fewKeys = clientop.MaxListKeys / 2
 
 	// inventTries limits the hashes of InventKey, to some tens of milliseconds.
 	inventTries = 1 << 22
@@ -54,21 +55,21 @@ type KeysQuery struct {
 	Values bool   // the page has the contents of its keys
 	// After is a key behind which the first page begins.
 	After   kvstore.Key
-	Options core.Options
+	Options clientop.Options
 	Timeout time.Duration
 	// Private keeps unlisted keys out of the cursor, because the client may not see them. Then a page can
 	// take up to its timeout.
 	Private bool
-	// ForDelete is as in core.Guarded.
+	// ForDelete is as in clientop.Guarded.
 	ForDelete bool
 }
 
 // Op returns the operation of the query's requests.
-func (q *KeysQuery) Op() core.Op {
+func (q *KeysQuery) Op() clientop.Op {
 	if q.Database != 0 {
-		return core.OpGuardedList
+		return clientop.OpGuardedList
 	}
-	return core.OpList
+	return clientop.OpList
 }
 
 // PassesOtherKeys reports whether the list reads keys that the client has not asked for: those without the prefix, or those of
@@ -91,32 +92,32 @@ func (p *KeysPage) SizeAt(i int) int {
 }
 
 // Lister is ListKeys, or a function of a test.
-type Lister func(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Result, error)
+type Lister func(ctx context.Context, b Backend, q KeysQuery) (KeysPage, clientop.Result, error)
 
 // ListKeys returns a page of keys. If the code of the result is not CodeOK, there is no page. A query
 // that is not valid returns a *Refused.
-func ListKeys(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Result, error) {
+func ListKeys(ctx context.Context, b Backend, q KeysQuery) (KeysPage, clientop.Result, error) {
 	switch {
 	case len(q.Prefix) > id.MaxKeyBytes:
-		return KeysPage{}, core.Result{}, Invalidf("the prefix has %d bytes; a key has at most %d", len(q.Prefix), id.MaxKeyBytes)
+		return KeysPage{}, clientop.Result{}, Invalidf("the prefix has %d bytes; a key has at most %d", len(q.Prefix), id.MaxKeyBytes)
 	case q.Collections && len(q.Prefix) > id.MaxCollectionBytes:
-		return KeysPage{}, core.Result{}, Invalidf("the prefix has %d bytes; a collection name has at most %d", len(q.Prefix), id.MaxCollectionBytes)
+		return KeysPage{}, clientop.Result{}, Invalidf("the prefix has %d bytes; a collection name has at most %d", len(q.Prefix), id.MaxCollectionBytes)
 	case q.Limit < 0:
-		return KeysPage{}, core.Result{}, Invalidf("limit is %d; it must be at least 1", q.Limit)
+		return KeysPage{}, clientop.Result{}, Invalidf("limit is %d; it must be at least 1", q.Limit)
 	case q.Database > kvstore.MaxDatabase:
-		return KeysPage{}, core.Result{}, invalidDatabase(q.Database)
+		return KeysPage{}, clientop.Result{}, invalidDatabase(q.Database)
 	}
-	if err := checkOptions(core.OpListKeys, &q.Options); err != nil && !q.Values {
-		return KeysPage{}, core.Result{}, err
+	if err := checkOptions(clientop.OpListKeys, &q.Options); err != nil && !q.Values {
+		return KeysPage{}, clientop.Result{}, err
 	}
 	st := b.Status()
 	l := st.Layouts.Reading()
 	if l == nil {
-		return KeysPage{}, core.Result{Code: contract.CodeNotReady}, nil
+		return KeysPage{}, clientop.Result{Code: contract.CodeNotReady}, nil
 	}
 	at, err := parseCursor(&q, l)
 	if err != nil {
-		return KeysPage{}, core.Result{}, err
+		return KeysPage{}, clientop.Result{}, err
 	}
 	if q.Cursor == "" && !q.After.IsZero() {
 		at = place{l.At(q.After.Position()), mark{after: q.After, database: q.Database}}
@@ -191,15 +192,15 @@ func (r *room) take(size int) { r.keys, r.bytes = r.keys-1, r.bytes-size }
 
 // stretch is what was read of a partition.
 type stretch struct {
-	mark                 // the last key that was read, if the partition has more
-	KeysPage             // the keys that exist, without a cursor
-	done     bool        // the partition has no more
-	result   core.Result // of the latest request
+	mark                     // the last key that was read, if the partition has more
+	KeysPage                 // the keys that exist, without a cursor
+	done     bool            // the partition has no more
+	result   clientop.Result // of the latest request
 }
 
 // page returns the keys from a place on. If requests fail after others have succeeded, it returns a short
 // page, and the next one shows whether the reason lasts.
-func (w *walk) page(ctx context.Context, from place) (KeysPage, core.Result) {
+func (w *walk) page(ctx context.Context, from place) (KeysPage, clientop.Result) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer w.reading.Wait()
 	defer cancel() // of what does not fit into the page
@@ -244,7 +245,7 @@ func (w *walk) page(ctx context.Context, from place) (KeysPage, core.Result) {
 		}
 		at = place{partition: at.partition + 1}
 	}
-	return out, core.Result{Code: contract.CodeOK}
+	return out, clientop.Result{Code: contract.CodeOK}
 }
 
 // ahead returns how many partitions to read at the same time: as many as probably fit into the page. It is 0
@@ -310,9 +311,9 @@ func (w *walk) read(ctx context.Context, at place, left room) stretch {
 	s := stretch{mark: at.mark}
 	first, last := w.layout.Range(at.partition)
 	for requests := 0; ; requests++ {
-		q := &core.Request{
-			Op: w.query.Op(), Range: &core.Range{First: first, Last: last},
-			List: &core.ListOptions{Prefix: w.query.Prefix, Limit: w.limit(left), Data: w.query.Values},
+		q := &clientop.Request{
+			Op: w.query.Op(), Range: &clientop.Range{First: first, Last: last},
+			List: &clientop.ListOptions{Prefix: w.query.Prefix, Limit: w.limit(left), Data: w.query.Values},
 		}
 		if requests > 0 && len(s.Keys) < requests*fewKeys { // most keys so far were deleted ones or rows, and thousands may follow
 			q.List.Limit = kvstore.Limit{}
@@ -341,18 +342,18 @@ func (w *walk) read(ctx context.Context, at place, left room) stretch {
 }
 
 // readOrdinary completes and executes a request for the ordinary keys that follow a stretch, and adds them to it.
-func (w *walk) readOrdinary(ctx context.Context, q *core.Request, s *stretch) {
+func (w *walk) readOrdinary(ctx context.Context, q *clientop.Request, s *stretch) {
 	q.Options, q.Range.After = w.query.Options, s.after
 	if s.result = w.backend.Do(ctx, q, time.Until(w.deadline)); s.result.Code != contract.CodeOK {
 		return
 	}
 	page := s.result.Page
 	// With the context of such a key, the client could replace a value that it was not shown.
-	needsClock := func(it core.Item) bool {
+	needsClock := func(it clientop.Item) bool {
 		return expiry.DependsOnTime(it.Set) && !it.Key.IsRow() && !w.tie.AgreesOn(it.Set)
 	}
 	if w.query.Values && w.wrongClock && slices.ContainsFunc(page.Items, needsClock) {
-		s.result = core.Result{Code: contract.CodeWrongClock}
+		s.result = clientop.Result{Code: contract.CodeWrongClock}
 		return
 	}
 	for i := range page.Items {
@@ -370,8 +371,8 @@ func (w *walk) readOrdinary(ctx context.Context, q *core.Request, s *stretch) {
 }
 
 // readGuarded is readOrdinary for guarded keys.
-func (w *walk) readGuarded(ctx context.Context, q *core.Request, s *stretch) {
-	q.Guarded = &core.Guarded{Database: w.query.Database, ForDelete: w.query.ForDelete}
+func (w *walk) readGuarded(ctx context.Context, q *clientop.Request, s *stretch) {
+	q.Guarded = &clientop.Guarded{Database: w.query.Database, ForDelete: w.query.ForDelete}
 	if !s.after.IsZero() {
 		q.Guarded.After = kvstore.NewGuardedKey(s.database, s.after)
 	}

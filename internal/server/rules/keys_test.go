@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -25,11 +26,11 @@ type lister struct {
 	status core.ClusterStatus
 	mu     sync.Mutex
 	rng    *rand.Rand
-	items  []core.Item // in the order of the store
-	fails  int         // the number of the request that fails; 0: none
-	asked  int         // requests so far
-	read   int         // keys so far
-	widest int         // most keys that a page has
+	items  []clientop.Item // in the order of the store
+	fails  int             // the number of the request that fails; 0: none
+	asked  int             // requests so far
+	read   int             // keys so far
+	widest int             // most keys that a page has
 }
 
 func newLister(t testing.TB, partitions int, keys ...string) *lister {
@@ -41,7 +42,7 @@ func newLister(t testing.TB, partitions int, keys ...string) *lister {
 	b := &lister{rng: rand.New(rand.NewPCG(1, 2)), widest: 20}
 	b.status = core.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
 	for _, key := range keys {
-		b.items = append(b.items, core.Item{Key: kvstore.NewKey(key), Set: setOf(version.Write{Data: []byte("v")})})
+		b.items = append(b.items, clientop.Item{Key: kvstore.NewKey(key), Set: setOf(version.Write{Data: []byte("v")})})
 	}
 	b.sort()
 	return b
@@ -53,25 +54,25 @@ func setOf(w version.Write) version.Siblings {
 	return set
 }
 
-func (b *lister) Refuses(core.Connection, core.Op, kvstore.Key, time.Duration) contract.Code {
+func (b *lister) Refuses(clientop.Connection, clientop.Op, kvstore.Key, time.Duration) contract.Code {
 	return contract.CodeOK
 }
 
 func (b *lister) Status() core.ClusterStatus { return b.status }
 
 func (b *lister) sort() {
-	slices.SortFunc(b.items, func(x, y core.Item) int { return x.Key.Compare(y.Key) })
+	slices.SortFunc(b.items, func(x, y clientop.Item) int { return x.Key.Compare(y.Key) })
 }
 
-func (b *lister) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
+func (b *lister) Do(_ context.Context, q *clientop.Request, _ time.Duration) clientop.Result {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.asked++; b.asked == b.fails {
-		return core.Result{Code: contract.CodeQuorum, Acknowledged: 1, Required: 2}
+		return clientop.Result{Code: contract.CodeQuorum, Acknowledged: 1, Required: 2}
 	}
 	o := q.List.Bounded()
 	left := min(o.Limit.Keys, 1+b.rng.IntN(b.widest))
-	page := &core.Page{Done: true}
+	page := &clientop.Page{Done: true}
 	for _, it := range b.items {
 		at := it.Key.Position()
 		switch {
@@ -79,7 +80,7 @@ func (b *lister) Do(_ context.Context, q *core.Request, _ time.Duration) core.Re
 			continue
 		case left == 0:
 			page.Done = false
-			return core.Result{Code: contract.CodeOK, Page: page}
+			return clientop.Result{Code: contract.CodeOK, Page: page}
 		case strings.HasPrefix(it.Key.String(), string(o.Prefix)):
 			page.Items = append(page.Items, it)
 		}
@@ -87,7 +88,7 @@ func (b *lister) Do(_ context.Context, q *core.Request, _ time.Duration) core.Re
 		left--
 		b.read++
 	}
-	return core.Result{Code: contract.CodeOK, Page: page}
+	return clientop.Result{Code: contract.CodeOK, Page: page}
 }
 
 // all lists all pages, and checks their limits.
@@ -122,7 +123,7 @@ func TestAPageReadsLittleMoreThanItReturns(t *testing.T) {
 	b := newLister(t, partitions, someKeys(2*limit*partitions)...)
 	b.widest = 1 << 30
 	_, end := b.status.Layouts.Reading().Range(0)
-	second := slices.IndexFunc(b.items, func(it core.Item) bool { return it.Key.Position() > end })
+	second := slices.IndexFunc(b.items, func(it clientop.Item) bool { return it.Key.Position() > end })
 	page, _, err := ListKeys(t.Context(), b, KeysQuery{After: b.items[second-1].Key, Limit: limit, Timeout: time.Minute})
 	if err != nil || b.read > 2*limit {
 		t.Errorf("%d keys were read for a page of %d: %v", b.read, len(page.Keys), err)
@@ -180,7 +181,7 @@ func TestListedKeysExist(t *testing.T) {
 	for key, w := range map[string]version.Write{
 		"deleted": {Tombstone: true}, "ended": {Data: []byte("v"), Expires: now}, "ends": {Data: []byte("v"), Expires: now + int64(time.Hour)},
 	} {
-		b.items = append(b.items, core.Item{Key: kvstore.NewKey(key), Set: setOf(w)})
+		b.items = append(b.items, clientop.Item{Key: kvstore.NewKey(key), Set: setOf(w)})
 	}
 	b.sort()
 	if got, _ := b.all(t, "", func() int { return 0 }); !slices.Equal(got, []string{"ends", "lives"}) {
@@ -302,7 +303,7 @@ func TestPrivateCursors(t *testing.T) {
 func TestPrivateListPassesRows(t *testing.T) {
 	b, inbox := newLister(t, 64, "a/1", "a/2", "inbox"), kvstore.NewCollection(64, "inbox")
 	for i := range 3000 {
-		b.items = append(b.items, core.Item{Key: inbox.Row(fmt.Append(nil, "secret", i)), Set: b.items[0].Set})
+		b.items = append(b.items, clientop.Item{Key: inbox.Row(fmt.Append(nil, "secret", i)), Set: b.items[0].Set})
 	}
 	b.sort()
 	var got []string

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -32,7 +32,7 @@ type Limits struct {
 
 // DefaultTimeout returns the timeout of a request that sets none. Writes of large values get more
 // time.
-func (l Limits) DefaultTimeout(q *core.Request) time.Duration {
+func (l Limits) DefaultTimeout(q *clientop.Request) time.Duration {
 	return min(l.Timeout+id.TransferTime(q.Size()), MaxTimeout)
 }
 
@@ -53,7 +53,7 @@ func Invalidf(format string, args ...any) error {
 // Check returns nil if the node accepts q, or else a *Refused. R and W may be 0, which
 // means the configured value. If a client has set an explicit 0, the caller must check it
 // with CheckReplicas.
-func (l Limits) Check(q *core.Request) error {
+func (l Limits) Check(q *clientop.Request) error {
 	if q.Size() > l.MaxValueBytes {
 		return l.TooLarge()
 	}
@@ -74,11 +74,11 @@ func (l Limits) Check(q *core.Request) error {
 }
 
 // checkOptions returns a *Refused unless an operation takes all options that are set.
-func checkOptions(op core.Op, o *core.Options) error {
+func checkOptions(op clientop.Op, o *clientop.Options) error {
 	given := o.Given()
 	err := op.CheckOptions(given)
-	if err == nil && op == core.OpGet && o.Typed {
-		err = core.OpGetFields.CheckOptions(given)
+	if err == nil && op == clientop.OpGet && o.Typed {
+		err = clientop.OpGetFields.CheckOptions(given)
 	}
 	if err != nil {
 		return Invalidf("%v", err)
@@ -134,15 +134,15 @@ func ParseContext(token string, key kvstore.Key) (version.Clock, error) {
 }
 
 // checkCausality checks the combination of context, overwrite, repair and quorum.
-func checkCausality(q *core.Request) error {
+func checkCausality(q *clientop.Request) error {
 	switch {
-	case q.Options.Repair == core.RepairBlocking && q.Options.Quorum == core.QuorumSloppy:
+	case q.Options.Repair == clientop.RepairBlocking && q.Options.Quorum == clientop.QuorumSloppy:
 		return Invalidf("repair=blocking and quorum=sloppy contradict each other: " +
 			"only owners vote in a blocking read; use one of them")
 	case q.HasContext && q.Options.Overwrite:
 		return Invalidf("a context and overwrite contradict each other: " +
 			"a context replaces the versions that the client has read, and overwrite replaces all stored versions; use one of them")
-	case q.Op == core.OpDelete && !q.HasContext && !q.Options.Overwrite:
+	case q.Op == clientop.OpDelete && !q.HasContext && !q.Options.Overwrite:
 		return Invalidf("a delete needs a context, which deletes the versions that the client has read, " +
 			"or overwrite, which deletes all stored versions")
 	}

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -60,7 +60,7 @@ type RangeQuery struct {
 	Reverse          bool
 	Limit            int    // most rows of the page; 0: MaxPageRows, which also applies to higher ones
 	Cursor           string // of the previous page; empty: the first page
-	Options          core.Options
+	Options          clientop.Options
 	Timeout          time.Duration // 0: that of other requests
 }
 
@@ -81,7 +81,7 @@ type RowsPage struct {
 // rows checks a query, and returns the rows that are left to read.
 func (q *RangeQuery) rows(l Limits) (kvstore.RowRange, error) {
 	c, err := l.CollectionOf(q.Collection)
-	err = cmp.Or(err, l.Check(&core.Request{Op: core.OpRange, Options: q.Options}),
+	err = cmp.Or(err, l.Check(&clientop.Request{Op: clientop.OpRange, Options: q.Options}),
 		checkLength("from", len(q.From), 0), checkLength("to", len(q.To), 0),
 		checkLength("the prefix", len(q.Prefix), 0))
 	rows := kvstore.RowRange{Collection: c, From: q.From, To: q.To, Reverse: q.Reverse}.WithPrefix(q.Prefix)
@@ -90,7 +90,7 @@ func (q *RangeQuery) rows(l Limits) (kvstore.RowRange, error) {
 		return rows, err
 	case q.Limit < 0:
 		return rows, Invalidf("limit is %d; it must be at least 1", q.Limit)
-	case q.Options.Quorum == core.QuorumEach && !q.Options.ForWrite: // then it is that of the deletes
+	case q.Options.Quorum == clientop.QuorumEach && !q.Options.ForWrite: // then it is that of the deletes
 		return rows, Invalidf("a range cannot have a quorum in each datacentre; use strict")
 	case len(q.To) > 0 && string(q.From) > string(q.To):
 		return rows, Invalidf("from is %.40q, which is above to; from is the lowest sort key, even in reverse order", q.From)
@@ -109,7 +109,7 @@ func (q *RangeQuery) rows(l Limits) (kvstore.RowRange, error) {
 
 // ReadRange returns a page of rows. If the code of the result is not CodeOK, there is none. If a request fails after others
 // have succeeded, the page is short. A query that is not valid returns a *Refused.
-func ReadRange(ctx context.Context, b Backend, l Limits, q RangeQuery) (page RowsPage, result core.Result, err error) {
+func ReadRange(ctx context.Context, b Backend, l Limits, q RangeQuery) (page RowsPage, result clientop.Result, err error) {
 	rows, err := q.rows(l)
 	if err != nil {
 		return page, result, err
@@ -118,8 +118,8 @@ func ReadRange(ctx context.Context, b Backend, l Limits, q RangeQuery) (page Row
 	timeout, limit := cmp.Or(q.Timeout, l.Timeout), min(cmp.Or(q.Limit, MaxPageRows), MaxPageRows)
 	for began, examined := time.Now(), 0; examined < maxExamined && (examined == 0 || time.Since(began) < timeout/2); {
 		// Each deleted row so far makes it likely that another one follows.
-		list := &core.ListOptions{Rows: new(rows), Data: true, Limit: kvstore.Limit{Keys: min(limit-len(page.Rows)+page.Skipped, core.MaxRangeRows)}}
-		r := b.Do(ctx, &core.Request{Op: core.OpRange, List: list, Options: q.Options}, timeout-time.Since(began))
+		list := &clientop.ListOptions{Rows: new(rows), Data: true, Limit: kvstore.Limit{Keys: min(limit-len(page.Rows)+page.Skipped, clientop.MaxRangeRows)}}
+		r := b.Do(ctx, &clientop.Request{Op: clientop.OpRange, List: list, Options: q.Options}, timeout-time.Since(began))
 		if r.Code != contract.CodeOK && examined > 0 {
 			break
 		}
@@ -140,7 +140,7 @@ func ReadRange(ctx context.Context, b Backend, l Limits, q RangeQuery) (page Row
 
 // add adds the rows that exist, as far as they fit. It returns the last key that it has covered, or none at the end of the
 // range.
-func (p *RowsPage) add(read *core.Page, limit int, latest bool) (last kvstore.Key, full bool) {
+func (p *RowsPage) add(read *clientop.Page, limit int, latest bool) (last kvstore.Key, full bool) {
 	now := time.Now().UnixNano()
 	p.Rows = slices.Grow(p.Rows, len(read.Items))
 	for i := range read.Items {

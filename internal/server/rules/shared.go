@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -27,7 +27,7 @@ const (
 	// keepAnswer is the least time for which an answer is kept. Its first waiter may have sent it before the others run.
 	keepAnswer = 100 * time.Millisecond
 	// memoryWait limits the time for which a waiter waits for memory. Its client expects a message as often.
-	memoryWait = core.WatchInterval
+	memoryWait = clientop.WatchInterval
 )
 
 // Encoding is a format of rows. Its values must be comparable.
@@ -151,7 +151,7 @@ func (w *Waiter) shareRows(b *Batch, c *credit) (rest *Batch, ok bool) {
 }
 
 // shareValues replaces large values in a result by shared ones. It returns false if there is no memory.
-func (w *Waiter) shareValues(key kvstore.Key, r *core.Result, c *credit) bool {
+func (w *Waiter) shareValues(key kvstore.Key, r *clientop.Result, c *credit) bool {
 	content, size := valuesIn(r)
 	if w.client.Conn == nil || size <= freeBytes {
 		return true
@@ -171,7 +171,7 @@ func (w *Waiter) shareValues(key kvstore.Key, r *core.Result, c *credit) bool {
 }
 
 // valuesIn returns the data in the result of a get, as a sharedAnswer has it, and its bytes.
-func valuesIn(r *core.Result) (content any, size int64) {
+func valuesIn(r *clientop.Result) (content any, size int64) {
 	if r.Guarded != nil {
 		return r.Guarded.Data, int64(len(r.Guarded.Data))
 	}

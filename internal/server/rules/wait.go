@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 const (
@@ -18,7 +18,7 @@ const (
 )
 
 // TagOf returns what stands for the result of a get: the version of a guarded key, or the tag of the values.
-func TagOf(r *core.Result) (tag uint64) {
+func TagOf(r *clientop.Result) (tag uint64) {
 	if r.Guarded != nil {
 		return r.Guarded.Version
 	}
@@ -40,20 +40,20 @@ func WaitWhile(tag uint64, d time.Duration) Wait {
 }
 
 // awaitChange is Await without the sharing of the result.
-func (w *Waiter) awaitChange(ctx context.Context, q *core.Request, wait Wait, do func(*core.Request) core.Result) (core.Result, error) {
+func (w *Waiter) awaitChange(ctx context.Context, q *clientop.Request, wait Wait, do func(*clientop.Request) clientop.Result) (clientop.Result, error) {
 	for until, reads := time.Now().Add(wait.For), 1; ; reads++ {
 		changed, cancel := w.subscribe(q.Key.Position())
 		r, next := w.readKey(ctx, q, do)
 		if err := w.checkAccess(ctx); err != nil {
 			cancel()
-			return core.Result{}, err
+			return clientop.Result{}, err
 		}
 		left := time.Until(until)
 		succeeded := r.Code == contract.CodeOK || r.Code == contract.CodeNotFound
 		again := succeeded && wait.Unchanged(TagOf(&r)) && left > 0
 		if _, size := valuesIn(&r); again && size > freeBytes {
 			// No limit would count the values during the wait. If the node stops, the client asks another one.
-			r = core.NotExecuted(contract.CodeStopped)
+			r = clientop.NotExecuted(contract.CodeStopped)
 		}
 		again = again && w.pause(ctx, changed, min(next, left))
 		again = again && (reads < promptNotices || w.pause(ctx, nil, quietPause))
@@ -65,15 +65,15 @@ func (w *Waiter) awaitChange(ctx context.Context, q *core.Request, wait Wait, do
 }
 
 // readKey asks for a notice, and executes a get. next is the time after which the key must be read again without a notice.
-func (w *Waiter) readKey(ctx context.Context, q *core.Request, do func(*core.Request) core.Result) (r core.Result, next time.Duration) {
+func (w *Waiter) readKey(ctx context.Context, q *clientop.Request, do func(*clientop.Request) clientop.Result) (r clientop.Result, next time.Duration) {
 	turn, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if w.waiters.turns.Acquire(turn, 1) != nil {
-		return core.NotExecuted(contract.CodeTimeout), 0
+		return clientop.NotExecuted(contract.CodeTimeout), 0
 	}
 	defer w.waiters.turns.Release(1)
-	next = core.WatchInterval
-	if w.backend.Do(ctx, &core.Request{Op: core.OpLease, Key: q.Key}, stepTimeout).Code != contract.CodeOK {
+	next = clientop.WatchInterval
+	if w.backend.Do(ctx, &clientop.Request{Op: clientop.OpLease, Key: q.Key}, stepTimeout).Code != contract.CodeOK {
 		next = pollInterval
 	}
 	r = do(new(*q))
@@ -84,7 +84,7 @@ func (w *Waiter) readKey(ctx context.Context, q *core.Request, do func(*core.Req
 }
 
 // firstExpiry returns when the first value of a get expires, in Unix nanoseconds, or 0 if none does.
-func firstExpiry(r *core.Result) (expires int64) {
+func firstExpiry(r *clientop.Result) (expires int64) {
 	if r.Guarded != nil {
 		return r.Guarded.Expires
 	}

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // maxWaitReads limits the gets that waiting reads execute at a time. One write can wake all waiters, whose gets would
@@ -155,7 +155,7 @@ func (w *Waiter) checkAccess(ctx context.Context) error {
 
 // Next returns the next batch of a watch, and releases the previous one. If the code of the result is not CodeOK, there is
 // none. It returns a *Refused if the query is not valid, or if the client has lost its right.
-func (w *Waiter) Next(ctx context.Context, l Limits, q WatchQuery) (*Batch, core.Result, error) {
+func (w *Waiter) Next(ctx context.Context, l Limits, q WatchQuery) (*Batch, clientop.Result, error) {
 	w.dropAnswer()
 	credit := credit{of: w.waiters.answers.memory}
 	defer credit.release()
@@ -171,10 +171,10 @@ func (w *Waiter) Next(ctx context.Context, l Limits, q WatchQuery) (*Batch, core
 			if b.Reset && q.Cursor != "" {
 				w.waiters.resets.Add(1)
 			}
-			return b, core.Result{Code: r.Code}, nil // r would keep this waiter's copy of the rows in memory
+			return b, clientop.Result{Code: r.Code}, nil // r would keep this waiter's copy of the rows in memory
 		}
 		if !credit.await(ctx) {
-			return nil, core.NotExecuted(contract.CodeOverloaded), nil
+			return nil, clientop.NotExecuted(contract.CodeOverloaded), nil
 		}
 		q.Wait = false
 	}
@@ -183,7 +183,7 @@ func (w *Waiter) Next(ctx context.Context, l Limits, q WatchQuery) (*Batch, core
 // Await executes a get of an ordinary or a guarded key with do, and again whenever the key may have changed. It returns the
 // first result that has changed or has failed, or else the latest one when the time is over. It returns a *Refused if the client
 // has lost its right.
-func (w *Waiter) Await(ctx context.Context, q *core.Request, wait Wait, do func(*core.Request) core.Result) (core.Result, error) {
+func (w *Waiter) Await(ctx context.Context, q *clientop.Request, wait Wait, do func(*clientop.Request) clientop.Result) (clientop.Result, error) {
 	credit := credit{of: w.waiters.answers.memory}
 	defer credit.release()
 	for {
@@ -192,7 +192,7 @@ func (w *Waiter) Await(ctx context.Context, q *core.Request, wait Wait, do func(
 			return r, err
 		}
 		if !credit.await(ctx) {
-			return core.NotExecuted(contract.CodeOverloaded), nil
+			return clientop.NotExecuted(contract.CodeOverloaded), nil
 		}
 		wait.For = 0
 	}

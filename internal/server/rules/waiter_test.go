@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -24,16 +24,16 @@ type oneRow struct {
 	encoded int // calls of Encode
 }
 
-func (o *oneRow) get(*core.Request) core.Result {
+func (o *oneRow) get(*clientop.Request) clientop.Result {
 	actor := version.Actor{Node: "n1", Epoch: version.Epoch{Start: 7, Seq: 1}}
 	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Timestamp: 1, Data: bytes.Clone(o.value)})
-	return core.Result{Code: contract.CodeOK, Set: set}
+	return clientop.Result{Code: contract.CodeOK, Set: set}
 }
 
-func (o *oneRow) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
-	r := core.Result{Code: contract.CodeOK}
-	if q.Op == core.OpWatch {
-		r.Events = &core.Events{Reset: true, Items: []core.Item{{Key: q.Watch.Collection.Row([]byte("r")), Set: o.get(q).Set}}}
+func (o *oneRow) Do(_ context.Context, q *clientop.Request, _ time.Duration) clientop.Result {
+	r := clientop.Result{Code: contract.CodeOK}
+	if q.Op == clientop.OpWatch {
+		r.Events = &clientop.Events{Reset: true, Items: []clientop.Item{{Key: q.Watch.Collection.Row([]byte("r")), Set: o.get(q).Set}}}
 	}
 	return r
 }
@@ -97,10 +97,10 @@ func TestWatchersShareEqualRows(t *testing.T) {
 
 func TestWaitingReadsShareEqualValues(t *testing.T) {
 	withWaiters(t, func(t *testing.T, row *oneRow, _ *Watches, admit func() *Waiter) {
-		guarded := func(*core.Request) core.Result {
-			return core.Result{Code: contract.CodeOK, Guarded: &core.GuardedValue{Version: 1, Data: bytes.Clone(row.value)}}
+		guarded := func(*clientop.Request) clientop.Result {
+			return clientop.Result{Code: contract.CodeOK, Guarded: &clientop.GuardedValue{Version: 1, Data: bytes.Clone(row.value)}}
 		}
-		q, wait := &core.Request{Key: kvstore.NewKey("k")}, WaitWhile(0, time.Minute)
+		q, wait := &clientop.Request{Key: kvstore.NewKey("k")}, WaitWhile(0, time.Minute)
 		copies := map[*byte]bool{}
 		for range 3 {
 			r, _ := admit().Await(t.Context(), q, wait, row.get)
@@ -148,14 +148,16 @@ func TestWaitingReadsTakeTurns(t *testing.T) {
 	withWaiters(t, func(t *testing.T, _ *oneRow, _ *Watches, admit func() *Waiter) {
 		var all sync.WaitGroup
 		var begun atomic.Int32
-		get := func(*core.Request) core.Result {
+		get := func(*clientop.Request) clientop.Result {
 			begun.Add(1)
 			time.Sleep(time.Millisecond)
-			return core.Result{Code: contract.CodeNotFound}
+			return clientop.Result{Code: contract.CodeNotFound}
 		}
 		for range 2 * maxWaitReads {
 			one := admit()
-			all.Go(func() { _, _ = one.Await(t.Context(), &core.Request{Key: kvstore.NewKey("k")}, WaitWhile(0, 0), get) })
+			all.Go(func() {
+				_, _ = one.Await(t.Context(), &clientop.Request{Key: kvstore.NewKey("k")}, WaitWhile(0, 0), get)
+			})
 		}
 		synctest.Wait()
 		atOnce := begun.Load()

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -55,14 +55,14 @@ type WatchQuery struct {
 	Collection string
 	Prefix     []byte // of the sort keys
 	Cursor     string // of the previous batch; empty: the watch begins with a list
-	Wait       bool   // for up to core.WatchInterval, if nothing has changed
+	Wait       bool   // for up to clientop.WatchInterval, if nothing has changed
 	// R and Quorum apply to lists. With a sloppy quorum, these come from one replica.
 	R      int
-	Quorum core.Quorum
+	Quorum clientop.Quorum
 	// OnlyCurrent says that the client of a stream gets only the cursors of batches that are current.
 	OnlyCurrent bool
 
-	resumes bool // as in core.Watch
+	resumes bool // as in clientop.Watch
 }
 
 // Batch has the next states of rows. Several watchers may get the same one, so it must not be changed.
@@ -79,16 +79,16 @@ func (q *WatchQuery) cursorScope() string {
 }
 
 // request returns the request for one step.
-func (q *WatchQuery) request(w core.Watch) *core.Request {
-	return &core.Request{Op: core.OpWatch, Watch: &w, Options: core.Options{R: q.R, Quorum: q.Quorum}}
+func (q *WatchQuery) request(w clientop.Watch) *clientop.Request {
+	return &clientop.Request{Op: clientop.OpWatch, Watch: &w, Options: clientop.Options{R: q.R, Quorum: q.Quorum}}
 }
 
 // watch checks a query, and returns its first read.
-func (q *WatchQuery) watch(l Limits) (w core.Watch, err error) {
+func (q *WatchQuery) watch(l Limits) (w clientop.Watch, err error) {
 	w.Collection, err = l.CollectionOf(q.Collection)
 	err = cmp.Or(err, checkLength("the prefix", len(q.Prefix), 0), l.Check(q.request(w)))
 	if err != nil || q.Cursor == "" {
-		return core.Watch{Collection: w.Collection, Prefix: q.Prefix, OnlyCurrent: q.OnlyCurrent}, err
+		return clientop.Watch{Collection: w.Collection, Prefix: q.Prefix, OnlyCurrent: q.OnlyCurrent}, err
 	}
 	body, ok := contract.DecodeCursor(q.Cursor, q.cursorScope())
 	if w.Cursor, err = decodeWatchCursor(body); !ok || err != nil || !isWithin(w.Cursor, string(q.Prefix)) {
@@ -101,17 +101,17 @@ func (q *WatchQuery) watch(l Limits) (w core.Watch, err error) {
 // outcome is a batch, or the result of the read that has failed.
 type outcome struct {
 	batch  *Batch
-	result core.Result
+	result clientop.Result
 }
 
-func failedWith(code contract.Code) outcome { return outcome{result: core.NotExecuted(code)} }
+func failedWith(code contract.Code) outcome { return outcome{result: clientop.NotExecuted(code)} }
 
 // nextBatch returns the next batch of a watch. If the code of the result is not CodeOK, there is none. A query that is not valid
 // returns a *Refused.
-func (w *Waiter) nextBatch(ctx context.Context, l Limits, q WatchQuery) (*Batch, core.Result, error) {
+func (w *Waiter) nextBatch(ctx context.Context, l Limits, q WatchQuery) (*Batch, clientop.Result, error) {
 	watch, err := q.watch(l)
 	if err != nil {
-		return nil, core.Result{}, err
+		return nil, clientop.Result{}, err
 	}
 	o, scope := failedWith(contract.CodeTimeout), q.cursorScope()
 	if q.Cursor == "" || len(watch.Cursor.Listed) > 0 { // a list that has begun earlier may lack what this client has written
@@ -131,8 +131,8 @@ func (w *Waiter) nextBatch(ctx context.Context, l Limits, q WatchQuery) (*Batch,
 }
 
 // read reads until there is something to tell, or the time to wait is over.
-func (w *Watches) read(ctx context.Context, watch core.Watch, q *WatchQuery) outcome {
-	interval := time.NewTimer(core.WatchInterval)
+func (w *Watches) read(ctx context.Context, watch clientop.Watch, q *WatchQuery) outcome {
+	interval := time.NewTimer(clientop.WatchInterval)
 	defer interval.Stop()
 	for !w.isStopping() {
 		changed, cancelPrefix := w.subscribe(watch.Collection.PrefixTopic(watch.Prefix))
@@ -168,7 +168,9 @@ func (w *Watches) read(ctx context.Context, watch core.Watch, q *WatchQuery) out
 }
 
 // hasNews reports whether a client should get the result of a step at once.
-func hasNews(e *core.Events) bool { return e.Listing || !e.Current || len(e.Items) > 0 || e.Improved }
+func hasNews(e *clientop.Events) bool {
+	return e.Listing || !e.Current || len(e.Items) > 0 || e.Improved
+}
 
 func (w *Watches) isStopping() bool {
 	select {
@@ -180,7 +182,7 @@ func (w *Watches) isStopping() bool {
 }
 
 // batchOf returns events as clients see them, or nil if there are none. A list has no deleted rows.
-func batchOf(e *core.Events, scope string) *Batch {
+func batchOf(e *clientop.Events, scope string) *Batch {
 	if e == nil {
 		return nil
 	}
@@ -203,7 +205,7 @@ func batchOf(e *core.Events, scope string) *Batch {
 
 // Stream calls send with each batch of a watch, and with nil for each later read that fails. It returns when send returns false or
 // ctx ends, and returns why if the first read fails or the node stops.
-func (w *Waiter) Stream(ctx context.Context, l Limits, q WatchQuery, send func(*Batch, core.Result) bool) (core.Result, error) {
+func (w *Waiter) Stream(ctx context.Context, l Limits, q WatchQuery, send func(*Batch, clientop.Result) bool) (clientop.Result, error) {
 	q.resumes = q.OnlyCurrent
 	for begun := false; ; begun = true {
 		b, r, err := w.Next(ctx, l, q)
@@ -211,7 +213,7 @@ func (w *Waiter) Stream(ctx context.Context, l Limits, q WatchQuery, send func(*
 		case err != nil, b == nil && (!begun || r.Code == contract.CodeStopped):
 			return r, err
 		case ctx.Err() != nil || !send(b, r):
-			return core.Result{Code: contract.CodeOK}, nil //nolint:nilerr // the client has left
+			return clientop.Result{Code: contract.CodeOK}, nil //nolint:nilerr // the client has left
 		case b != nil:
 			q.Cursor, q.Wait, q.resumes = b.Cursor, b.Current, false
 		default:

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/decode"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -27,22 +27,22 @@ func appendText[T ~string | []byte](b []byte, text T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
-func appendArrival(b []byte, a core.Arrival) []byte {
+func appendArrival(b []byte, a clientop.Arrival) []byte {
 	return binary.AppendUvarint(binary.BigEndian.AppendUint64(b, a.Run), a.Number)
 }
 
-func readArrival(d *decode.Reader) core.Arrival {
-	return core.Arrival{Run: d.BigEndian64("run"), Number: d.Uvarint(math.MaxInt64)}
+func readArrival(d *decode.Reader) clientop.Arrival {
+	return clientop.Arrival{Run: d.BigEndian64("run"), Number: d.Uvarint(math.MaxInt64)}
 }
 
 // encodeWatchCursor returns the body of a cursor, in the oldest format that can hold it. It leaves out the standbys that do not fit.
-func encodeWatchCursor(c core.Cursor) []byte {
+func encodeWatchCursor(c clientop.Cursor) []byte {
 	b := []byte{plainCursor, byte(len(c.Sources))}
 	for _, s := range c.Sources {
 		b = appendArrival(appendText(b, s.Node), s.Arrival)
 	}
 	b = appendText(b, c.Listed)
-	if c.CompareAt <= 0 && !slices.ContainsFunc(c.Sources, func(s core.Source) bool { return !s.IsExact() }) {
+	if c.CompareAt <= 0 && !slices.ContainsFunc(c.Sources, func(s clientop.Source) bool { return !s.IsExact() }) {
 		return b
 	}
 	b[0] = cursorWithExceptions
@@ -57,7 +57,7 @@ func encodeWatchCursor(c core.Cursor) []byte {
 	return b
 }
 
-func appendExceptions(b []byte, s *core.Source) []byte {
+func appendExceptions(b []byte, s *clientop.Source) []byte {
 	flags := len(b)
 	b = append(b, 0)
 	if s.Lags {
@@ -75,7 +75,7 @@ func appendExceptions(b []byte, s *core.Source) []byte {
 	return b
 }
 
-func readExceptions(d *decode.Reader, s *core.Source) {
+func readExceptions(d *decode.Reader, s *clientop.Source) {
 	flags := d.Byte("flags")
 	if flags&sourceLags != 0 {
 		s.Lags, s.Since = true, readArrival(d)
@@ -90,15 +90,15 @@ func readExceptions(d *decode.Reader, s *core.Source) {
 }
 
 // decodeWatchCursor is the reverse of encodeWatchCursor. A cursor of a newer release is the zero one, which resets its watcher.
-func decodeWatchCursor(body []byte) (c core.Cursor, err error) {
+func decodeWatchCursor(body []byte) (c clientop.Cursor, err error) {
 	d := decode.NewReader(body)
 	format := d.Byte("format")
 	if format > cursorWithExceptions {
 		return c, nil
 	}
-	c.Sources = make([]core.Source, d.Uvarint(ring.MaxReplicas))
+	c.Sources = make([]clientop.Source, d.Uvarint(ring.MaxReplicas))
 	for i := range c.Sources {
-		c.Sources[i] = core.Source{Node: id.Node(d.Bytes(id.MaxNodeBytes)), Arrival: readArrival(&d)}
+		c.Sources[i] = clientop.Source{Node: id.Node(d.Bytes(id.MaxNodeBytes)), Arrival: readArrival(&d)}
 	}
 	c.Listed = d.Bytes(id.MaxSortKeyBytes)
 	if format == cursorWithExceptions {
@@ -111,7 +111,7 @@ func decodeWatchCursor(body []byte) (c core.Cursor, err error) {
 }
 
 // isWithin reports whether all sort keys in a cursor have a prefix. Otherwise the watch would deliver other rows.
-func isWithin(c core.Cursor, prefix string) bool {
+func isWithin(c clientop.Cursor, prefix string) bool {
 	isOutside := func(key string) bool { return key == "" || !strings.HasPrefix(key, prefix) }
 	for _, s := range c.Sources {
 		if slices.ContainsFunc(s.Differs, isOutside) || len(s.Compared) > 0 && isOutside(string(s.Compared)) {

@@ -7,15 +7,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-func cursorWithAllFields() core.Cursor {
-	return core.Cursor{Listed: []byte("l"), CompareAt: 9, Sources: []core.Source{
-		{Node: "a", Arrival: core.Arrival{Run: 1, Number: 2}},
-		{Node: "b", Reached: 3, Differs: []string{"x", strings.Repeat("y", 512)}, Lags: true, Since: core.Arrival{Run: 4, Number: 5}, Partial: true, Compared: []byte("c")},
+func cursorWithAllFields() clientop.Cursor {
+	return clientop.Cursor{Listed: []byte("l"), CompareAt: 9, Sources: []clientop.Source{
+		{Node: "a", Arrival: clientop.Arrival{Run: 1, Number: 2}},
+		{Node: "b", Reached: 3, Differs: []string{"x", strings.Repeat("y", 512)}, Lags: true, Since: clientop.Arrival{Run: 4, Number: 5}, Partial: true, Compared: []byte("c")},
 	}}
 }
 
@@ -28,7 +28,7 @@ func TestWatchCursor(t *testing.T) {
 		t.Error("a cursor must fit exactly the prefixes that all its sort keys have")
 	}
 	const released = "\x01\x01\x01a\x00\x00\x00\x00\x00\x00\x00\x01\x02\x00"
-	if got := encodeWatchCursor(core.Cursor{Sources: c.Sources[:1]}); string(got) != released {
+	if got := encodeWatchCursor(clientop.Cursor{Sources: c.Sources[:1]}); string(got) != released {
 		t.Errorf("a cursor without exceptions is %q; want %q", got, released)
 	}
 	c.Sources = slices.Repeat(c.Sources[1:], ring.MaxReplicas)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -23,10 +24,10 @@ import (
 type cluster struct {
 	rules.Backend
 	status            core.ClusterStatus
-	ordinary, guarded []core.Item      // sorted
+	ordinary, guarded []clientop.Item  // sorted
 	truth             map[string]Usage // by prefix
 	delay             time.Duration    // of each request; only in a bubble
-	fails             func(*core.Request) bool
+	fails             func(*clientop.Request) bool
 	listed            atomic.Int64 // records in all answers
 }
 
@@ -36,7 +37,7 @@ func newCluster(t *testing.T, partitions int) *cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &cluster{truth: map[string]Usage{}, fails: func(*core.Request) bool { return false }}
+	c := &cluster{truth: map[string]Usage{}, fails: func(*clientop.Request) bool { return false }}
 	c.status.Layouts.Live = []*ring.Layout{layout}
 	return c
 }
@@ -57,39 +58,39 @@ func (c *cluster) add(kind, prefix string, keys, size int) {
 		if kind == Rows {
 			key = kvstore.NewCollection(c.status.Layouts.Reading().Partitions(), prefix).Row(fmt.Append(nil, i))
 		}
-		*items = append(*items, core.Item{Key: key, Set: set})
+		*items = append(*items, clientop.Item{Key: key, Set: set})
 		truth.Bytes += uint64(key.Len() + size)
 	}
 	c.truth[prefix] = truth
-	slices.SortFunc(*items, func(a, b core.Item) int { return a.Key.Compare(b.Key) })
+	slices.SortFunc(*items, func(a, b clientop.Item) int { return a.Key.Compare(b.Key) })
 }
 
 func (c *cluster) Status() core.ClusterStatus { return c.status }
 
-func (c *cluster) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
+func (c *cluster) Do(_ context.Context, q *clientop.Request, _ time.Duration) clientop.Result {
 	time.Sleep(c.delay)
 	if c.fails(q) {
-		return core.Result{Code: contract.CodeNoMajority}
+		return clientop.Result{Code: contract.CodeNoMajority}
 	}
-	if q.Op == core.OpList {
-		return core.Result{Code: contract.CodeOK, Page: c.list(c.ordinary, q, q.Range.After)}
+	if q.Op == clientop.OpList {
+		return clientop.Result{Code: contract.CodeOK, Page: c.list(c.ordinary, q, q.Range.After)}
 	}
 	var after kvstore.Key
 	if !q.Guarded.After.IsZero() {
 		after = kvstore.NewKey(q.Guarded.After.Bytes())
 	}
 	page := c.list(c.guarded, q, after)
-	out := &core.GuardedPage{Done: page.Done}
+	out := &clientop.GuardedPage{Done: page.Done}
 	for _, item := range page.Items {
 		out.Through = kvstore.NewGuardedKey(2, item.Key)
-		out.Items = append(out.Items, core.GuardedItem{Key: out.Through, Value: core.GuardedValue{Type: types.Value, Data: item.Set.Versions[0].Data}})
+		out.Items = append(out.Items, clientop.GuardedItem{Key: out.Through, Value: clientop.GuardedValue{Type: types.Value, Data: item.Set.Versions[0].Data}})
 	}
-	return core.Result{Code: contract.CodeOK, GuardedPage: out}
+	return clientop.Result{Code: contract.CodeOK, GuardedPage: out}
 }
 
-func (c *cluster) list(items []core.Item, q *core.Request, after kvstore.Key) *core.Page {
+func (c *cluster) list(items []clientop.Item, q *clientop.Request, after kvstore.Key) *clientop.Page {
 	first := sort.Search(len(items), func(i int) bool { return items[i].Key.Position() >= q.Range.First && items[i].Key.Compare(after) > 0 })
-	page := &core.Page{}
+	page := &clientop.Page{}
 	size := 0
 	for _, item := range items[first:] {
 		if item.Key.Position() > q.Range.Last {

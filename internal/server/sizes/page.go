@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -40,10 +40,10 @@ func ParseCursor(text string) (Cursor, error) {
 func (c Cursor) Share() float64 { return float64(c) / float64(endCursor) }
 
 // Page counts every key from a cursor on, for about a second and with one request at a time. The timeout is for each request.
-func Page(ctx context.Context, backend rules.Backend, q Query, at Cursor) (Report, core.Result) {
+func Page(ctx context.Context, backend rules.Backend, q Query, at Cursor) (Report, clientop.Result) {
 	s := newSurvey(backend, q)
 	if s.layout == nil {
-		return Report{}, core.Result{Code: contract.CodeNotReady}
+		return Report{}, clientop.Result{Code: contract.CodeNotReady}
 	}
 	sum := NewSum(q.Limit)
 	for at < endCursor {
@@ -60,12 +60,12 @@ func Page(ctx context.Context, backend rules.Backend, q Query, at Cursor) (Repor
 	if at < endCursor {
 		report.Cursor = strconv.Itoa(int(at))
 	}
-	return report, core.Result{Code: contract.CodeOK}
+	return report, clientop.Result{Code: contract.CodeOK}
 }
 
 // countSlices adds the records from a cursor on to sum, until their partition or the time of the page ends. It returns the
 // number of slices that it has read, which is at least one.
-func (s *survey) countSlices(ctx context.Context, at Cursor, sum *Sum) (int, core.Result) {
+func (s *survey) countSlices(ctx context.Context, at Cursor, sum *Sum) (int, clientop.Result) {
 	r, from := s.readerAt(at)
 	through := r.last
 	for !r.done {
@@ -89,7 +89,7 @@ func (s *survey) countSlices(ctx context.Context, at Cursor, sum *Sum) (int, cor
 			through = max(from, r.after.Position()) | (sliceWidth - 1) // the end of the current slice
 		}
 	}
-	return int((through-from)/sliceWidth) + 1, core.Result{Code: contract.CodeOK}
+	return int((through-from)/sliceWidth) + 1, clientop.Result{Code: contract.CodeOK}
 }
 
 // readerAt returns the position of a cursor, and a reader that begins there or earlier.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -18,9 +18,9 @@ const fallbackWarning = "keys may be missing, because other nodes have answered 
 
 // Query says which keys to measure. The caller has checked it.
 type Query struct {
-	Prefix  []byte       // of the keys and collections; empty: all
-	Limit   int          // of the lists in the report
-	Options core.Options // the quorum for ordinary keys and rows
+	Prefix  []byte           // of the keys and collections; empty: all
+	Limit   int              // of the lists in the report
+	Options clientop.Options // the quorum for ordinary keys and rows
 	Timeout time.Duration
 }
 
@@ -69,16 +69,16 @@ func (s *survey) newReader(p ring.Partition, guarded bool) *reader {
 
 // next returns the next records, with any prefix: owners cannot filter rows by the names of their collections. There may be
 // no records although the reader is not done.
-func (r *reader) next(ctx context.Context, limit kvstore.Limit, timeout time.Duration) ([]record, core.Result) {
-	q := &core.Request{Range: &core.Range{First: r.first, Last: r.last}, List: new(core.ListOptions{Data: true, Limit: limit}.Bounded())}
+func (r *reader) next(ctx context.Context, limit kvstore.Limit, timeout time.Duration) ([]record, clientop.Result) {
+	q := &clientop.Request{Range: &clientop.Range{First: r.first, Last: r.last}, List: new(clientop.ListOptions{Data: true, Limit: limit}.Bounded())}
 	if r.guarded {
 		return r.nextGuarded(ctx, q, timeout)
 	}
 	return r.nextOrdinary(ctx, q, timeout)
 }
 
-func (r *reader) nextOrdinary(ctx context.Context, q *core.Request, timeout time.Duration) ([]record, core.Result) {
-	q.Op = core.OpList
+func (r *reader) nextOrdinary(ctx context.Context, q *clientop.Request, timeout time.Duration) ([]record, clientop.Result) {
+	q.Op = clientop.OpList
 	q.Options = r.Options
 	q.Range.After = r.after
 	result := r.backend.Do(ctx, q, timeout)
@@ -95,9 +95,9 @@ func (r *reader) nextOrdinary(ctx context.Context, q *core.Request, timeout time
 	return records, result
 }
 
-func (r *reader) nextGuarded(ctx context.Context, q *core.Request, timeout time.Duration) ([]record, core.Result) {
-	q.Op = core.OpGuardedList
-	q.Guarded = new(core.Guarded) // for all databases
+func (r *reader) nextGuarded(ctx context.Context, q *clientop.Request, timeout time.Duration) ([]record, clientop.Result) {
+	q.Op = clientop.OpGuardedList
+	q.Guarded = new(clientop.Guarded) // for all databases
 	if !r.after.IsZero() {
 		q.Guarded.After = kvstore.NewGuardedKey(r.afterDatabase, r.after)
 	}
@@ -118,7 +118,7 @@ func (r *reader) nextGuarded(ctx context.Context, q *core.Request, timeout time.
 	return records, result
 }
 
-func ordinaryRecord(item *core.Item, now int64) record {
+func ordinaryRecord(item *clientop.Item, now int64) record {
 	typ := types.TypeOf(item.Set, now)
 	r := record{
 		position: item.Key.Position(), name: item.Key.Name(), kind: Ordinary, typeName: typ.String(),
@@ -132,7 +132,7 @@ func ordinaryRecord(item *core.Item, now int64) record {
 	return r
 }
 
-func guardedRecord(item *core.GuardedItem) record {
+func guardedRecord(item *clientop.GuardedItem) record {
 	v := &item.Value
 	r := record{
 		position: item.Key.Position(), name: item.Key.Bytes(), kind: Guarded, database: item.Key.Database(),

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -45,10 +45,10 @@ const (
 )
 
 // Sample estimates the sizes from a limited number of keys. It fails only if it could read no partition.
-func Sample(ctx context.Context, backend rules.Backend, q Query) (Report, core.Result) {
+func Sample(ctx context.Context, backend rules.Backend, q Query) (Report, clientop.Result) {
 	s := newSurvey(backend, q)
 	if s.layout == nil {
-		return Report{}, core.Result{Code: contract.CodeNotReady}
+		return Report{}, clientop.Result{Code: contract.CodeNotReady}
 	}
 	ordinary := &sampler{survey: s, subject: "ordinary keys and rows"}
 	samplers := []*sampler{ordinary}
@@ -64,7 +64,7 @@ func Sample(ctx context.Context, backend rules.Backend, q Query) (Report, core.R
 	}
 	running.Wait()
 	if len(ordinary.samples) == 0 {
-		return Report{}, *cmp.Or(ordinary.failure.Load(), &core.Result{Code: contract.CodeTimeout})
+		return Report{}, *cmp.Or(ordinary.failure.Load(), &clientop.Result{Code: contract.CodeTimeout})
 	}
 
 	sum := NewSum(q.Limit)
@@ -78,7 +78,7 @@ func Sample(ctx context.Context, backend rules.Backend, q Query) (Report, core.R
 		report.Exact = false
 		report.ShareRead = float64(report.Total.KeysRead) / float64(max(1, report.Total.Keys))
 	}
-	return report, core.Result{Code: contract.CodeOK}
+	return report, clientop.Result{Code: contract.CodeOK}
 }
 
 // sample describes the beginning of a partition.
@@ -99,9 +99,9 @@ func (s *sample) wholeCost() float64 { return float64(s.cost) / s.share }
 type sampler struct {
 	*survey
 	guarded bool
-	subject string                      // for warnings
-	samples []*sample                   // of the partitions that were read
-	failure atomic.Pointer[core.Result] // of the first request that has failed
+	subject string                          // for warnings
+	samples []*sample                       // of the partitions that were read
+	failure atomic.Pointer[clientop.Result] // of the first request that has failed
 }
 
 // readAll samples each partition, or as many as half of the timeout allows.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -92,7 +92,7 @@ func TestUnavailableKeys(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 16)
 		c.add(Ordinary, "user/", 100, 10)
-		c.fails = func(q *core.Request) bool { return q.Op == core.OpGuardedList }
+		c.fails = func(q *clientop.Request) bool { return q.Op == clientop.OpGuardedList }
 		if r := c.sample(t); !r.Exact {
 			t.Errorf("a cluster without guarded keys was asked for them: %q", r.Warnings)
 		}
@@ -104,7 +104,7 @@ func TestUnavailableKeys(t *testing.T) {
 		if _, result := Page(t.Context(), c, q, 0); result.Code != contract.CodeNoMajority {
 			t.Errorf("a page without a majority ends with %v", result.Code)
 		}
-		c.fails = func(*core.Request) bool { return true }
+		c.fails = func(*clientop.Request) bool { return true }
 		if _, result := Sample(t.Context(), c, q); result.Code != contract.CodeNoMajority {
 			t.Errorf("a sample of nothing ends with %v", result.Code)
 		}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -44,11 +44,11 @@ func (c *Client) HideFrom(user string) {
 type Sender struct {
 	Client
 	id         []byte // the fields without the port, with idSeparator between them
-	connection core.Connection
+	connection clientop.Connection
 }
 
 // Connection returns the connection of the client, or 0 if s is nil.
-func (s *Sender) Connection() core.Connection {
+func (s *Sender) Connection() clientop.Connection {
 	if s == nil {
 		return 0
 	}
@@ -69,7 +69,7 @@ func NewSender(c Client) *Sender {
 	}
 	return &Sender{
 		Client: c, id: []byte(c.Interface + idSeparator + host + idSeparator + c.User + idSeparator + c.Name),
-		connection: core.Connection(ring.Hash([]byte(c.Interface + c.Address))), // all calls of gRPC on one connection get the same
+		connection: clientop.Connection(ring.Hash([]byte(c.Interface + c.Address))), // all calls of gRPC on one connection get the same
 	}
 }
 

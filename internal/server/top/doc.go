@@ -5,7 +5,7 @@
 //
 //   - the busiest keys and clients of the present five seconds, in sketches (table.go),
 //   - the first rows of these tables for the rest of the minute (recorder.go),
-//   - slow requests (slow.go), whose causes the machines have noted in a core.Timing,
+//   - slow requests (slow.go), whose causes the machines have noted in a clientop.Timing,
 //   - two readings of the node's counters, for its sync time and its background work (node.go).
 //
 // All of this has a fixed size, and no part of it has a value. Names of keys can be secrets, so a server must call Report.Hide or

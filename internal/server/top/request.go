@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
@@ -25,7 +25,7 @@ type Request struct {
 	Target    Target
 	Bytes     int // of the values that it has read and written
 	Code      contract.Code
-	core.Measured
+	clientop.Measured
 }
 
 // size returns the bytes of what the request has worked on.
@@ -45,13 +45,13 @@ func (r *Request) estimatedCPU() uint64 {
 
 // Begun is a request that has not ended yet.
 type Begun struct {
-	op      core.Op
+	op      clientop.Op
 	request Request
 }
 
 // Begin describes a request. Call it before the request is queued, because a machine may change it, even after its caller has
 // given up.
-func Begin(from *Sender, q *core.Request) Begun {
+func Begin(from *Sender, q *clientop.Request) Begun {
 	bytes := q.Size()
 	for i := range q.Slice {
 		for _, w := range q.Slice[i].Writes {
@@ -62,7 +62,7 @@ func Begin(from *Sender, q *core.Request) Begun {
 }
 
 // End records a request with its result.
-func (r *Recorder) End(b *Begun, result *core.Result) {
+func (r *Recorder) End(b *Begun, result *clientop.Result) {
 	counted := b.op.Info().Counted
 	if counted == 0 {
 		return
@@ -74,16 +74,16 @@ func (r *Recorder) End(b *Begun, result *core.Result) {
 	done.KeyBytes = max(done.KeyBytes, done.Bytes) // the coordinator has measured the key before a write
 	r.Count(done)
 	// The steps of lists, backups and watches give way to other requests. They are slow on purpose, and would fill the log.
-	if counted == core.AsRequest {
+	if counted == clientop.AsRequest {
 		r.KeepIfSlow(done)
 	}
 }
 
-func targetOf(q *core.Request) Target {
+func targetOf(q *clientop.Request) Target {
 	switch {
-	case q.Op == core.OpRange, q.Op == core.OpWatch:
+	case q.Op == clientop.OpRange, q.Op == clientop.OpWatch:
 		return Target{Collections, []byte(q.Collection().Name())}
-	case q.Op.IsList(), q.Op == core.OpRestoreSlice:
+	case q.Op.IsList(), q.Op == clientop.OpRestoreSlice:
 		return Target{}
 	case q.Guarded != nil:
 		return Target{q.Guarded.Database, q.Key.Bytes()}

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 const (
@@ -67,18 +67,18 @@ func (r *Recorder) describeSlow(id uint64, q *Request) *SlowRequest {
 		s.Error = q.Code.String()
 	}
 	switch q.Cause {
-	case core.CauseQueue:
+	case clientop.CauseQueue:
 		s.WaitedFor = "the queue of " + s.Node
-	case core.CauseCPU:
+	case clientop.CauseCPU:
 		s.WaitedFor = "the CPU of " + s.Node
-	case core.CauseDisk:
+	case clientop.CauseDisk:
 		s.WaitedFor = "the disk of " + s.Node
-	case core.CausePeer:
+	case clientop.CausePeer:
 		s.Peer = string(q.Peer)
 		s.WaitedFor = "the peer " + s.Peer
-	case core.CauseHeldKey:
+	case clientop.CauseHeldKey:
 		s.WaitedFor = "a held key"
-	case core.CauseUnknown:
+	case clientop.CauseUnknown:
 		s.WaitedFor = "an unknown cause"
 	}
 	return s

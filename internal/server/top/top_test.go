@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
@@ -31,7 +32,7 @@ func (f *fakeNode) StorageStats() storage.Stats { return f.disk }
 var shop = NewSender(Client{Interface: Redis, Address: "10.0.0.7:4711", User: "shop"})
 
 func get(key string, took time.Duration) *Request {
-	return &Request{Sender: shop, Operation: "get", Target: Target{Name: []byte(key)}, Code: contract.CodeOK, Measured: core.Measured{Took: took}}
+	return &Request{Sender: shop, Operation: "get", Target: Target{Name: []byte(key)}, Code: contract.CodeOK, Measured: clientop.Measured{Took: took}}
 }
 
 // isNear allows an error of 15 %. For 50,000 requests, that is more than eight standard deviations of the sample.
@@ -201,8 +202,8 @@ func recordGets(took time.Duration) func() {
 	for i := range keys {
 		keys[i] = kvstore.NewKey(fmt.Sprintf("session:%032d", i))
 	}
-	q := &core.Request{Op: core.OpGet}
-	result := &core.Result{Code: contract.CodeOK, Measured: core.Measured{Took: took}}
+	q := &clientop.Request{Op: clientop.OpGet}
+	result := &clientop.Result{Code: contract.CodeOK, Measured: clientop.Measured{Took: took}}
 	next := 0
 	return func() {
 		next++

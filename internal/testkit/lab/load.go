@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
 )
 
@@ -50,20 +50,20 @@ func (w *world) sendLoad() {
 	first := len(people())
 	r := sim.Request{
 		Client: first + l.rng.IntN(sim.Clients-first), Node: l.rng.IntN(w.script.nodes),
-		Op: core.OpGet, Key: "key" + strconv.Itoa(1+l.rng.IntN(loadKeys)), Strict: l.rng.IntN(4) == 0,
+		Op: clientop.OpGet, Key: "key" + strconv.Itoa(1+l.rng.IntN(loadKeys)), Strict: l.rng.IntN(4) == 0,
 	}
 	switch n := l.rng.IntN(20); {
 	case n < 9:
-		r.Op, r.Value = core.OpPut, "v"+strconv.Itoa(l.Sent)
+		r.Op, r.Value = clientop.OpPut, "v"+strconv.Itoa(l.Sent)
 	case n == 9:
-		r.Op = core.OpDelete
+		r.Op = clientop.OpDelete
 	}
 	if w.cluster.Submit(r, l.count) != nil { // a person has used up the keys
 		l.Failed++
 	}
 }
 
-func (l *load) count(r *core.Result) {
+func (l *load) count(r *clientop.Result) {
 	if r.Code == contract.CodeOK || r.Code == contract.CodeNotFound {
 		l.Succeeded++
 	} else {

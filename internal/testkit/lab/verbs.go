@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
 )
@@ -35,15 +35,15 @@ func verbs() []*verb {
 	return []*verb{
 		{
 			name: "put", arguments: "CLIENT NODE KEY VALUE", sentence: "%[1]s puts %[3]s = %[4]s through %[2]s",
-			do: request(core.OpPut), options: []string{"w=N", "strict", "blind", "overwrite"},
+			do: request(clientop.OpPut), options: []string{"w=N", "strict", "blind", "overwrite"},
 		},
 		{
 			name: "get", arguments: "CLIENT NODE KEY", sentence: "%[1]s reads %[3]s through %[2]s",
-			do: request(core.OpGet), options: []string{"r=N", "strict"},
+			do: request(clientop.OpGet), options: []string{"r=N", "strict"},
 		},
 		{
 			name: "delete", arguments: "CLIENT NODE KEY", sentence: "%[1]s deletes %[3]s through %[2]s",
-			do: request(core.OpDelete), options: []string{"w=N", "strict", "overwrite"},
+			do: request(clientop.OpDelete), options: []string{"w=N", "strict", "overwrite"},
 		},
 		{name: "clients", arguments: "RATE", sentence: "Other clients send %s requests a second", do: (*world).setLoad},
 		{name: "cut", arguments: "NODE NODE", sentence: "The link between %s and %s is cut", do: setLinks(true)},
@@ -99,11 +99,11 @@ func Usage() []string {
 	return forms
 }
 
-func request(op core.Op) func(*world, *action) error {
+func request(op clientop.Op) func(*world, *action) error {
 	return func(w *world, a *action) error {
 		r, index := a.request, w.at.done
 		r.Op, r.Node = op, a.nodes[0]
-		err := w.cluster.Submit(r, func(result *core.Result) { w.results[index] = describeResult(op, result) })
+		err := w.cluster.Submit(r, func(result *clientop.Result) { w.results[index] = describeResult(op, result) })
 		if err == nil {
 			w.key, w.results[index] = r.Key, Result{Text: "waits for the answer"}
 		}
@@ -159,7 +159,7 @@ func setRule(on bool) func(*world, *action) error {
 }
 
 // describeResult says what a client has learned.
-func describeResult(op core.Op, r *core.Result) Result {
+func describeResult(op clientop.Op, r *clientop.Result) Result {
 	votes := fmt.Sprintf("%d of %d votes", r.Acknowledged, r.Required)
 	if r.Fallbacks > 0 {
 		votes += fmt.Sprintf(", %d by a fallback", r.Fallbacks)
@@ -169,11 +169,11 @@ func describeResult(op core.Op, r *core.Result) Result {
 		values = append(values, quote(string(v.Data)))
 	}
 	switch {
-	case r.Outcome == core.Written:
+	case r.Outcome == clientop.Written:
 		return Result{Text: "acknowledged, with " + votes, Level: Good}
-	case op != core.OpGet && r.Outcome == core.NotWritten:
+	case op != clientop.OpGet && r.Outcome == clientop.NotWritten:
 		return Result{Text: fmt.Sprintf("not written (%v)", r.Code), Level: Warn}
-	case op != core.OpGet:
+	case op != clientop.OpGet:
 		return Result{Text: fmt.Sprintf("not acknowledged (%v); it may be stored or not", r.Code), Level: Warn}
 	case r.Code == contract.CodeNotFound:
 		return Result{Text: "not found", Level: Good}

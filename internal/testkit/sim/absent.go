@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 )
@@ -132,7 +133,7 @@ func (w *crew) acceptLostVoters(p *process) {
 	for _, voter := range st.Decisions.Voters {
 		w.faults.discardCopies(w.nodes[peerIndex(voter.Node)])
 	}
-	w.askWithoutWaiting(p, &core.Change{Kind: core.AcceptLoss, Force: true})
+	w.askWithoutWaiting(p, &clientop.Change{Kind: clientop.AcceptLoss, Force: true})
 }
 
 // listsAllMembers reports whether a status shows each member as alive.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
 
@@ -46,7 +46,7 @@ func outdatedRead(t *testing.T) string {
 	if code := s.get(s.a, true).Code; code != contract.CodeQuorum {
 		return fmt.Sprintf("a strict read ends with %v", code)
 	}
-	if code := s.do(Request{Node: s.a, Op: core.OpGet, Key: "k", Seen: true}); code != contract.CodeStale {
+	if code := s.do(Request{Node: s.a, Op: clientop.OpGet, Key: "k", Seen: true}); code != contract.CodeStale {
 		return fmt.Sprintf("a read of the writer ends with %v", code)
 	}
 	if code := s.get(s.a, false).Code; code != contract.CodeNotFound {
@@ -61,11 +61,11 @@ func outdatedWrite(t *testing.T) string {
 	t.Helper()
 	s := newOutdatedStage(t, 2)
 	for _, node := range []int{s.a, spareNode} {
-		if code := s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "strict", Strict: true}); code != contract.CodeQuorum {
+		if code := s.do(Request{Node: node, Op: clientop.OpPut, Key: "k", Value: "strict", Strict: true}); code != contract.CodeQuorum {
 			return fmt.Sprintf("a strict write ends with %v", code)
 		}
 	}
-	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "sloppy"}); code != contract.CodeOK {
+	if code := s.do(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "sloppy"}); code != contract.CodeOK {
 		return fmt.Sprintf("a sloppy write ends with %v", code)
 	}
 	if s.w.report.Stats.Excuses[outdatedLayout] == 0 {
@@ -80,7 +80,7 @@ func outdatedFewMembers(t *testing.T) string {
 	t.Helper()
 	s := newOutdatedStage(t, 3)
 	for _, node := range []int{s.a, spareNode} {
-		if code := s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "y"}); code != contract.CodeQuorum {
+		if code := s.do(Request{Node: node, Op: clientop.OpPut, Key: "k", Value: "y"}); code != contract.CodeQuorum {
 			return fmt.Sprintf("a sloppy write ends with %v", code)
 		}
 	}
@@ -88,7 +88,7 @@ func outdatedFewMembers(t *testing.T) string {
 	if nodestatus.AvailabilityOf(&st, nodestatus.Policy{}).Writes.Unavailable == 0 {
 		return "the status says that writes work"
 	}
-	s.mustDo(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "z", Quorum: 1})
+	s.mustDo(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "z", Quorum: 1})
 	return s.end()
 }
 
@@ -114,7 +114,7 @@ func writeAloneUnadmitted(t *testing.T, configuredW, chosenW int) string {
 	s.noPulls = true
 	s.must(s.Kill(s.c))
 	s.replace(s.a)
-	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "early", Strict: true, Quorum: chosenW}); code != contract.CodeQuorum {
+	if code := s.do(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "early", Strict: true, Quorum: chosenW}); code != contract.CodeQuorum {
 		return fmt.Sprintf("a strict write ends with %v", code)
 	}
 	s.must(s.Start(s.c))
@@ -143,7 +143,7 @@ func TestRefillNeedsNoOperator(t *testing.T) {
 func TestLayoutLostWithItsDisks(t *testing.T) {
 	s := newFillStage(t, manualPlan(1, 3))
 	changeLayout := func(limit int) {
-		s.commandAt(s.a, &core.Change{Kind: core.SetFallbacks, Fallbacks: limit})
+		s.commandAt(s.a, &clientop.Change{Kind: clientop.SetFallbacks, Fallbacks: limit})
 		s.run(changeTime)
 	}
 	s.w.mayLimit = true

@@ -5,19 +5,19 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 // stepTime is the time that a shard counts for each step, so that its background work rests beside clients.
 const stepTime = 300 * time.Microsecond
 
 // connectionOf returns the connection of a request. Most share one, so that a crowd makes it busy beside quiet ones.
-func (w *facts) connectionOf(req core.ReqID) core.Connection {
+func (w *facts) connectionOf(req clientop.ID) clientop.Connection {
 	if w.manual {
 		return 0 // a scenario relies on the order of its requests
 	}
 	if req%4 == 0 {
-		return core.Connection(2 + req)
+		return clientop.Connection(2 + req)
 	}
 	return 1
 }

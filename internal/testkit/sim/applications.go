@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -83,7 +84,7 @@ func (v *visitor) send(o *operation) {
 		o = v.read()
 	}
 	if o.done == nil {
-		o.done = func(*core.Result) { v.pause() }
+		o.done = func(*clientop.Result) { v.pause() }
 	}
 	for p := range v.w.members() {
 		if p.joined && p.index%2 == v.side && (o.via == nil || v.rng.IntN(2) == 0) {
@@ -106,7 +107,7 @@ func (v *visitor) sliding(o *operation) *operation {
 			return v.inSteps(o)
 		}
 	default:
-		o.done = func(*core.Result) { v.send(v.expire()) }
+		o.done = func(*clientop.Result) { v.send(v.expire()) }
 	}
 	return o
 }
@@ -151,7 +152,7 @@ func (v *visitor) limitRate() *operation {
 	if o == nil {
 		return nil
 	}
-	o.done = func(r *core.Result) {
+	o.done = func(r *clientop.Result) {
 		if r.Number == o.write.update.Changes[0].Number {
 			v.send(v.expire())
 		} else {

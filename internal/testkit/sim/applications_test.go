@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -27,7 +27,7 @@ func newCart(t *testing.T) *cart {
 // do sends a request, and waits until the other datacentre can have it.
 func (s *cart) do(c *client, request func(*drawing) *operation) {
 	o := request(&drawing{w: s.world, c: c, k: s.key, rng: c.commands})
-	o.options.Quorum, o.strict, o.done = core.QuorumStrict, true, func(*core.Result) {}
+	o.options.Quorum, o.strict, o.done = clientop.QuorumStrict, true, func(*clientop.Result) {}
 	o.via = s.nodes[c.index]
 	s.healing = true // so that no answer is lost
 	s.load.startOperation(o)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -31,7 +32,7 @@ func TestAvailabilityIsJudgedBesideFaults(t *testing.T) {
 			s.inject(tt.fault)
 			s.hold = func(*core.Envelope) time.Duration { return core.Never }
 			o := s.eu.put(s.world, s.key, nil, false)
-			o.via, o.final, o.timeout, o.strict, o.options.Quorum = s.nodes[0], true, time.Second, true, core.QuorumStrict
+			o.via, o.final, o.timeout, o.strict, o.options.Quorum = s.nodes[0], true, time.Second, true, clientop.QuorumStrict
 			s.load.startOperation(o)
 			s.runUntil(s.now + o.timeout + answerGrace)
 			if slices.Contains(s.report.Checkers(), "availability") != tt.judged {
@@ -49,7 +50,7 @@ func TestStaleReadAfterHandover(t *testing.T) {
 	s := newFillStage(t, plan)
 	owner, fallback, reader := s.list[0], s.list[1], s.list[2]
 	s.isolate(true, owner)
-	s.mustDo(Request{Node: fallback, Op: core.OpPut, Key: "k", Value: "x"})
+	s.mustDo(Request{Node: fallback, Op: clientop.OpPut, Key: "k", Value: "x"})
 	s.cut(fallback, []int{owner}, false)
 	s.run(time.Minute)
 	s.w.plan.Faults = []Fault{{Kind: Misjudge, Nodes: 1 << owner}} // so the checker knows that the owner does not work
@@ -68,7 +69,7 @@ func TestStaleReadAfterHandover(t *testing.T) {
 		s.run(time.Millisecond)
 	}
 	s.w.manual = false // so that availability is judged
-	code := s.do(Request{Node: reader, Op: core.OpGet, Key: "k", Seen: true})
+	code := s.do(Request{Node: reader, Op: clientop.OpGet, Key: "k", Seen: true})
 	if n := s.w.report.Stats.Excuses[sessionStale]; code != contract.CodeStale || n == 0 || len(s.Violations()) > 0 {
 		t.Errorf("the read ends with %v, the excuse was needed %d times, and the violations are %v", code, n, s.Violations())
 	}
@@ -81,14 +82,14 @@ func TestStaleReadDuringRemoval(t *testing.T) {
 	plan.LayoutDelay = 10 * time.Second // a new layout would begin the search again
 	s := newFillStage(t, plan)
 	s.isolate(true, s.a)
-	s.mustDo(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "x"})
+	s.mustDo(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "x"})
 	s.must(s.Kill(s.a))
 	s.run(time.Minute)
 	s.After(defaultRequest*9/10, func() {
-		s.w.crew.askWithoutWaiting(s.w.nodes[s.b], &core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{nodeID(s.a)}, Force: true})
+		s.w.crew.askWithoutWaiting(s.w.nodes[s.b], &clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{nodeID(s.a)}, Force: true})
 	})
 	s.w.manual = false // so that availability is judged
-	code := s.do(Request{Node: s.b, Op: core.OpGet, Key: "k", Seen: true})
+	code := s.do(Request{Node: s.b, Op: clientop.OpGet, Key: "k", Seen: true})
 	if n := s.w.report.Stats.Excuses[sessionStale]; code != contract.CodeStale || n == 0 || len(s.Violations()) > 0 {
 		t.Errorf("the read ends with %v, the excuse was needed %d times, and the violations are %v", code, n, s.Violations())
 	}
@@ -100,17 +101,17 @@ func TestSearchMayTimeOut(t *testing.T) {
 	plan.N, plan.R, plan.W = 2, 1, 1
 	s := newFillStage(t, plan)
 	s.isolate(true, s.a)
-	s.mustDo(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "x"})
+	s.mustDo(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "x"})
 	s.w.plan.Faults = []Fault{{Kind: Misjudge, Nodes: 1 << s.a}} // so the checker knows that A does not work
 	s.w.activeFaults = []int{0}
 	s.w.manual = false // so that availability is judged
-	o := &operation{client: s.w.clients[1], key: s.w.history.byKey["k"], op: core.OpGet, r: 1, timeout: defaultRequest}
+	o := &operation{client: s.w.clients[1], key: s.w.history.byKey["k"], op: clientop.OpGet, r: 1, timeout: defaultRequest}
 	o.seen = o.client.contexts[o.key.index]
 	reader := s.w.nodes[s.b]
 	a := s.w.load.newAttempt(o, reader, s.w.now)
 	a.view, a.seenAt = reader.view, s.w.holdersOfSeen(o)
 	s.run(defaultRequest)
-	availabilityChecker{s.w.facts}.checkAvailable(reader, a, &core.Result{Code: contract.CodeTimeout})
+	availabilityChecker{s.w.facts}.checkAvailable(reader, a, &clientop.Result{Code: contract.CodeTimeout})
 	if n := s.w.report.Stats.Excuses[sessionStale]; n == 0 || len(s.Violations()) > 0 {
 		t.Errorf("the excuse was needed %d times, and the violations are %v", n, s.Violations())
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -67,7 +68,7 @@ func newDrainStage(t *testing.T, usReplicas int, antiEntropy time.Duration) *dra
 	plan.AntiEntropy, plan.Breaker, plan.Shards, plan.Partitions = antiEntropy, breaker.Config{}, 2, 16
 	plan.RequestTimeout, plan.PeerTimeout = 30*time.Second, 15*time.Second
 	s := &drainStage{stage: stage{formCluster(plan, nil), t}}
-	s.change(0, &core.Change{Kind: core.SetReplicas, Copies: []core.Copies{{Datacentre: "eu", Replicas: 2}, {Datacentre: "us", Replicas: usReplicas}}})
+	s.change(0, &clientop.Change{Kind: clientop.SetReplicas, Copies: []clientop.Copies{{Datacentre: "eu", Replicas: 2}, {Datacentre: "us", Replicas: usReplicas}}})
 	s.w.divided = true
 	s.await("the division", func() bool { return s.w.whyUnsettled() == "" })
 	preference := func(node int) (nodes []int) {
@@ -81,14 +82,14 @@ func newDrainStage(t *testing.T, usReplicas int, antiEntropy time.Duration) *dra
 	return s
 }
 
-func (s *drainStage) change(node int, c *core.Change) {
+func (s *drainStage) change(node int, c *clientop.Change) {
 	o := &operator{state: opDone}
 	s.w.crew.addOperator(o)
 	s.w.crew.sendChange(o, s.w.nodes[node], c)
 }
 
 func (s *drainStage) drain() {
-	s.change(s.us[0], &core.Change{Kind: core.DrainDatacentre, Datacentre: "us"})
+	s.change(s.us[0], &clientop.Change{Kind: clientop.DrainDatacentre, Datacentre: "us"})
 }
 
 func (s *drainStage) status(node int) *core.ClusterStatus {
@@ -119,7 +120,7 @@ func (s *drainStage) lose(matches func(e *core.Envelope) bool) {
 func hasKey(e *core.Envelope) bool { return !core.KeyOf(e.Msg).IsZero() }
 
 func (s *drainStage) writeX(node, quorum int) contract.Code {
-	return s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "x", Quorum: quorum})
+	return s.do(Request{Node: node, Op: clientop.OpPut, Key: "k", Value: "x", Quorum: quorum})
 }
 
 // leaveXOn writes x to some owners. The first one coordinates the write, and crashes before it has stored any marker.

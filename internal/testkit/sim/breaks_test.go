@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -28,7 +29,7 @@ func (s *rowStage) breakAfterRows(node int, client keeps) {
 		e := s.takeRows(node)
 		switch {
 		case e.Reset:
-			kept = core.Cursor{}
+			kept = clientop.Cursor{}
 		case len(e.Interim.Sources) > 0 && client == keepsAll:
 			kept = e.Interim
 		}
@@ -63,14 +64,14 @@ func (s *rowStage) visitB(client keeps, want string) string {
 }
 
 // standby returns the cursor's entry for an owner.
-func (s *rowStage) standby(node int) *core.Source {
+func (s *rowStage) standby(node int) *clientop.Source {
 	all := s.watch.Cursor.Sources
-	return &all[slices.IndexFunc(all, func(o core.Source) bool { return o.Node == s.w.nodes[node].id })]
+	return &all[slices.IndexFunc(all, func(o clientop.Source) bool { return o.Node == s.w.nodes[node].id })]
 }
 
 // dropStandbyC takes C out of the cursor, so that its differences do not count.
 func (s *rowStage) dropStandbyC() {
-	s.watch.Cursor.Sources = slices.DeleteFunc(s.watch.Cursor.Sources, func(o core.Source) bool { return o.Node == s.w.nodes[s.c].id })
+	s.watch.Cursor.Sources = slices.DeleteFunc(s.watch.Cursor.Sources, func(o clientop.Source) bool { return o.Node == s.w.nodes[s.c].id })
 }
 
 // newMissedRowStage returns a stage whose watcher has the rows 1 and 2. B has missed row 2.
@@ -78,7 +79,7 @@ func newMissedRowStage(t *testing.T, client keeps) *rowStage {
 	t.Helper()
 	s := newStandbyStage(t)
 	s.watch.OnlyCurrent = client == keepsCurrent
-	s.write(s.a, core.OpPut, "2", s.b)
+	s.write(s.a, clientop.OpPut, "2", s.b)
 	s.follow(s.a, "1 2", true)
 	return s
 }
@@ -100,8 +101,8 @@ func watchBreaksAfterOlderChange(t *testing.T) string {
 	t.Helper()
 	s := newStandbyStage(t)
 	s.watch.OnlyCurrent = true
-	s.write(s.a, core.OpPut, "2")
-	s.write(s.a, core.OpDelete, "2", s.b)
+	s.write(s.a, clientop.OpPut, "2")
+	s.write(s.a, clientop.OpDelete, "2", s.b)
 	s.follow(s.a, "1", true)
 	return s.visitB(keepsCurrent, "1")
 }
@@ -111,8 +112,8 @@ func watchBreaksAfterLatePut(t *testing.T) string {
 	t.Helper()
 	s := newStandbyStage(t)
 	s.watch.OnlyCurrent = true
-	s.write(s.a, core.OpPut, "2", s.b)
-	s.write(s.a, core.OpDelete, "2", s.b, s.c)
+	s.write(s.a, clientop.OpPut, "2", s.b)
+	s.write(s.a, clientop.OpDelete, "2", s.b, s.c)
 	s.follow(s.a, "1", true)
 	s.dropStandbyC()
 	s.cut(s.a, []int{s.b, s.c}, true)
@@ -132,9 +133,9 @@ func watchBreaksAtNewStandby(t *testing.T) string {
 	b := s.standby(s.b)
 	b.Partial, b.Compared, b.Differs, s.watch.Cursor.CompareAt = true, []byte("1"), nil, 0
 	kept := s.watch.Cursor
-	s.value = strings.Repeat("x", core.MaxListBytes)
-	s.write(s.a, core.OpPut, "01")
-	s.write(s.a, core.OpPut, "02")
+	s.value = strings.Repeat("x", clientop.MaxListBytes)
+	s.write(s.a, clientop.OpPut, "01")
+	s.write(s.a, clientop.OpPut, "02")
 	if s.step(s.a) {
 		t.Fatal("one step has read all changes")
 	}
@@ -149,7 +150,7 @@ func watchBreaksAtNewStandby(t *testing.T) string {
 func watchBreaksAtLostSource(t *testing.T) string {
 	t.Helper()
 	s := newStandbyStage(t)
-	s.write(s.a, core.OpPut, "2", s.b, s.c)
+	s.write(s.a, clientop.OpPut, "2", s.b, s.c)
 	s.breakAfterRows(s.a, keepsAll)
 	return s.withoutReset(s.leaveOnlyB("1"))
 }
@@ -159,7 +160,7 @@ func watchBreaksAtEachCursor(t *testing.T) string {
 	t.Helper()
 	s := newStandbyStage(t)
 	for _, digit := range []string{"2", "3", "4", "5"} {
-		s.write(s.a, core.OpPut, strings.Repeat(digit, 250))
+		s.write(s.a, clientop.OpPut, strings.Repeat(digit, 250))
 		e := s.takeRows(s.a)
 		if len(e.Interim.Sources) == 0 {
 			return ""
@@ -172,8 +173,8 @@ func watchBreaksAtEachCursor(t *testing.T) string {
 // TestResumingCursorIsNotDisturbed checks that random watchers resume with all their standbys. The differences of a standby name the
 // rows that it may have sent in an older state.
 func TestResumingCursorIsNotDisturbed(t *testing.T) {
-	cursor := core.Cursor{Sources: []core.Source{{Node: "n1"}, {Node: "n2", Differs: []string{"row"}}}}
-	w := &watcher{w: newWorld(manualPlan(1, 3), nil), rng: core.Stream(1, "test"), watch: core.Watch{OnlyCurrent: true, Resumes: true}}
+	cursor := clientop.Cursor{Sources: []clientop.Source{{Node: "n1"}, {Node: "n2", Differs: []string{"row"}}}}
+	w := &watcher{w: newWorld(manualPlan(1, 3), nil), rng: core.Stream(1, "test"), watch: clientop.Watch{OnlyCurrent: true, Resumes: true}}
 	for range 20 {
 		if got := w.disturbed(cursor); !reflect.DeepEqual(got, cursor) {
 			t.Fatalf("the watcher resumes with %+v", got)

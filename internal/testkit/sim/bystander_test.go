@@ -8,6 +8,7 @@ import (
 	"time"
 
 	changes "github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -62,22 +63,22 @@ func newBystanderStage(t *testing.T, plan *Plan) *bystanderStage {
 func (s *fillStage) layouts() core.LayoutState { return s.w.nodes[s.c].view.Layouts }
 
 // command gives C a change, and returns when that is decided.
-func (s *fillStage) command(c *core.Change) {
+func (s *fillStage) command(c *clientop.Change) {
 	s.t.Helper()
 	s.commandAt(s.c, c)
 }
 
-func (s *fillStage) commandAt(node int, c *core.Change) {
+func (s *fillStage) commandAt(node int, c *clientop.Change) {
 	s.t.Helper()
 	p := s.w.nodes[node]
 	before := p.ctl.control.Status().Decisions.Number
-	s.w.input(p, controlLoop, &core.Request{Req: joinReq, Op: core.OpChange, Change: c, Deadline: s.w.mono(p) + operatorPause})
+	s.w.input(p, controlLoop, &clientop.Request{Req: joinReq, Op: clientop.OpChange, Change: c, Deadline: s.w.mono(p) + operatorPause})
 	s.await("the decision", func() bool { return p.ctl.control.Status().Decisions.Number > before })
 }
 
 func (s *fillStage) replaceNode(old, replacement int) {
 	s.t.Helper()
-	s.command(&core.Change{Kind: core.ReplaceNode, Nodes: []id.Node{nodeID(old)}, Replacement: nodeID(replacement)})
+	s.command(&clientop.Change{Kind: clientop.ReplaceNode, Nodes: []id.Node{nodeID(old)}, Replacement: nodeID(replacement)})
 }
 
 // mustReplaceNode replaces a node, and fails the test unless the layout change ends.
@@ -137,17 +138,17 @@ func cutOffBystander(t *testing.T) string {
 	}
 	s.isolate(true, s.f, s.g)
 	for i, pair := range [][2]int{{s.a, s.d}, {s.h, s.a}, {s.d, s.h}} { // k goes from A to D, and then to H
-		s.mustDo(Request{Node: s.f, Op: core.OpPut, Key: "k", Value: fmt.Sprint("x", i), Blind: true})
+		s.mustDo(Request{Node: s.f, Op: clientop.OpPut, Key: "k", Value: fmt.Sprint("x", i), Blind: true})
 		s.mustReplaceNode(pair[0], pair[1])
 	}
 	s.cutPower(s.w.nodes[s.a])
-	s.mustDo(Request{Node: s.g, Op: core.OpPut, Key: "k", Value: "x3", Blind: true})
-	s.mustDo(Request{Client: 1, Node: s.c, Op: core.OpPut, Key: "k", Value: "y", Strict: true})
+	s.mustDo(Request{Node: s.g, Op: clientop.OpPut, Key: "k", Value: "x3", Blind: true})
+	s.mustDo(Request{Client: 1, Node: s.c, Op: clientop.OpPut, Key: "k", Value: "y", Strict: true})
 	for _, r := range []Request{
-		{Client: 0, Node: s.c, Op: core.OpGet, Key: "k", Seen: true},
-		{Client: 1, Node: s.f, Op: core.OpGet, Key: "k", Seen: true},
-		{Client: 2, Node: s.f, Op: core.OpGet, Key: "k", Strict: true},
-		{Client: 2, Node: s.f, Op: core.OpPut, Key: "k", Value: "z", Strict: true},
+		{Client: 0, Node: s.c, Op: clientop.OpGet, Key: "k", Seen: true},
+		{Client: 1, Node: s.f, Op: clientop.OpGet, Key: "k", Seen: true},
+		{Client: 2, Node: s.f, Op: clientop.OpGet, Key: "k", Strict: true},
+		{Client: 2, Node: s.f, Op: clientop.OpPut, Key: "k", Value: "z", Strict: true},
 	} {
 		if code := s.do(r); code == contract.CodeOK || code == contract.CodeNotFound {
 			return fmt.Sprintf("%+v ends with %v", r, code)
@@ -170,7 +171,7 @@ func TestBystanderReadsAlone(t *testing.T) {
 	s := newBystanderStage(t, plan)
 	s.isolate(true, s.f)
 	s.mustReplaceNode(s.a, s.d)
-	s.mustDo(Request{Node: s.c, Op: core.OpPut, Key: "k", Value: "x", Strict: true})
+	s.mustDo(Request{Node: s.c, Op: clientop.OpPut, Key: "k", Value: "x", Strict: true})
 	s.SetCut(s.f, s.a, false)
 	if r := s.get(s.f, true); r.Code == contract.CodeNotFound {
 		t.Error("a strict read by the old layout has missed a write")
@@ -197,7 +198,7 @@ func deadOwnerNewQuorums(t *testing.T) string {
 	s := newFillStage(t, manualPlan(1, 3))
 	s.put(s.a, true, s.b)
 	s.noPulls = true
-	s.command(&core.Change{Kind: core.SetReplicas, Replicas: 3, Quorums: ring.Quorums{R: 1, W: 3}})
+	s.command(&clientop.Change{Kind: clientop.SetReplicas, Replicas: 3, Quorums: ring.Quorums{R: 1, W: 3}})
 	s.run(changeTime)
 	s.cutPower(s.w.nodes[s.b])
 	s.noPulls = false
@@ -323,7 +324,7 @@ func absentOwner(t *testing.T) string {
 	s.isolate(true, s.a, s.b)
 	s.must(s.Start(s.b))
 	s.replace(s.a)
-	s.mustDo(Request{Node: s.b, Op: core.OpPut, Key: "k", Value: "x", Strict: true})
+	s.mustDo(Request{Node: s.b, Op: clientop.OpPut, Key: "k", Value: "x", Strict: true})
 	s.run(2 * defaultRequest) // so that no retry reaches C
 	s.isolate(false, s.a, s.b)
 	s.awaitEndOfChange()

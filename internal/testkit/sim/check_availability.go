@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -40,10 +41,10 @@ type reach struct {
 	stopped         uint32 // an owner that has only stopped in order, so it has answered each forward
 }
 
-func (c availabilityChecker) checkAvailable(p *process, a *attempt, r *core.Result) {
+func (c availabilityChecker) checkAvailable(p *process, a *attempt, r *clientop.Result) {
 	o, stats := a.operation, &c.report.Stats.Availability
 	stats.Answers++
-	if !withPlans || c.manual || a.view == nil || o.op == core.OpList || o.isSliced() { // background work may wait for a slot until its deadline
+	if !withPlans || c.manual || a.view == nil || o.op == clientop.OpList || o.isSliced() { // background work may wait for a slot until its deadline
 		return
 	}
 	at := c.reachOf(p, a)
@@ -148,7 +149,7 @@ func (c availabilityChecker) votesFor(o *operation) int {
 	switch {
 	case o.write == nil:
 		return o.r
-	case o.op == core.OpUpdate, o.write.overwrite, o.attempts > 1, bits.OnesCount32(o.write.forwardedTo) > 1: // these also read
+	case o.op == clientop.OpUpdate, o.write.overwrite, o.attempts > 1, bits.OnesCount32(o.write.forwardedTo) > 1: // these also read
 		return max(o.r, o.write.required)
 	}
 	return o.write.required
@@ -178,7 +179,7 @@ func (c availabilityChecker) timeNeeded(a *attempt, at reach, failed uint32) tim
 	if o.isEach() || o.seen != nil || !c.isApart(at.coordinator) {
 		step += 6 * c.plan.Link.Latency
 	}
-	if o.write == nil && o.options.Repair != core.RepairBlocking {
+	if o.write == nil && o.options.Repair != clientop.RepairBlocking {
 		return 2 * step
 	}
 	if o.write != nil && failed != 0 { // a working node that waits for failed ones answers too late, and then the failed ones are asked
@@ -265,7 +266,7 @@ func (c availabilityChecker) lacksFilled(a *attempt, at reach) bool {
 
 // checkReduced checks an answer when it leaves the node. A quorum is reduced only if the client has not
 // chosen it, and only while some nodes cannot be reached.
-func (c availabilityChecker) checkReduced(p *process, a *attempt, r *core.Result) {
+func (c availabilityChecker) checkReduced(p *process, a *attempt, r *clientop.Result) {
 	if !isReduced(r) {
 		return
 	}

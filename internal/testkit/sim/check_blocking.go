@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
@@ -22,7 +22,7 @@ func (c blockingChecker) observe(e event) {
 // checkMonotonic checks that a get finds what earlier blocking reads have returned. It records
 // what a blocking get returns itself.
 func (c blockingChecker) checkMonotonic(o *operation, seen audit.Set) {
-	blocking := o.options.Repair == core.RepairBlocking
+	blocking := o.options.Repair == clientop.RepairBlocking
 	if blocking {
 		c.report.Stats.Repairs.Blocking++
 	}
@@ -48,12 +48,12 @@ func (c blockingChecker) checkMonotonic(o *operation, seen audit.Set) {
 
 // checkBlockingRead checks the answer of a blocking read when it leaves the node: R owners
 // durably have all of it.
-func (c blockingChecker) checkBlockingRead(p *process, o *operation, r *core.Result) {
+func (c blockingChecker) checkBlockingRead(p *process, o *operation, r *clientop.Result) {
 	l := c.commonLayout()
 	if o.lossEvents != c.lossEvents {
 		return // an owner may have acknowledged it before it lost its disk
 	}
-	if l == nil || o.options.Repair != core.RepairBlocking || !succeeded(r) {
+	if l == nil || o.options.Repair != clientop.RepairBlocking || !succeeded(r) {
 		return
 	}
 	k, holders := o.key, 0

@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -19,7 +19,7 @@ func (c durabilityChecker) observe(e event) {
 			c.checkFound(e.by, e.attempt.operation, e.result)
 		})
 	case watched:
-		c.checkDurable(e.at, &operation{key: e.key}, &core.Result{Set: e.set})
+		c.checkDurable(e.at, &operation{key: e.key}, &clientop.Result{Set: e.set})
 	case written:
 		if kvstore.IsGuardedKey(e.write.Key) && !e.loop.out.Sync {
 			c.fail("durable", "%v writes a guarded key in a batch that need not be synced", e.by.id)
@@ -37,7 +37,7 @@ func (c durabilityChecker) observe(e event) {
 
 // checkDurable checks an answer when it leaves the node. A get returns only durable versions. A
 // write is acknowledged when W nodes durably have it.
-func (c durabilityChecker) checkDurable(p *process, o *operation, r *core.Result) {
+func (c durabilityChecker) checkDurable(p *process, o *operation, r *clientop.Result) {
 	k := o.key
 	if o.write == nil {
 		for i := range r.Set.Versions {
@@ -47,7 +47,7 @@ func (c durabilityChecker) checkDurable(p *process, o *operation, r *core.Result
 		}
 		return
 	}
-	if r.Outcome != core.Written {
+	if r.Outcome != clientop.Written {
 		return
 	}
 	need := c.copiesNeeded(p, o, r)
@@ -60,12 +60,12 @@ func (c durabilityChecker) checkDurable(p *process, o *operation, r *core.Result
 }
 
 // copiesNeeded returns the number of nodes that must have what the answer to a write, or to the read before one, rests on.
-func (c durabilityChecker) copiesNeeded(p *process, o *operation, r *core.Result) int {
+func (c durabilityChecker) copiesNeeded(p *process, o *operation, r *clientop.Result) int {
 	need := c.plan.W
 	if o.write != nil {
 		need = o.write.required
 	}
-	if r.Outcome == core.Written && isReduced(r) {
+	if r.Outcome == clientop.Written && isReduced(r) {
 		need = r.Acknowledged
 	}
 	layouts := p.view.Layouts.Live
@@ -86,11 +86,11 @@ func (c durabilityChecker) copiesNeeded(p *process, o *operation, r *core.Result
 
 // checkFound checks that W nodes have all that a write has found, if its answer depends on that. It does so for a change of a
 // counter, set, map or expiry, even one without an effect, for a skipped write, and for a read with which a write may end.
-func (c durabilityChecker) checkFound(p *process, o *operation, r *core.Result) {
+func (c durabilityChecker) checkFound(p *process, o *operation, r *clientop.Result) {
 	switch {
 	case o.isSkipped(r):
 	case o.options.ForWrite && succeeded(r) && !r.Unconfirmed:
-	case o.op == core.OpUpdate && r.Outcome == core.Written:
+	case o.op == clientop.OpUpdate && r.Outcome == clientop.Written:
 	default:
 		return
 	}

@@ -1,6 +1,6 @@
 package sim
 
-import "github.com/dynamo-kv/dynamo/internal/model/core"
+import "github.com/dynamo-kv/dynamo/internal/model/clientop"
 
 // expiryChecker checks that values expire on time.
 type expiryChecker struct{ *facts }
@@ -13,7 +13,7 @@ func (c expiryChecker) observe(e event) {
 
 // checkExpiries checks the answer to a get when it leaves the node. By the clock of the node, all values that have
 // expired must read as deleted, and no others.
-func (c expiryChecker) checkExpiries(p *process, o *operation, r *core.Result) {
+func (c expiryChecker) checkExpiries(p *process, o *operation, r *clientop.Result) {
 	if o.write != nil || o.key.mixed != nil {
 		return
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/handoff"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -55,7 +56,7 @@ func (c hintChecker) hintChanged(p *process, l *loop, k *keyHistory, value []byt
 		}
 		switch {
 		case o.Since == 0 || is.Since != 0:
-		case o.Expired(core.Now{Wall: c.wall(p)}, handoff.MarkerAge):
+		case o.Expired(c.wall(p), handoff.MarkerAge):
 			s.Expired++
 			continue
 		default:
@@ -100,7 +101,7 @@ func (c hintChecker) checkHintRemoved(p *process, l *loop, k *keyHistory, owner 
 			return q.takesPart() && q.keeps(k, kept)
 		}
 		return q.takesPart() && (has(q.id) || q.hints.durable[k.index].Clock.Dominates(kept)) &&
-			(l.view.Leaving || q.hints.current[k.index].find(owner) != core.HintOwner{Node: owner})
+			(l.view.Leaving || q.hints.current[k.index].find(owner) != clientop.HintOwner{Node: owner})
 	}
 	need := 1
 	if givesAway {
@@ -133,7 +134,7 @@ func (c hintChecker) checkRelayed(p *process, k *keyHistory, dc *core.Datacentre
 		return q.hints.everDurable != nil && q.hints.everDurable[k.index].Dominates(kept)
 	}
 	keeps := func(q *process, n id.Node) bool {
-		return q.created && (has(q) || q.hints.durable[k.index].Clock.Dominates(kept)) && q.hints.current[k.index].find(n) != core.HintOwner{Node: n}
+		return q.created && (has(q) || q.hints.durable[k.index].Clock.Dominates(kept)) && q.hints.current[k.index].find(n) != clientop.HintOwner{Node: n}
 	}
 	if slices.ContainsFunc(c.nodes, func(q *process) bool { return q != p && keeps(q, dc.Owner) }) {
 		return // a node that leaves passes its markers on

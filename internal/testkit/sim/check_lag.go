@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -37,7 +38,7 @@ func newLagChecker(w *facts) lagChecker {
 func (c lagChecker) observe(e event) {
 	switch e := e.(type) {
 	case answered:
-		if wr := e.attempt.operation.write; c.plan.Datacentres != nil && wr != nil && e.result.Outcome == core.Written {
+		if wr := e.attempt.operation.write; c.plan.Datacentres != nil && wr != nil && e.result.Outcome == clientop.Written {
 			c.noteAck(e.by, wr, e.result)
 		}
 	case lagReported:
@@ -70,7 +71,7 @@ func (c lagChecker) checkMeasured() {
 	}
 }
 
-func (c lagChecker) noteAck(p *process, wr *write, r *core.Result) {
+func (c lagChecker) noteAck(p *process, wr *write, r *clientop.Result) {
 	for _, i := range wr.mints {
 		a, dot := ack{at: c.now, key: wr.key, mint: i}, wr.key.mints[i].dot
 		if !r.Context.Covers(dot) {

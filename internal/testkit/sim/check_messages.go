@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -41,7 +42,7 @@ func (c messageChecker) noteMessage(e *core.Envelope) {
 			c.report.Stats.Types.Differences++
 		}
 	case *core.Forward:
-		v := version.Version{WriteID: m.Options.WriteID, Tombstone: m.Op == core.OpDelete, Data: m.Argument()}
+		v := version.Version{WriteID: m.Options.WriteID, Tombstone: m.Op == clientop.OpDelete, Data: m.Argument()}
 		if wr := cmp.Or(c.history.byID[v.WriteID], c.history.writeOf(c.history.byKey[m.Key.String()], &v)); wr != nil && m.BeginBy != 0 {
 			wr.forwardedTo |= 1 << peerIndex(e.To)
 		}

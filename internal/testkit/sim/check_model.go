@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
@@ -28,7 +28,7 @@ func (c modelChecker) observe(e event) {
 			c.checkAnswer(e.operation, e.result, typ, fields)
 		}
 	case finished:
-		if e.operation.key.mixed != nil && e.result.Outcome == core.Written {
+		if e.operation.key.mixed != nil && e.result.Outcome == clientop.Written {
 			c.checkWrite(e.operation, e.result)
 		}
 		if e.operation.isSkipped(e.result) {
@@ -42,7 +42,7 @@ func (c modelChecker) observe(e event) {
 }
 
 // checkWrite records what an acknowledged write has seen. The answer to an increment is also a read of its counter.
-func (c modelChecker) checkWrite(o *operation, r *core.Result) {
+func (c modelChecker) checkWrite(o *operation, r *clientop.Result) {
 	wr := o.write
 	if wr.update != nil {
 		covered, _ := o.key.CoveredBy(r.Context)
@@ -75,13 +75,13 @@ func (wr *write) wasInterrupted() bool {
 
 // checkSkipped checks a write that has found nothing, which is a read of a missing key. For the client of a DEL it is also a delete of
 // all that this read covers.
-func (c modelChecker) checkSkipped(o *operation, r *core.Result) {
+func (c modelChecker) checkSkipped(o *operation, r *clientop.Result) {
 	c.report.Stats.Types.Skipped++
 	if o.mustSee = o.mustFind; c.plan.MinR > 0 && c.mayReduce(o) {
 		o.mustSee = owed{}
 	}
 	c.checkAnswer(o, r, types.None, nil)
-	if o.op == core.OpDelete {
+	if o.op == clientop.OpDelete {
 		wr := &write{key: o.key, began: o.began, ended: c.now, outcome: audit.Done, change: &usermodel.Write{Number: -1, RemovesAll: true, ByContext: true}}
 		wr.covered, _ = o.key.CoveredBy(r.Context)
 		o.key.mixed.writes = append(o.key.mixed.writes, wr)
@@ -89,7 +89,7 @@ func (c modelChecker) checkSkipped(o *operation, r *core.Result) {
 }
 
 // checkAnswer checks what an operation has read. It must agree with its own context, and with the promise of a strict quorum.
-func (c modelChecker) checkAnswer(o *operation, r *core.Result, typ types.Type, fields []types.Field) {
+func (c modelChecker) checkAnswer(o *operation, r *clientop.Result, typ types.Type, fields []types.Field) {
 	k, read := o.key, c.readOf(o.began, typ, fields)
 	read.OnlyField = o.field
 	read.OneSibling = o.options.Latest || c.before != nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -24,9 +25,9 @@ func (c overwriteChecker) observe(e event) {
 }
 
 // noteSiblings records that a get has shown two values of a key, although it could have waited for their writes.
-func (c overwriteChecker) noteSiblings(p *process, a *attempt, r *core.Result) {
+func (c overwriteChecker) noteSiblings(p *process, a *attempt, r *clientop.Result) {
 	o, k := a.operation, a.operation.key
-	if o.op != core.OpGet || r.Code != contract.CodeOK || o.options.Typed || k.isTyped() || k.mixed != nil || len(r.Set.Live()) != 2 {
+	if o.op != clientop.OpGet || r.Code != contract.CodeOK || o.options.Typed || k.isTyped() || k.mixed != nil || len(r.Set.Live()) != 2 {
 		return
 	}
 	busy := len(k.mints) >= manyWrites && k.mints[len(k.mints)-manyWrites].minted >= a.began

@@ -1,8 +1,8 @@
 package sim
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
@@ -20,7 +20,7 @@ func (c resultChecker) observe(e event) {
 }
 
 // getDone checks the result of a get.
-func (c resultChecker) getDone(o *operation, r *core.Result) {
+func (c resultChecker) getDone(o *operation, r *clientop.Result) {
 	if !succeeded(r) {
 		if o.final {
 			c.fail("convergence", "a get of %s from all owners fails after all faults have ended: %v", o.key.key, r.Code)
@@ -54,7 +54,7 @@ func (c resultChecker) getDone(o *operation, r *core.Result) {
 }
 
 // mixedGetDone checks a get of a mixed key.
-func (c resultChecker) mixedGetDone(o *operation, r *core.Result) {
+func (c resultChecker) mixedGetDone(o *operation, r *clientop.Result) {
 	k := o.key
 	covered, _ := k.CoveredBy(r.Context)
 	if o.options.Latest && len(r.Set.Live()) > 1 {
@@ -67,14 +67,14 @@ func (c resultChecker) mixedGetDone(o *operation, r *core.Result) {
 }
 
 // checkCovered checks that a get covers all that it must, and gives its context to the client.
-func (c resultChecker) checkCovered(o *operation, r *core.Result, covered audit.Set) {
+func (c resultChecker) checkCovered(o *operation, r *clientop.Result, covered audit.Set) {
 	c.checkStrictRead("a get that asked", o, r, covered)
 	c.emit(keyRead{o, r, covered})
 	o.addContext(&clientContext{clock: r.Context, seen: covered})
 }
 
 // checkStrictRead checks that an operation has seen the writes that it must see.
-func (c resultChecker) checkStrictRead(who string, o *operation, r *core.Result, seen audit.Set) {
+func (c resultChecker) checkStrictRead(who string, o *operation, r *clientop.Result, seen audit.Set) {
 	must := c.stillOwed(o, r, o.mustSee)
 	c.verify(func() {
 		c.stillNeeded(o.key, c.due(must).Minus(seen)).Each(func(i int) {
@@ -86,14 +86,14 @@ func (c resultChecker) checkStrictRead(who string, o *operation, r *core.Result,
 }
 
 // writeDone checks the result of a write.
-func (c resultChecker) writeDone(o *operation, r *core.Result) {
+func (c resultChecker) writeDone(o *operation, r *clientop.Result) {
 	wr, k := o.write, o.key
 	wr.ended = c.now
 	switch {
-	case r.Outcome == core.Written:
+	case r.Outcome == clientop.Written:
 		wr.outcome = audit.Done
 		c.writeAcknowledged(o, r)
-	case o.possiblyWritten || r.Outcome != core.NotWritten:
+	case o.possiblyWritten || r.Outcome != clientop.NotWritten:
 		wr.outcome = audit.Unknown
 	default:
 		wr.outcome = audit.NotWritten
@@ -104,7 +104,7 @@ func (c resultChecker) writeDone(o *operation, r *core.Result) {
 	}
 }
 
-func (c resultChecker) writeAcknowledged(o *operation, r *core.Result) {
+func (c resultChecker) writeAcknowledged(o *operation, r *clientop.Result) {
 	wr, k := o.write, o.key
 	c.countEach(o)
 	given := &clientContext{clock: r.Context, fromWrite: true}

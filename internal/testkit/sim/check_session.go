@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
@@ -16,7 +16,7 @@ func (c sessionChecker) observe(e event) {
 
 // checkSession checks that a get covers what its client has seen. Only what no member has may be missing: it
 // was removed, or lost with all disks that had it.
-func (c sessionChecker) checkSession(o *operation, r *core.Result, covered audit.Set) {
+func (c sessionChecker) checkSession(o *operation, r *clientop.Result, covered audit.Set) {
 	if o.seen == nil {
 		return
 	}

@@ -3,6 +3,7 @@ package sim
 import (
 	"encoding/binary"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -28,7 +29,7 @@ func (c spanChecker) checkSpans(p *process, spans []core.Span) {
 		switch {
 		case s.Kind == 0 || s.Name == "":
 			c.fail("span", "%v: a span without a kind or name: %+v", p.id, *s)
-		case s.Trace == nil || !c.isClientTrace(s.Trace) || s.Parent == core.SpanID{} || s.Parent == s.Trace.Span:
+		case s.Trace == nil || !c.isClientTrace(s.Trace) || s.Parent == clientop.SpanID{} || s.Parent == s.Trace.Span:
 			c.fail("span", "%v: a %s span without a valid trace or parent: %+v", p.id, s.Name, *s)
 		case s.Begin > now || s.End > now || s.End != 0 && s.End < s.Begin:
 			c.fail("span", "%v: a %s span from %v to %v at %v", p.id, s.Name, s.Begin, s.End, now)
@@ -45,9 +46,9 @@ func (c spanChecker) checkTrace(p *process, e *core.Envelope) {
 }
 
 // isClientTrace reports whether a client has begun this trace.
-func (c spanChecker) isClientTrace(t *core.Trace) bool {
+func (c spanChecker) isClientTrace(t *clientop.Trace) bool {
 	n := int64(binary.BigEndian.Uint64(t.ID[8:])) - 1
-	return n >= 0 && n < int64(len(c.attempts)) && n%traceEvery == 0 && t.Span != core.SpanID{}
+	return n >= 0 && n < int64(len(c.attempts)) && n%traceEvery == 0 && t.Span != clientop.SpanID{}
 }
 
 // traceEvery is the number of attempts of which one is traced.
@@ -55,11 +56,11 @@ const traceEvery = 16
 
 // traceOf returns the trace of attempt n, or nil if it is not traced. It uses no random
 // numbers, so that traces do not change a run.
-func traceOf(n int) *core.Trace {
+func traceOf(n int) *clientop.Trace {
 	if n%traceEvery != 0 {
 		return nil
 	}
-	t := &core.Trace{Span: core.SpanID{7: 1}}
+	t := &clientop.Trace{Span: clientop.SpanID{7: 1}}
 	binary.BigEndian.PutUint64(t.ID[8:], uint64(n)+1)
 	return t
 }

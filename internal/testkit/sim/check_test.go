@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -75,7 +76,7 @@ func (s *story) acked(o *operation, dot version.Dot) *clientContext {
 	if o.write.context != nil {
 		c = o.write.context.clock
 	}
-	resultChecker{s.w.facts}.writeDone(o, &core.Result{Code: contract.CodeOK, Outcome: core.Written, Context: c.With(dot), Required: o.write.required, Acknowledged: o.write.required})
+	resultChecker{s.w.facts}.writeDone(o, &clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Context: c.With(dot), Required: o.write.required, Acknowledged: o.write.required})
 	return s.w.clients[0].contexts[0]
 }
 
@@ -114,7 +115,7 @@ func TestCorrectHistoryPasses(t *testing.T) {
 	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, copies(both, both, set))
 	get := s.w.clients[0].get(s.w, s.k)
 	get.mustSee = s.w.history.mustBeRead(s.k, 0, 2)
-	s.w.emit(finished{get, &core.Result{Code: contract.CodeOK, Set: both, Context: both.Clock}})
+	s.w.emit(finished{get, &clientop.Result{Code: contract.CodeOK, Set: both, Context: both.Clock}})
 	s.expect()
 }
 
@@ -126,10 +127,10 @@ func TestReadOfEachDatacentre(t *testing.T) {
 		s.put(version.Siblings{}, nil)
 		s.k.strict[1][2].Add(0)
 		get := s.w.clients[0].get(s.w, s.k)
-		get.options.Quorum, get.apart = core.QuorumEach, true
+		get.options.Quorum, get.apart = clientop.QuorumEach, true
 		get.mustSee = s.w.history.mustSee(get, 2)
 		s.w.apart, s.w.datacentreLost = !lost, lost
-		s.w.emit(finished{get, &core.Result{Code: contract.CodeNotFound}})
+		s.w.emit(finished{get, &clientop.Result{Code: contract.CodeNotFound}})
 		s.expect(want...)
 	}
 }
@@ -146,7 +147,7 @@ func TestLostWrite(t *testing.T) {
 func TestReadVersionIsLost(t *testing.T) {
 	s := newStory(t)
 	_, set, _ := s.put(version.Siblings{}, nil)
-	s.w.emit(finished{s.w.clients[0].get(s.w, s.k), &core.Result{Code: contract.CodeOK, Set: set, Context: set.Clock}})
+	s.w.emit(finished{s.w.clients[0].get(s.w, s.k), &clientop.Result{Code: contract.CodeOK, Set: set, Context: set.Clock}})
 	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, nil)
 	s.expect("lost write")
 }
@@ -172,7 +173,7 @@ func TestPhantoms(t *testing.T) {
 
 	s = newStory(t)
 	o, _, _ := s.put(version.Siblings{}, nil)
-	resultChecker{s.w.facts}.writeDone(o, &core.Result{Code: contract.CodeQuorum, Outcome: core.NotWritten})
+	resultChecker{s.w.facts}.writeDone(o, &clientop.Result{Code: contract.CodeQuorum, Outcome: clientop.NotWritten})
 	s.expect("phantom")
 }
 
@@ -182,7 +183,7 @@ func TestStrictQuorum(t *testing.T) {
 	s.acked(o, dot)
 	get := s.w.clients[0].get(s.w, s.k)
 	get.mustSee = s.w.history.mustBeRead(s.k, 0, 2)
-	s.w.emit(finished{get, &core.Result{Code: contract.CodeNotFound}})
+	s.w.emit(finished{get, &clientop.Result{Code: contract.CodeNotFound}})
 	s.expect("strict quorum")
 	if must := s.w.history.mustBeRead(s.k, 0, 1); !must.mints.IsEmpty() {
 		t.Errorf("a get with R=1 must find %v; want nothing, because the put had W=2 of 3 owners", must)
@@ -207,13 +208,13 @@ func TestSessions(t *testing.T) {
 	o, _, dot := s.put(version.Siblings{}, nil)
 	get := s.w.clients[0].get(s.w, s.k)
 	get.seen = s.acked(o, dot)
-	s.w.emit(finished{get, &core.Result{Code: contract.CodeStale}})
+	s.w.emit(finished{get, &clientop.Result{Code: contract.CodeStale}})
 	s.expect()
 	s.k.removed.Add(0)
-	s.w.emit(finished{get, &core.Result{Code: contract.CodeNotFound}})
+	s.w.emit(finished{get, &clientop.Result{Code: contract.CodeNotFound}})
 	s.expect()
 	s.k.removed = nil
-	s.w.emit(finished{get, &core.Result{Code: contract.CodeNotFound}})
+	s.w.emit(finished{get, &clientop.Result{Code: contract.CodeNotFound}})
 	s.expect("session")
 }
 
@@ -221,7 +222,7 @@ func TestSessions(t *testing.T) {
 func TestReducedQuorums(t *testing.T) {
 	s := newStory(t)
 	o, set, dot := s.put(version.Siblings{}, nil)
-	reduced := &core.Result{Code: contract.CodeOK, Outcome: core.Written, Context: version.DotClock(dot), Acknowledged: 1, Required: 2}
+	reduced := &clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Context: version.DotClock(dot), Acknowledged: 1, Required: 2}
 	n1 := s.w.nodes[0]
 	n1.view = s.view()
 	a := &attempt{operation: o, began: s.w.now}
@@ -246,12 +247,12 @@ func TestContexts(t *testing.T) {
 	_, set, _ := s.put(version.Siblings{}, nil)
 	second, newer, _ := s.put(set, nil)
 	// The blind second put has not seen the first one.
-	resultChecker{s.w.facts}.writeDone(second, &core.Result{Code: contract.CodeOK, Outcome: core.Written, Context: newer.Clock})
+	resultChecker{s.w.facts}.writeDone(second, &clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Context: newer.Clock})
 	s.expect("context")
 
 	s = newStory(t)
 	o, _, _ := s.put(version.Siblings{}, nil)
-	resultChecker{s.w.facts}.writeDone(o, &core.Result{Code: contract.CodeOK, Outcome: core.Written})
+	resultChecker{s.w.facts}.writeDone(o, &clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written})
 	s.expect("reply")
 }
 
@@ -271,9 +272,9 @@ func TestAnswersMustBeDurable(t *testing.T) {
 	n1.view = &core.View{Layouts: core.LayoutState{Live: []*ring.Layout{s.layout}, Phase: core.PhaseDone}}
 	get := s.w.clients[0].get(s.w, s.k)
 	n1.durable[0] = set
-	durabilityChecker{s.w.facts}.checkDurable(n1, get, &core.Result{Code: contract.CodeOK, Set: set, Context: set.Clock})
+	durabilityChecker{s.w.facts}.checkDurable(n1, get, &clientop.Result{Code: contract.CodeOK, Set: set, Context: set.Clock})
 	s.expect()
-	ok := &core.Result{Code: contract.CodeOK, Outcome: core.Written, Context: version.DotClock(dot)}
+	ok := &clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Context: version.DotClock(dot)}
 	n2.durable[0] = set
 	durabilityChecker{s.w.facts}.checkDurable(n1, o, ok)
 	s.expect()
@@ -368,7 +369,7 @@ func TestResurrection(t *testing.T) {
 	s.remove(set, 0, 1, 2)
 	s.removeRecord(0)
 	s.expect()
-	s.w.emit(finished{s.w.clients[0].get(s.w, s.k), &core.Result{Code: contract.CodeOK, Set: set, Context: set.Clock}})
+	s.w.emit(finished{s.w.clients[0].get(s.w, s.k), &clientop.Result{Code: contract.CodeOK, Set: set, Context: set.Clock}})
 	s.expect("resurrection")
 
 	s = newStory(t) // without a removal
@@ -567,17 +568,17 @@ func TestMonotonicReads(t *testing.T) {
 		}
 		get := func() *operation {
 			o := w.clients[0].get(w, s.k)
-			o.r, o.options.Repair = 2, core.RepairBlocking
+			o.r, o.options.Repair = 2, clientop.RepairBlocking
 			h.noteEarlierReads(o)
 			return o
 		}
 		_, set, _ := s.put(version.Siblings{}, nil)
 		tombstone := s.remove(set)
-		resultChecker{h.facts}.getDone(get(), &core.Result{Code: contract.CodeNotFound, Set: tombstone, Context: tombstone.Clock})
+		resultChecker{h.facts}.getDone(get(), &clientop.Result{Code: contract.CodeNotFound, Set: tombstone, Context: tombstone.Clock})
 		if removed {
 			h.markRemoved(s.k, tombstone)
 		}
-		resultChecker{h.facts}.getDone(get(), &core.Result{Code: contract.CodeNotFound})
+		resultChecker{h.facts}.getDone(get(), &clientop.Result{Code: contract.CodeNotFound})
 		if removed {
 			s.expect()
 		} else {

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -22,7 +22,7 @@ func (c transactionChecker) observe(e event) {
 	}
 }
 
-func (c transactionChecker) checkConditions(wr *write, r *core.Result) {
+func (c transactionChecker) checkConditions(wr *write, r *clientop.Result) {
 	t, stats, lost := wr.transaction(), &c.report.Stats.Transactions, r.Code == contract.CodeConditionFailed
 	switch {
 	case lost:

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
@@ -30,7 +30,7 @@ func (c typeChecker) observe(e event) {
 }
 
 // checkRead checks the result of a get.
-func (c typeChecker) checkRead(o *operation, r *core.Result) {
+func (c typeChecker) checkRead(o *operation, r *clientop.Result) {
 	k := o.key
 	c.report.Stats.Types.Checked++
 	c.verify(func() {
@@ -75,7 +75,7 @@ func (c typeChecker) checkIncrements(k *keyHistory, e *expectation) {
 }
 
 // valueGetDone checks a get that reads a counter as a value. The context shows which versions the node has found.
-func (c typeChecker) valueGetDone(o *operation, r *core.Result) {
+func (c typeChecker) valueGetDone(o *operation, r *clientop.Result) {
 	k := o.key
 	if !k.removed.IsEmpty() {
 		return // the versions do not follow from the context

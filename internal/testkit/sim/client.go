@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -56,12 +57,12 @@ type client struct {
 type operation struct {
 	client  *client
 	key     *keyHistory
-	op      core.Op
-	options core.Options
+	op      clientop.Op
+	options clientop.Options
 	field   string // the only member or field that the client looks at; "": all
 	write   *write // nil for a get
 	// next returns what the node does with the result of a command that reads first, or nil.
-	next            func(*core.Result) *operation
+	next            func(*clientop.Result) *operation
 	seen            *clientContext // what a get must cover; nil: nothing
 	mustSee         owed           // mints that a get must return or cover
 	lostBefore      audit.Set      // mints that no disk had when it began
@@ -83,7 +84,7 @@ type operation struct {
 	byOldLayout     bool // see usesLayoutOfCopy
 	// via and done are set for a request of a Cluster: the node that gets it, and who gets its result.
 	via  *process
-	done func(*core.Result)
+	done func(*clientop.Result)
 }
 
 // attempt is one request for an operation.
@@ -239,30 +240,30 @@ func (c *client) drawOperation(w *world) *operation {
 	return c.put(w, k, c.contexts[i], true)
 }
 
-func (c *client) newOperation(w *world, k *keyHistory, op core.Op) *operation {
+func (c *client) newOperation(w *world, k *keyHistory, op clientop.Op) *operation {
 	o := &operation{client: c, key: k, op: op, r: w.plan.R, timeout: w.plan.RequestTimeout}
 	o.timeout = pick(c.rng, o.timeout, o.timeout, 500*time.Millisecond, longestRequest)
-	o.options.Quorum = pick(c.rng, core.QuorumDefault, core.QuorumDefault, core.QuorumStrict, core.QuorumSloppy)
-	if w.plan.Strict && o.options.Quorum == core.QuorumSloppy {
-		o.options.Quorum = core.QuorumDefault // otherwise most reads could not check strict quorums
+	o.options.Quorum = pick(c.rng, clientop.QuorumDefault, clientop.QuorumDefault, clientop.QuorumStrict, clientop.QuorumSloppy)
+	if w.plan.Strict && o.options.Quorum == clientop.QuorumSloppy {
+		o.options.Quorum = clientop.QuorumDefault // otherwise most reads could not check strict quorums
 	}
 	if k.mixed != nil && !k.mixed.ofVisitor && (k.mixed.inTurn || c.commands.IntN(4) > 0) {
-		o.options.Quorum = core.QuorumStrict // the judge knows more of these
+		o.options.Quorum = clientop.QuorumStrict // the judge knows more of these
 	}
-	o.strict = o.options.Quorum == core.QuorumStrict || o.options.Quorum == core.QuorumDefault && w.plan.Strict
+	o.strict = o.options.Quorum == clientop.QuorumStrict || o.options.Quorum == clientop.QuorumDefault && w.plan.Strict
 	w.load.drawEach(o)
 	return o
 }
 
 func (c *client) get(w *world, k *keyHistory) *operation {
-	o := c.newOperation(w, k, core.OpGet)
+	o := c.newOperation(w, k, clientop.OpGet)
 	o.seen = c.drawSeen(w, k)
 	if w.plan.VaryQuorums && c.rng.IntN(2) == 0 {
 		o.options.R = 1 + c.rng.IntN(w.plan.N)
 		o.r = o.options.R
 	}
 	if w.plan.BlockingShare > 0 && c.rng.Float64() < w.plan.BlockingShare {
-		o.options.Repair, o.options.Quorum, o.strict = core.RepairBlocking, core.QuorumDefault, true
+		o.options.Repair, o.options.Quorum, o.strict = clientop.RepairBlocking, clientop.QuorumDefault, true
 	}
 	return o
 }
@@ -289,7 +290,7 @@ func (c *client) overwrite(w *world, k *keyHistory, remove bool) *operation {
 
 func (c *client) newWrite(w *world, k *keyHistory, remove bool) *operation {
 	h := w.history
-	o := c.newOperation(w, k, core.OpPut)
+	o := c.newOperation(w, k, clientop.OpPut)
 	wr := &write{number: len(h.writes), key: k, tombstone: remove, required: w.plan.W, began: w.now}
 	if w.plan.VaryQuorums && c.rng.IntN(2) == 0 {
 		o.options.W = 1 + c.rng.IntN(w.plan.N)
@@ -297,7 +298,7 @@ func (c *client) newWrite(w *world, k *keyHistory, remove bool) *operation {
 	}
 	switch {
 	case remove:
-		o.op = core.OpDelete
+		o.op = clientop.OpDelete
 	case k.isTyped():
 		wr.value = numberOf(c.types)
 	default:
@@ -352,10 +353,10 @@ func (w *workload) noteEarlier(o *operation) {
 	}
 	switch {
 	case !o.strict: // quorums with fallbacks may not overlap
-	case o.op == core.OpGet, o.op == core.OpList:
+	case o.op == clientop.OpGet, o.op == clientop.OpList:
 		o.mustSee = w.history.mustSee(o, o.r)
 		w.history.noteEarlierReads(o)
-	case o.op == core.OpDelete && o.options.Overwrite, o.op == core.OpUpdate:
+	case o.op == clientop.OpDelete && o.options.Overwrite, o.op == clientop.OpUpdate:
 		o.mustSee = w.history.mustSee(o, w.plan.R)
 	}
 }
@@ -425,13 +426,13 @@ func (w *workload) chooseNode(c *client) *process {
 func (w *workload) submit(a *attempt) {
 	p, o := a.node, a.operation
 	if !p.up { // the connection is refused
-		w.finishAttempt(a, &core.Result{Code: contract.CodeStopped, Outcome: core.NotWritten})
+		w.finishAttempt(a, &clientop.Result{Code: contract.CodeStopped, Outcome: clientop.NotWritten})
 		return
 	}
 	a.gen, a.sent = p.gen, true
-	r := &core.Request{
-		Req: core.ReqID(a.number), Op: o.op, Key: o.key.stored(), Names: o.names(), Options: o.options,
-		Arrived: w.mono(p), Deadline: w.mono(p) + o.timeout, Trace: traceOf(a.number), Connection: w.connectionOf(core.ReqID(a.number)),
+	r := &clientop.Request{
+		Req: clientop.ID(a.number), Op: o.op, Key: o.key.stored(), Names: o.names(), Options: o.options,
+		Arrived: w.mono(p), Deadline: w.mono(p) + o.timeout, Trace: traceOf(a.number), Connection: w.connectionOf(clientop.ID(a.number)),
 	}
 	if o.write != nil {
 		if r.Update = o.write.update; r.Update == nil {
@@ -452,7 +453,7 @@ func (w *workload) submit(a *attempt) {
 	if t := o.write.transaction(); withPlans && t != nil {
 		r.Update = skewed(*t, int64(p.skew))
 	}
-	if o.op == core.OpList {
+	if o.op == clientop.OpList {
 		w.listRequest(r)
 	}
 	if withRestores && o.write != nil && o.write.restores {
@@ -468,7 +469,7 @@ func (c *client) namesLimits() bool { return c.index%2 == 0 }
 
 // limitWrite says in a request what the client knows of its write. Where requests wait, some clients allow a write only half
 // of its time to begin.
-func (w *workload) limitWrite(r *core.Request, a *attempt, p *process) {
+func (w *workload) limitWrite(r *clientop.Request, a *attempt, p *process) {
 	o, c := a.operation, a.operation.client
 	if w.plan.Calls.MaxRunning != 0 && c.index%4 == 2 && !o.write.restores {
 		a.reserve = o.timeout / 2
@@ -480,14 +481,14 @@ func (w *workload) limitWrite(r *core.Request, a *attempt, p *process) {
 	switch {
 	case o.attempts == 1:
 	case c.namesLimits():
-		r.Options.Repeat = core.RepeatUnanswered
+		r.Options.Repeat = clientop.RepeatUnanswered
 	default:
-		r.Options.Repeat = core.RepeatNamed
+		r.Options.Repeat = clientop.RepeatNamed
 	}
 }
 
 // handleReply checks a node's reply and sends it to the client.
-func (w *workload) handleReply(p *process, r *core.Reply) {
+func (w *workload) handleReply(p *process, r *clientop.Reply) {
 	if r.Request.Req == joinReq {
 		w.trace.printf(w.now, "%v join: %v %s", p.id, r.Result.Code, r.Detail)
 		return
@@ -500,7 +501,7 @@ func (w *workload) handleReply(p *process, r *core.Reply) {
 		w.guarded.handleReply(p, r)
 		return
 	}
-	if r.Request.Op == core.OpChange {
+	if r.Request.Op == clientop.OpChange {
 		w.crew.changeAnswered(p, r)
 		return
 	}
@@ -517,7 +518,7 @@ func (w *workload) handleReply(p *process, r *core.Reply) {
 		w.answerCollectionList(p, a.slice, r)
 		return
 	}
-	if withRows && (r.Request.Op == core.OpRange || r.Request.Op == core.OpWatch) {
+	if withRows && (r.Request.Op == clientop.OpRange || r.Request.Op == clientop.OpWatch) {
 		w.answerRange(p, a.slice, r)
 		return
 	}
@@ -530,7 +531,7 @@ func (w *workload) handleReply(p *process, r *core.Reply) {
 }
 
 // answerAttempt checks the result of an attempt and sends it to the client.
-func (w *workload) answerAttempt(p *process, a *attempt, r *core.Result) {
+func (w *workload) answerAttempt(p *process, a *attempt, r *clientop.Result) {
 	a.operation.answeredIn, a.operation.byWrongClock = w.readDatacentre(p), w.readsByWrongClock(p, a.operation)
 	a.operation.byOldLayout = w.usesLayoutOfCopy(p, a.operation.key)
 	a.operation.listed(r)
@@ -553,7 +554,7 @@ func (w *workload) expireAttempt(a *attempt) {
 		return
 	}
 	w.emit(timedOut{a})
-	w.finishAttempt(a, &core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown})
+	w.finishAttempt(a, &clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown})
 }
 
 // breakConnections ends the clients' connections to a process that has ended. Half of the
@@ -565,21 +566,21 @@ func (w *workload) breakConnections(p *process) {
 			w.oldestAttempt++
 		}
 		if !a.done && a.sent && a.node == p && !a.answered && w.clientRng.IntN(2) == 0 {
-			w.finishAttempt(a, &core.Result{Code: contract.CodeStopped, Outcome: core.Unknown})
+			w.finishAttempt(a, &clientop.Result{Code: contract.CodeStopped, Outcome: clientop.Unknown})
 		}
 	}
 }
 
 // finishAttempt ends an attempt. It ends the operation too, unless the operation is tried
 // again.
-func (w *workload) finishAttempt(a *attempt, r *core.Result) {
+func (w *workload) finishAttempt(a *attempt, r *clientop.Result) {
 	if a.done {
 		return
 	}
 	a.done = true
 	o := a.operation
 	if o.write != nil {
-		o.possiblyWritten = o.possiblyWritten || r.Outcome == core.Unknown
+		o.possiblyWritten = o.possiblyWritten || r.Outcome == clientop.Unknown
 		if w.shouldRetry(o, r) {
 			w.report.Stats.Retries++
 			o.write.mayBeLate = o.write.mayBeLate || !o.client.namesLimits() || r.Code == contract.CodeStopped || o.isSliced()
@@ -598,11 +599,11 @@ func (w *workload) finishAttempt(a *attempt, r *core.Result) {
 
 // shouldRetry decides whether a write is sent again with the same write ID. Only writes that
 // were possibly executed are, and the keys of each slice that has failed.
-func (w *workload) shouldRetry(o *operation, r *core.Result) bool {
-	if o.isSliced() && r.Outcome != core.Written && !w.healing {
+func (w *workload) shouldRetry(o *operation, r *clientop.Result) bool {
+	if o.isSliced() && r.Outcome != clientop.Written && !w.healing {
 		return true
 	}
-	if r.Outcome == core.Written || !o.possiblyWritten || o.write.id.IsZero() || o.write.onlyOnce() || o.attempts >= maxAttempts || w.healing {
+	if r.Outcome == clientop.Written || !o.possiblyWritten || o.write.id.IsZero() || o.write.onlyOnce() || o.attempts >= maxAttempts || w.healing {
 		return false
 	}
 	return o.client.rng.Float64() < w.plan.RetryShare
@@ -610,7 +611,7 @@ func (w *workload) shouldRetry(o *operation, r *core.Result) bool {
 
 // continueClient plans the client's next operation. The write of a read-modify-write follows at
 // once, other operations after a pause.
-func (w *workload) continueClient(o *operation, r *core.Result) {
+func (w *workload) continueClient(o *operation, r *clientop.Result) {
 	c := o.client
 	if o.done != nil {
 		o.done(r)
@@ -627,6 +628,6 @@ func (w *workload) continueClient(o *operation, r *core.Result) {
 }
 
 // succeeded reports whether a read has a result, which may be that there is no value, or a write is acknowledged.
-func succeeded(r *core.Result) bool {
+func succeeded(r *clientop.Result) bool {
 	return r.Code == contract.CodeOK || r.Code == contract.CodeNotFound
 }

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -22,7 +22,7 @@ func skewAfterPut(t *testing.T, owner, peer time.Duration) *fillStage {
 	plan := manualPlan(1, 3)
 	plan.N, plan.R, plan.W = 1, 1, 1
 	s := newFillStage(t, plan)
-	s.mustDo(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "x", TTL: time.Hour})
+	s.mustDo(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "x", TTL: time.Hour})
 	s.SetClock(s.a, owner)
 	s.SetClock(s.b, peer)
 	s.run(time.Minute)

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -53,7 +54,7 @@ func manualPlan(seed uint64, nodes int) *Plan {
 		Seed: seed, Rows: withRows && RowsInScenarios, Latency: 10 * time.Millisecond, Fsync: 4 * time.Millisecond,
 		ClusterPlan: ClusterPlan{
 			Initial: nodes, Nodes: nodes, Shards: 1, Partitions: defaultPartition, N: Replicas, R: 2, W: 2,
-			HintBytes: unlimitedHints, RepairBytes: core.DefaultRepairBytes,
+			HintBytes: unlimitedHints, RepairBytes: clientop.DefaultRepairBytes,
 			Gossip: time.Second, LayoutDelay: time.Second, AntiEntropy: time.Minute,
 			RequestTimeout: defaultRequest, PeerTimeout: defaultPeer,
 			Breaker: breaker.Default(), Calls: coordinator.Config{Retry: backoff.Default()},

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -16,7 +16,7 @@ import (
 type Request struct {
 	Client     int // below Clients
 	Node       int
-	Op         core.Op
+	Op         clientop.Op
 	Key, Value string
 	Quorum     int  // R or W; 0: the configured one
 	Strict     bool // only owners vote
@@ -28,7 +28,7 @@ type Request struct {
 }
 
 // Submit sends a request. done gets the result when the client has it, or has given up.
-func (c *Cluster) Submit(r Request, done func(*core.Result)) error {
+func (c *Cluster) Submit(r Request, done func(*clientop.Result)) error {
 	w := c.w
 	k := w.history.byKey[r.Key]
 	if k == nil {
@@ -42,12 +42,12 @@ func (c *Cluster) Submit(r Request, done func(*core.Result)) error {
 		strict: r.Strict, via: w.nodes[r.Node], done: done,
 	}
 	if r.Strict {
-		o.options.Quorum = core.QuorumStrict
+		o.options.Quorum = clientop.QuorumStrict
 	}
 	if r.Seen {
 		o.seen = o.client.contexts[k.index]
 	}
-	if r.Op == core.OpGet {
+	if r.Op == clientop.OpGet {
 		o.options.R, o.r = r.Quorum, cmp.Or(r.Quorum, o.r)
 	} else {
 		w.load.addWrite(o, r)
@@ -61,7 +61,7 @@ func (w *workload) addWrite(o *operation, r Request) {
 	h := w.history
 	wr := &write{
 		number: len(h.writes), id: newWriteID(o.client.rng), key: o.key, value: []byte(r.Value),
-		tombstone: r.Op == core.OpDelete, required: cmp.Or(r.Quorum, w.plan.W), began: w.now,
+		tombstone: r.Op == clientop.OpDelete, required: cmp.Or(r.Quorum, w.plan.W), began: w.now,
 	}
 	if !r.Blind && !r.Overwrite {
 		wr.context = o.client.contexts[o.key.index]

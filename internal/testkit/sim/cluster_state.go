@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -101,7 +102,7 @@ type Copy struct {
 	Replica           version.Siblings
 	Durable           version.Siblings // the replica that a power cut would leave
 	Hint, DurableHint version.Siblings
-	HintFor           []core.HintOwner
+	HintFor           []clientop.HintOwner
 }
 
 // Promise is a value that must not get lost.

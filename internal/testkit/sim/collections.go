@@ -3,8 +3,8 @@ package sim
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -18,11 +18,11 @@ const (
 )
 
 // collectionList returns a request for the collections in the partition of one.
-func collectionList(of kvstore.Collection, prefix string, limit int) *core.Request {
+func collectionList(of kvstore.Collection, prefix string, limit int) *clientop.Request {
 	low := ^ring.Position(0) >> partitionBits(of.Partitions())
-	return &core.Request{
-		Op: core.OpList, Range: &core.Range{First: of.Position() &^ low, Last: of.Position() | low},
-		List: &core.ListOptions{Collections: true, Prefix: []byte(prefix), Data: true, Limit: kvstore.Limit{Keys: limit}},
+	return &clientop.Request{
+		Op: clientop.OpList, Range: &clientop.Range{First: of.Position() &^ low, Last: of.Position() | low},
+		List: &clientop.ListOptions{Collections: true, Prefix: []byte(prefix), Data: true, Limit: kvstore.Limit{Keys: limit}},
 	}
 }
 
@@ -34,17 +34,17 @@ func (w *workload) startCollectionList(c *client) {
 }
 
 // answerCollectionList gives the attempt of each key what the page says about it.
-func (w *workload) answerCollectionList(p *process, all []*attempt, reply *core.Reply) {
+func (w *workload) answerCollectionList(p *process, all []*attempt, reply *clientop.Reply) {
 	rows := &kvstore.RowRange{Collection: all[0].operation.key.row.Collection(), Reverse: true}
 	result := reply.Result
 	if page := result.Page; page != nil {
 		w.report.Stats.Rows.CollectionLists++
-		i := slices.IndexFunc(page.Items, func(it core.Item) bool { return rows.Has(it.Key) })
+		i := slices.IndexFunc(page.Items, func(it clientop.Item) bool { return rows.Has(it.Key) })
 		switch {
 		case i >= 0:
-			result.Page = &core.Page{Items: page.Items[i : i+1], Through: page.Items[i].Key}
+			result.Page = &clientop.Page{Items: page.Items[i : i+1], Through: page.Items[i].Key}
 		case page.Done || slices.Compare(page.Through.Bytes(), rows.Collection.Bytes()) > 0:
-			result.Page = &core.Page{Done: true}
+			result.Page = &clientop.Page{Done: true}
 		default: // another page would have it
 			result.Page, result.Code = nil, contract.CodeTimeout
 		}
@@ -53,7 +53,7 @@ func (w *workload) answerCollectionList(p *process, all []*attempt, reply *core.
 }
 
 // deleteListed deletes a row that a range has found. A node overwrites it, and DeleteRange in Go uses the context of a value.
-func (w *workload) deleteListed(read *operation, r *core.Result) {
+func (w *workload) deleteListed(read *operation, r *clientop.Result) {
 	c, k := read.client, read.key
 	found := r.Code == contract.CodeOK && len(r.Set.Live()) > 0
 	mustWait := k.mixed != nil && k.mixed.inTurn && k.mixed.running > 0

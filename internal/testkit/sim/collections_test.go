@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 // listCollections says how the rows that exist in a list of collections differ from some.
@@ -23,10 +23,10 @@ func (s *rowStage) listCollections(node int, want string) string {
 func collectionsLastRow(t *testing.T) string {
 	t.Helper()
 	s := newRowStage(t, 3)
-	s.write(s.a, core.OpPut, "1")
-	s.write(s.a, core.OpPut, "2", s.b)
-	s.write(s.a, core.OpDelete, "1", s.b)
-	s.write(s.a, core.OpDelete, "2", s.b)
+	s.write(s.a, clientop.OpPut, "1")
+	s.write(s.a, clientop.OpPut, "2", s.b)
+	s.write(s.a, clientop.OpDelete, "1", s.b)
+	s.write(s.a, clientop.OpDelete, "2", s.b)
 	s.cutPower(s.w.nodes[s.c])
 	return s.listCollections(s.a, "") + s.listCollections(s.b, "")
 }

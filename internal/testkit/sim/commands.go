@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -63,7 +63,7 @@ func commands() []command {
 		{"SET", 3, values, func(d *drawing) *operation { return d.overwrite(0, false) }},
 		{"SET EX", 2, values, func(d *drawing) *operation { return d.overwrite(d.drawExpiry(), false) }},
 		{"SET GET", 2, values, func(d *drawing) *operation {
-			return d.after(d.c.get(d.w, d.k), func(*core.Result) *operation { return d.overwrite(d.drawExpiry(), true) })
+			return d.after(d.c.get(d.w, d.k), func(*clientop.Result) *operation { return d.overwrite(d.drawExpiry(), true) })
 		}},
 		{"SET KEEPTTL", 1, values, (*drawing).keepExpiry},
 		{"Delete with overwrite", 1, nil, func(d *drawing) *operation { return d.removeAll(false) }},
@@ -139,10 +139,10 @@ func (c *client) drawMixed(w *world) *operation {
 }
 
 // after returns a command that reads first. The node continues with what next returns, unless that is nil.
-func (d *drawing) after(first *operation, next func(*core.Result) *operation) *operation {
+func (d *drawing) after(first *operation, next func(*clientop.Result) *operation) *operation {
 	first.options.R, first.r = 0, d.w.plan.R
 	first.seen, first.options.ByClock, first.options.ForWrite = nil, true, true
-	first.next = func(r *core.Result) *operation {
+	first.next = func(r *clientop.Result) *operation {
 		if o := next(r); o != nil || !r.Unconfirmed {
 			return o
 		}
@@ -151,17 +151,17 @@ func (d *drawing) after(first *operation, next func(*core.Result) *operation) *o
 	return first
 }
 
-// confirmation returns the core.Confirmation of what a read has found.
+// confirmation returns the clientop.Confirmation of what a read has found.
 func (d *drawing) confirmation(found version.Clock) *operation {
-	o := d.write(core.OpUpdate, usermodel.Write{})
-	o.write.update, o.seen = core.Confirmation(d.k.stored(), found).Update, &clientContext{clock: found}
+	o := d.write(clientop.OpUpdate, usermodel.Write{})
+	o.write.update, o.seen = clientop.Confirmation(d.k.stored(), found).Update, &clientContext{clock: found}
 	d.w.report.Stats.Types.Confirmed++
 	return o
 }
 
 // ifExists returns next if a read has found something.
-func (d *drawing) ifExists(next func() *operation) func(*core.Result) *operation {
-	return func(r *core.Result) *operation {
+func (d *drawing) ifExists(next func() *operation) func(*clientop.Result) *operation {
+	return func(r *clientop.Result) *operation {
 		if typ, _ := types.Read(r.Set, d.wall()); typ == types.None {
 			return nil
 		}
@@ -170,8 +170,8 @@ func (d *drawing) ifExists(next func() *operation) func(*core.Result) *operation
 }
 
 // ifExpires returns next if a read has found something that expires.
-func (d *drawing) ifExpires(next func() *operation) func(*core.Result) *operation {
-	return func(r *core.Result) *operation {
+func (d *drawing) ifExpires(next func() *operation) func(*clientop.Result) *operation {
+	return func(r *clientop.Result) *operation {
 		if types.ExpiryOf(r.Set, d.wall()) == 0 {
 			return nil
 		}
@@ -219,25 +219,25 @@ func (d *drawing) getLatest() *operation {
 
 // list reads the key as a list of keys does.
 func (d *drawing) list() *operation {
-	o := d.c.newOperation(d.w, d.k, core.OpList)
+	o := d.c.newOperation(d.w, d.k, clientop.OpList)
 	o.options.ForWrite = d.c.index%2 == 1 // as for a delete of a prefix or of rows
-	if o.options.Quorum == core.QuorumEach {
-		o.options.Quorum, o.strict = core.QuorumStrict, true
+	if o.options.Quorum == clientop.QuorumEach {
+		o.options.Quorum, o.strict = clientop.QuorumStrict, true
 	}
 	return o
 }
 
 // listRequest makes a request a list of the keys that begin with its key, in its partition.
-func (w *workload) listRequest(r *core.Request) {
+func (w *workload) listRequest(r *clientop.Request) {
 	shift := 64 - partitionBits(w.plan.Partitions)
 	first := r.Key.Position() >> shift << shift
-	r.Range = &core.Range{First: first, Last: first + 1<<shift - 1}
-	r.List = &core.ListOptions{Prefix: r.Key.Bytes(), Data: true}
+	r.Range = &clientop.Range{First: first, Last: first + 1<<shift - 1}
+	r.List = &clientop.ListOptions{Prefix: r.Key.Bytes(), Data: true}
 	r.Key = kvstore.Key{}
 }
 
 // listed turns the result of a list into that of a get of the key.
-func (o *operation) listed(r *core.Result) {
+func (o *operation) listed(r *clientop.Result) {
 	switch {
 	case r.Page == nil:
 		return
@@ -253,17 +253,17 @@ func (o *operation) listed(r *core.Result) {
 }
 
 // takeItem gives the result of a list or range what a get of one item would return.
-func takeItem(r *core.Result, item core.Item) {
+func takeItem(r *clientop.Result, item clientop.Item) {
 	r.Set, r.Context = item.Set, item.Set.Clock
-	r.Unconfirmed = slices.ContainsFunc(r.UnconfirmedItems, func(it core.Item) bool { return it.Key.Equal(item.Key) })
+	r.Unconfirmed = slices.ContainsFunc(r.UnconfirmedItems, func(it clientop.Item) bool { return it.Key.Equal(item.Key) })
 }
 
 // write returns a write with a change.
-func (d *drawing) write(op core.Op, change usermodel.Write) *operation {
+func (d *drawing) write(op clientop.Op, change usermodel.Write) *operation {
 	o := d.c.newOperation(d.w, d.k, op)
 	h := d.w.history
 	o.write = &write{
-		number: len(h.writes), id: newWriteID(d.rng), key: d.k, tombstone: op == core.OpDelete, required: d.w.plan.W, began: d.w.now, change: &change,
+		number: len(h.writes), id: newWriteID(d.rng), key: d.k, tombstone: op == clientop.OpDelete, required: d.w.plan.W, began: d.w.now, change: &change,
 	}
 	if d.w.plan.VaryQuorums && !d.k.mixed.inTurn && d.rng.IntN(2) == 0 {
 		o.options.W = 1 + d.rng.IntN(d.w.plan.N)
@@ -300,7 +300,7 @@ func (d *drawing) value(change usermodel.Write) *operation {
 		return nil
 	}
 	change.Type, change.Adds = usermodel.Value, []usermodel.Item{{Digit: digit}}
-	o := d.write(core.OpPut, change)
+	o := d.write(clientop.OpPut, change)
 	o.write.value = numberText(digit)
 	return o
 }
@@ -332,7 +332,7 @@ func (d *drawing) overwrite(expires time.Duration, previous bool) *operation {
 
 // keepExpiry replaces a value, and keeps its expiry.
 func (d *drawing) keepExpiry() *operation {
-	return d.after(d.c.get(d.w, d.k), func(r *core.Result) *operation {
+	return d.after(d.c.get(d.w, d.k), func(r *clientop.Result) *operation {
 		expires := time.Duration(0)
 		if v := types.Newest(r.Set); v != nil && v.Expires != 0 {
 			expires = time.Duration(v.Expires) - epoch
@@ -346,7 +346,7 @@ func (d *drawing) remove() *operation {
 	if context == nil || d.k.mixed.inTurn || d.hasCounted() {
 		return nil
 	}
-	o := d.write(core.OpDelete, usermodel.Write{RemovesAll: true, ByContext: true})
+	o := d.write(clientop.OpDelete, usermodel.Write{RemovesAll: true, ByContext: true})
 	o.write.context = context
 	return o
 }
@@ -360,19 +360,19 @@ func onlyIfExists(o *operation) *operation {
 }
 
 // isSkipped reports whether a write has found nothing, and so has written nothing.
-func (o *operation) isSkipped(r *core.Result) bool {
+func (o *operation) isSkipped(r *clientop.Result) bool {
 	return o.options.IfExists && r.Code == contract.CodeNotFound
 }
 
 func (d *drawing) removeAll(previous bool) *operation {
-	o := d.write(core.OpDelete, usermodel.Write{RemovesAll: true})
+	o := d.write(clientop.OpDelete, usermodel.Write{RemovesAll: true})
 	o.write.overwrite, o.options.Overwrite, o.options.Previous = true, true, previous
 	return o
 }
 
 func (d *drawing) update(change usermodel.Write, typ types.Type, changes ...types.Change) *operation {
 	change.Type = modelType(typ)
-	o := d.write(core.OpUpdate, change)
+	o := d.write(clientop.OpUpdate, change)
 	o.write.update = &types.Update{Type: typ, Changes: changes}
 	o.write.value = o.write.update.Encode()
 	return o
@@ -450,7 +450,7 @@ func (d *drawing) setExpiry(expires time.Duration, previous bool) *operation {
 
 // continueCommand begins the next request of a command that has read a key, at the same node. It reports whether there is
 // one. Then the client has no answer yet.
-func (w *workload) continueCommand(p *process, a *attempt, r *core.Result) bool {
+func (w *workload) continueCommand(p *process, a *attempt, r *clientop.Result) bool {
 	o := a.operation
 	if o.next == nil || a.done || !succeeded(r) {
 		return false
@@ -480,7 +480,7 @@ func (c *client) putMixed(w *world, k *keyHistory, context *clientContext, remov
 	case d.hasCounted():
 		return d.removeAll(false)
 	}
-	o := d.write(core.OpDelete, usermodel.Write{RemovesAll: true, ByContext: true})
+	o := d.write(clientop.OpDelete, usermodel.Write{RemovesAll: true, ByContext: true})
 	o.write.context = context
 	return o
 }

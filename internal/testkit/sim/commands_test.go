@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -29,14 +30,14 @@ import (
 )
 
 // shapeOf returns what matters of a request: its operation, and what else decides how a node executes it.
-func shapeOf(op core.Op, u *types.Update, hasContext bool, o *core.Options) string {
+func shapeOf(op clientop.Op, u *types.Update, hasContext bool, o *clientop.Options) string {
 	s := op.String()
 	for _, part := range []struct {
 		name string
 		is   bool
 	}{
 		{"typed", o.Typed},
-		{"context", hasContext && op != core.OpGet},
+		{"context", hasContext && op != clientop.OpGet},
 		{"overwrite", o.Overwrite},
 		{"previous", o.Previous},
 		{"ends", o.Expires != 0},
@@ -49,7 +50,7 @@ func shapeOf(op core.Op, u *types.Update, hasContext bool, o *core.Options) stri
 	switch {
 	case u.IsTransaction():
 		s += " transaction"
-	case op == core.OpUpdate:
+	case op == clientop.OpUpdate:
 		s += fmt.Sprintf(" %v %d", u.Type, u.Changes[0].Action)
 	}
 	return s
@@ -104,29 +105,29 @@ func TestAllCommands(t *testing.T) {
 // checkProto fails if kv.proto has a method, a field or an enum value that no operation uses.
 func checkProto(t *testing.T, drawn []*operation) {
 	t.Helper()
-	op := func(op core.Op) func(*operation) bool { return func(o *operation) bool { return o.op == op } }
+	op := func(op clientop.Op) func(*operation) bool { return func(o *operation) bool { return o.op == op } }
 	change := func(typ types.Type, a types.Action) func(*operation) bool {
 		return func(o *operation) bool {
 			changes := o.write != nil && o.write.update != nil && len(o.write.update.Changes) > 0
 			return changes && (typ == types.None || o.write.update.Type == typ) && (a == 0 || o.write.update.Changes[0].Action == a)
 		}
 	}
-	quorum := func(q core.Quorum) func(*operation) bool {
+	quorum := func(q clientop.Quorum) func(*operation) bool {
 		return func(o *operation) bool { return o.options.Quorum == q }
 	}
 	hit := func(o *operation) bool { return o.write.isHit() && o.options.FirstOwner }
 	used := map[string]func(*operation) bool{
 		"Increments.Hit": hit, "hit": hit, "window": hit, "number": hit,
-		"KV.Get": op(core.OpGet), "KV.Put": op(core.OpPut), "KV.Delete": op(core.OpDelete), "Lists.Keys": op(core.OpList),
-		"Types.Fields": func(o *operation) bool { return o.op == core.OpGet && o.options.Typed }, "Types.Update": op(core.OpUpdate),
+		"KV.Get": op(clientop.OpGet), "KV.Put": op(clientop.OpPut), "KV.Delete": op(clientop.OpDelete), "Lists.Keys": op(clientop.OpList),
+		"Types.Fields": func(o *operation) bool { return o.op == clientop.OpGet && o.options.Typed }, "Types.Update": op(clientop.OpUpdate),
 		"r": func(o *operation) bool { return o.options.R > 0 }, "w": func(o *operation) bool { return o.options.W > 0 },
-		"blocking_repair": func(o *operation) bool { return o.options.Repair == core.RepairBlocking },
+		"blocking_repair": func(o *operation) bool { return o.options.Repair == clientop.RepairBlocking },
 		"seen":            func(o *operation) bool { return o.seen != nil },
 		"context":         func(o *operation) bool { return o.write != nil && o.write.context != nil },
 		"latest":          func(o *operation) bool { return o.options.Latest },
-		"values":          op(core.OpList),
-		"confirm_deletes": func(o *operation) bool { return o.op == core.OpList && o.options.ForWrite },
-		"Expiry.Get":      func(o *operation) bool { return o.op == core.OpGet && o.options.Typed },
+		"values":          op(clientop.OpList),
+		"confirm_deletes": func(o *operation) bool { return o.op == clientop.OpList && o.options.ForWrite },
+		"Expiry.Get":      func(o *operation) bool { return o.op == clientop.OpGet && o.options.Typed },
 		"overwrite":       func(o *operation) bool { return o.options.Overwrite },
 		"write_id":        func(o *operation) bool { return !o.options.WriteID.IsZero() },
 		"ttl":             func(o *operation) bool { return o.options.Expires != 0 },
@@ -136,8 +137,8 @@ func checkProto(t *testing.T, drawn []*operation) {
 		},
 		"KEY_TYPE_VALUE": change(types.Value, 0), "KEY_TYPE_SET": change(types.Set, 0), "KEY_TYPE_MAP": change(types.Map, 0),
 		"ACTION_ADD": change(0, types.Add), "ACTION_PUT": change(0, types.Put), "ACTION_REMOVE": change(0, types.Remove),
-		"QUORUM_KIND_UNSPECIFIED": quorum(core.QuorumDefault), "QUORUM_KIND_SLOPPY": quorum(core.QuorumSloppy),
-		"QUORUM_KIND_STRICT": quorum(core.QuorumStrict), "QUORUM_KIND_EACH": quorum(core.QuorumEach),
+		"QUORUM_KIND_UNSPECIFIED": quorum(clientop.QuorumDefault), "QUORUM_KIND_SLOPPY": quorum(clientop.QuorumSloppy),
+		"QUORUM_KIND_STRICT": quorum(clientop.QuorumStrict), "QUORUM_KIND_EACH": quorum(clientop.QuorumEach),
 	}
 	// These say nothing that a node would execute in another way.
 	others := []string{
@@ -192,9 +193,9 @@ func guardedNames() (names []string) {
 		switch {
 		case c.key == nil: // for a client of Redis
 			continue
-		case c.op == core.OpGuardedGet:
+		case c.op == clientop.OpGuardedGet:
 			names = append(names, "Guarded.Get")
-		case c.op == core.OpGuardedList:
+		case c.op == clientop.OpGuardedList:
 			names = append(names, "Guarded.Keys")
 		case c.onlyExpiry:
 			names = append(names, "Expiry.Set")
@@ -302,7 +303,7 @@ func (b *recorder) call(name string) {
 }
 
 // Do implements rules.Backend.
-func (b *recorder) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
+func (b *recorder) Do(_ context.Context, q *clientop.Request, _ time.Duration) clientop.Result {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	shape := shapeOf(q.Op, q.Update, q.HasContext, &q.Options)
@@ -310,7 +311,7 @@ func (b *recorder) Do(_ context.Context, q *core.Request, _ time.Duration) core.
 		b.shapes[shape] = b.name
 	}
 	set := recordedKey(q.Key.String())
-	return core.Result{Code: contract.CodeOK, Outcome: core.Written, Set: set, Context: set.Clock, Page: &core.Page{Done: true}}
+	return clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Set: set, Context: set.Clock, Page: &clientop.Page{Done: true}}
 }
 
 // recordedKey returns what a recorder has under a key.
@@ -330,8 +331,8 @@ func recordedKey(key string) version.Siblings {
 }
 
 // Begin implements redis.Backend.
-func (b *recorder) Enqueue(q *core.Request, timeout time.Duration, to core.ResultReceiver) {
-	if f := to.Take(&core.Reply{Request: q, Result: b.Do(context.Background(), q, timeout)}); f != nil {
+func (b *recorder) Enqueue(q *clientop.Request, timeout time.Duration, to clientop.ResultReceiver) {
+	if f := to.Take(&clientop.Reply{Request: q, Result: b.Do(context.Background(), q, timeout)}); f != nil {
 		f.Flush()
 	}
 }
@@ -340,7 +341,7 @@ func (b *recorder) Enqueue(q *core.Request, timeout time.Duration, to core.Resul
 func (b *recorder) Process() {}
 
 // Refuses implements rules.Backend.
-func (b *recorder) Refuses(core.Connection, core.Op, kvstore.Key, time.Duration) contract.Code {
+func (b *recorder) Refuses(clientop.Connection, clientop.Op, kvstore.Key, time.Duration) contract.Code {
 	return contract.CodeOK
 }
 

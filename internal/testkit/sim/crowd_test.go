@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -24,9 +24,9 @@ func crowd(t *testing.T, callers, each int) (results map[contract.Code]int, slow
 	var put func(k *keyHistory, left int)
 	put = func(k *keyHistory, left int) {
 		began := c.Now()
-		err := c.Submit(Request{Op: core.OpPut, Key: string(k.key), Value: fmt.Sprint(k.index, "/", left), Overwrite: true}, func(r *core.Result) {
+		err := c.Submit(Request{Op: clientop.OpPut, Key: string(k.key), Value: fmt.Sprint(k.index, "/", left), Overwrite: true}, func(r *clientop.Result) {
 			results[r.Code]++
-			if slowest = max(slowest, c.Now()-began); r.Code != contract.CodeOK && r.Outcome != core.NotWritten {
+			if slowest = max(slowest, c.Now()-began); r.Code != contract.CodeOK && r.Outcome != clientop.NotWritten {
 				t.Errorf("a put ends with %v and the outcome %v", r.Code, r.Outcome)
 			}
 			if left > 1 {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -40,7 +41,7 @@ func damagedBlockRead(t *testing.T) string {
 	s.put(s.a, true, s.c)
 	s.noPulls = true
 	s.damage(s.a, kvstore.NewKey([]byte("k")).Data(), unreadable)
-	mayStop := s.refusal(s.c, core.StopNode, s.b) == ""
+	mayStop := s.refusal(s.c, clientop.StopNode, s.b) == ""
 	s.cutPower(s.w.nodes[s.b])
 	if r := s.get(s.c, true); r.Code == contract.CodeNotFound || mayStop {
 		return fmt.Sprintf("without B a strict read ends with %v; B may stop: %v", r.Code, mayStop)
@@ -88,7 +89,7 @@ func lastTombstoneKept(t *testing.T) string {
 	t.Helper()
 	s := newFillStage(t, manualPlan(1, 3))
 	s.put(s.a, true)
-	s.do(Request{Node: s.b, Op: core.OpDelete, Key: "k", Quorum: 3})
+	s.do(Request{Node: s.b, Op: clientop.OpDelete, Key: "k", Quorum: 3})
 	if s.discardAtAllOwners(); s.fill(s.a).Kept != core.KeptNeeded {
 		return "the last copy of the tombstone is destroyed"
 	}
@@ -102,7 +103,7 @@ func searchBesideKept(t *testing.T) string {
 	s.put(s.a, true)
 	s.discardAtAllOwners()
 	for _, node := range []int{s.a, s.f} {
-		if code := s.do(Request{Node: node, Op: core.OpGet, Key: "k", Seen: true}); code != contract.CodeStale {
+		if code := s.do(Request{Node: node, Op: clientop.OpGet, Key: "k", Seen: true}); code != contract.CodeStale {
 			return fmt.Sprintf("the read ends with %v", code)
 		}
 	}
@@ -159,7 +160,7 @@ func withKeptHint(t *testing.T) *fillStage {
 func reapBesideKept(t *testing.T) string {
 	t.Helper()
 	s := withKeptHint(t)
-	s.do(Request{Node: s.b, Op: core.OpDelete, Key: "k", Quorum: 3})
+	s.do(Request{Node: s.b, Op: clientop.OpDelete, Key: "k", Quorum: 3})
 	s.run(2 * s.w.plan.removalTime())
 	s.w.salvage(s.w.nodes[s.f])
 	if s.run(time.Minute); s.get(s.a, true).Code != contract.CodeNotFound {
@@ -172,7 +173,7 @@ func reapBesideKept(t *testing.T) string {
 func stopWithKept(t *testing.T) string {
 	t.Helper()
 	s := withKeptHint(t)
-	mayStop := s.refusal(s.a, core.StopNode, s.f) == ""
+	mayStop := s.refusal(s.a, clientop.StopNode, s.f) == ""
 	hasLeft := func() bool {
 		st := s.w.nodes[s.a].ctl.control.Status()
 		m := st.Member(nodeID(s.f))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -219,8 +220,8 @@ func (w *facts) linkWorks(a, b *process, since time.Duration) bool {
 func (w *facts) isLinkFault(f *Fault) bool { return f.Kind == Cut && w.areDatacentresApart() }
 
 // divide returns the change that gives each datacentre its own copies.
-func (w *crew) divide() *core.Change {
-	return &core.Change{Kind: core.SetReplicas, Copies: []core.Copies{{Datacentre: "eu", Replicas: w.plan.N}, {Datacentre: "us", Replicas: w.plan.N}}}
+func (w *crew) divide() *clientop.Change {
+	return &clientop.Change{Kind: clientop.SetReplicas, Copies: []clientop.Copies{{Datacentre: "eu", Replicas: w.plan.N}, {Datacentre: "us", Replicas: w.plan.N}}}
 }
 
 // whyUndivided says why the datacentres do not have their own copies although an operator has decided it, or returns "".

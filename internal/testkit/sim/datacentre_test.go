@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
@@ -42,7 +43,7 @@ func (s *places) inject(f Fault) {
 // write begins an overwrite in a datacentre.
 func (s *places) write(c *client, remove bool) *write {
 	o := c.overwrite(s.world, s.key, remove)
-	o.final, o.timeout, o.strict, o.options.Quorum = true, time.Second, false, core.QuorumDefault
+	o.final, o.timeout, o.strict, o.options.Quorum = true, time.Second, false, clientop.QuorumDefault
 	s.load.startOperation(o)
 	return o.write
 }

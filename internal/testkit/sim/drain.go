@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
 
@@ -24,10 +24,10 @@ func (w *crew) operateDrain(o *operator) {
 		w.endOperator(o)
 	case !p.up || !p.joined:
 	case givesUp && p.drains():
-		w.sendChange(o, p, &core.Change{Kind: core.CancelChange})
+		w.sendChange(o, p, &clientop.Change{Kind: clientop.CancelChange})
 	case givesUp:
 	case !begun:
-		w.sendChange(o, p, &core.Change{Kind: core.DrainDatacentre, Datacentre: o.datacentre})
+		w.sendChange(o, p, &clientop.Change{Kind: clientop.DrainDatacentre, Datacentre: o.datacentre})
 	case !slices.ContainsFunc(nodes, func(q *process) bool { return !q.isDrained() }) && w.mayLoseDatacentre(o):
 		w.report.Stats.Datacentres.Drained++
 		w.emit(datacentreDrained{p})

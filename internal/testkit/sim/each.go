@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 // Some operations of clusters with two datacentres need a quorum in each of them. They and the strict ones must see each
@@ -17,10 +17,10 @@ func (w *workload) drawEach(o *operation) {
 	if w.plan.Datacentres == nil || o.client.places.IntN(eachShare) > 0 {
 		return
 	}
-	o.options.Quorum, o.strict = core.QuorumEach, true
+	o.options.Quorum, o.strict = clientop.QuorumEach, true
 }
 
-func (o *operation) isEach() bool { return o.options.Quorum == core.QuorumEach }
+func (o *operation) isEach() bool { return o.options.Quorum == clientop.QuorumEach }
 
 // datacentresOf returns the datacentres in which an operation has had a quorum: that of the nodes which have answered, or all that
 // were apart when it began and still are.

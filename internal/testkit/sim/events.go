@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -182,19 +183,19 @@ type (
 	answered struct {
 		by      *process
 		attempt *attempt
-		result  *core.Result
+		result  *clientop.Result
 	}
 	// timedOut is a client that gives up waiting for an answer.
 	timedOut struct{ attempt *attempt }
 	// finished is the last result of an operation, when its client has it.
 	finished struct {
 		operation *operation
-		result    *core.Result
+		result    *clientop.Result
 	}
 	// keyRead is a finished get that has succeeded.
 	keyRead struct {
 		operation *operation
-		result    *core.Result
+		result    *clientop.Result
 		covered   audit.Set // the mints that it has returned, and all that they replace
 	}
 	// watched is a row that a watcher gets.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -80,17 +80,17 @@ func TestOldDiskIsExcused(t *testing.T) {
 		}
 		c.RunUntil(c.Now() + wait)
 	}
-	submit := func(op core.Op, quorum int) error {
-		return c.Submit(Request{Op: op, Key: "k", Quorum: quorum}, func(*core.Result) {})
+	submit := func(op clientop.Op, quorum int) error {
+		return c.Submit(Request{Op: op, Key: "k", Quorum: quorum}, func(*clientop.Result) {})
 	}
-	then(submit(core.OpPut, 3), time.Second)
+	then(submit(clientop.OpPut, 3), time.Second)
 	then(c.Snapshot(0), 0)
-	then(submit(core.OpDelete, 3), 20*time.Minute)
+	then(submit(clientop.OpDelete, 3), 20*time.Minute)
 	c.SetCut(0, 1, true)
 	c.SetCut(0, 2, true)
 	c.SetClock(0, -20*time.Minute)
 	then(c.Revert(0), 5*time.Second)
-	then(submit(core.OpGet, 1), time.Second)
+	then(submit(clientop.OpGet, 1), time.Second)
 	if n := c.w.report.Stats.Excuses[oldDisk]; n != 1 || len(c.Violations()) > 0 {
 		t.Errorf("the excuse was needed %d times, and the violations are %v", n, c.Violations())
 	}
@@ -102,7 +102,7 @@ func TestSmallWIsExcusedUntilHandedOver(t *testing.T) {
 	plan.N, plan.R, plan.W = 2, 2, 2
 	s := newFillStage(t, plan)
 	s.isolate(true, s.a)
-	s.mustDo(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "x", Strict: true, Quorum: 1})
+	s.mustDo(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "x", Strict: true, Quorum: 1})
 	s.run(changeTime)
 	s.isolate(false, s.a)
 	s.noPulls = true
@@ -131,15 +131,15 @@ func TestLongQueueIsExcused(t *testing.T) {
 	c.w.manual = false // so that availability is judged
 	submit := func(r Request) {
 		t.Helper()
-		if err := c.Submit(r, func(*core.Result) {}); err != nil {
+		if err := c.Submit(r, func(*clientop.Result) {}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for range 500 {
-		submit(Request{Op: core.OpGet, Key: "k"})
+		submit(Request{Op: clientop.OpGet, Key: "k"})
 	}
 	c.RunUntil(c.Now() + plan.RequestTimeout/3)
-	submit(Request{Op: core.OpPut, Key: "k", Value: "x"})
+	submit(Request{Op: clientop.OpPut, Key: "k", Value: "x"})
 	c.RunUntil(c.Now() + plan.RequestTimeout/10)
 	if n := c.w.report.Stats.Excuses[longQueue]; n == 0 || len(c.Violations()) > 0 {
 		t.Errorf("the excuse was needed %d times, and the violations are %v", n, c.Violations())

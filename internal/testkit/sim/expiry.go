@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -118,7 +119,7 @@ func (w *facts) readsByWrongClock(p *process, o *operation) bool {
 	if p.skew.Abs() <= core.MaxClockError {
 		return false
 	}
-	return o.op == core.OpList || p.view == nil || (p.view.Clock.Offset-p.skew).Abs() > core.MaxClockError ||
+	return o.op == clientop.OpList || p.view == nil || (p.view.Clock.Offset-p.skew).Abs() > core.MaxClockError ||
 		p.view.Clock.At(core.Now{Wall: w.wall(p), Mono: w.mono(p)}) != core.ClockWrong
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
 	changes "github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -91,7 +92,7 @@ func (s *fillStage) holds(e *core.Envelope) time.Duration {
 func (s *fillStage) put(node int, strict bool, missing ...int) {
 	s.t.Helper()
 	s.cut(node, missing, true)
-	if code := s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "x", Strict: strict}); code != contract.CodeOK {
+	if code := s.do(Request{Node: node, Op: clientop.OpPut, Key: "k", Value: "x", Strict: strict}); code != contract.CodeOK {
 		s.t.Fatalf("the put ends with %v", code)
 	}
 	s.run(3 * time.Second)
@@ -100,9 +101,9 @@ func (s *fillStage) put(node int, strict bool, missing ...int) {
 }
 
 // get reads k, and returns the result.
-func (s *fillStage) get(node int, strict bool) (result core.Result) {
+func (s *fillStage) get(node int, strict bool) (result clientop.Result) {
 	s.t.Helper()
-	if err := s.Submit(Request{Client: 1, Node: node, Op: core.OpGet, Key: "k", Strict: strict}, func(r *core.Result) { result = *r }); err != nil {
+	if err := s.Submit(Request{Client: 1, Node: node, Op: clientop.OpGet, Key: "k", Strict: strict}, func(r *clientop.Result) { result = *r }); err != nil {
 		s.t.Fatal(err)
 	}
 	s.await("the answer", func() bool { return result.Code != 0 })
@@ -133,17 +134,17 @@ func (s *fillStage) awaitFilled(node int) {
 }
 
 // refusal returns why a node would refuse a command about another one, or "".
-func (s *fillStage) refusal(asked int, kind core.ChangeKind, node int) string {
+func (s *fillStage) refusal(asked int, kind clientop.ChangeKind, node int) string {
 	p := s.w.nodes[asked]
 	st := p.ctl.control.Status()
-	_, _, why := changes.Apply(&st, s.w.wall(p), &core.Change{Kind: kind, Nodes: []id.Node{nodeID(node)}}, st.Decisions)
+	_, _, why := changes.Apply(&st, s.w.wall(p), &clientop.Change{Kind: kind, Nodes: []id.Node{nodeID(node)}}, st.Decisions)
 	return why
 }
 
 // replaceIfAllowed replaces the disk of a node if the node may stop, and reports whether it may.
 func (s *fillStage) replaceIfAllowed(node int) bool {
 	s.t.Helper()
-	allowed := s.refusal(s.c, core.StopNode, node) == ""
+	allowed := s.refusal(s.c, clientop.StopNode, node) == ""
 	if allowed {
 		s.replace(node)
 	}
@@ -186,10 +187,10 @@ func emptyDiskRead(t *testing.T) string {
 			return fmt.Sprintf("without B a sloppy read ends with %+v", r)
 		}
 	}
-	if code := s.do(Request{Client: 2, Node: s.a, Op: core.OpDelete, Key: "k", Strict: true}); code == contract.CodeOK {
+	if code := s.do(Request{Client: 2, Node: s.a, Op: clientop.OpDelete, Key: "k", Strict: true}); code == contract.CodeOK {
 		return "without B a strict delete is acknowledged"
 	}
-	if code := s.do(Request{Client: 3, Node: s.c, Op: core.OpPut, Key: "k", Value: "y", Strict: true}); code != contract.CodeOK {
+	if code := s.do(Request{Client: 3, Node: s.c, Op: clientop.OpPut, Key: "k", Value: "y", Strict: true}); code != contract.CodeOK {
 		return fmt.Sprintf("the vote of A does not count for a write: %v", code)
 	}
 	return s.end()
@@ -204,7 +205,7 @@ func emptyDiskOverwrite(t *testing.T) string {
 	s.replace(s.a)
 	s.cut(s.b, []int{s.a, s.c}, true)
 	for _, node := range []int{s.a, s.c} {
-		if s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "y", Overwrite: true, Strict: true}) == contract.CodeOK {
+		if s.do(Request{Node: node, Op: clientop.OpPut, Key: "k", Value: "y", Overwrite: true, Strict: true}) == contract.CodeOK {
 			return "a strict overwrite is acknowledged, and x stays"
 		}
 	}
@@ -216,7 +217,7 @@ func emptyDiskOverwrite(t *testing.T) string {
 		}
 		return 0
 	}
-	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "z", Overwrite: true}); code != contract.CodeOK {
+	if code := s.do(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "z", Overwrite: true}); code != contract.CodeOK {
 		return fmt.Sprintf("a sloppy overwrite ends with %v", code)
 	}
 	if r := s.get(s.b, true); len(r.Set.Live()) != 1 {
@@ -240,7 +241,7 @@ func slowDiskOverwrite(t *testing.T) string {
 		}
 		return 0
 	}
-	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "y", Overwrite: true, Strict: true}); code != contract.CodeOK {
+	if code := s.do(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "y", Overwrite: true, Strict: true}); code != contract.CodeOK {
 		return fmt.Sprintf("the overwrite ends with %v", code)
 	}
 	if r := s.get(s.b, true); len(r.Set.Live()) != 1 {
@@ -253,7 +254,7 @@ func slowDiskOverwrite(t *testing.T) string {
 func refillTwoSources(t *testing.T) string {
 	t.Helper()
 	s := newFillStage(t, manualPlan(1, 3))
-	s.do(Request{Node: s.c, Op: core.OpPut, Key: "other", Value: "y", Quorum: 3})
+	s.do(Request{Node: s.c, Op: clientop.OpPut, Key: "other", Value: "y", Quorum: 3})
 	s.put(s.a, true, s.c)
 	s.also = func(e *core.Envelope) time.Duration { // B dies after it has sent its hints
 		if m, pull := e.Msg.(*core.Pull); pull && !m.Hints && e.To == nodeID(s.b) {
@@ -322,7 +323,7 @@ func refillOldVote(t *testing.T) string {
 		return 0
 	}
 	var code contract.Code
-	if err := s.Submit(Request{Node: s.c, Op: core.OpPut, Key: "k", Value: "x", Strict: true}, func(r *core.Result) { code = r.Code }); err != nil {
+	if err := s.Submit(Request{Node: s.c, Op: clientop.OpPut, Key: "k", Value: "x", Strict: true}, func(r *clientop.Result) { code = r.Code }); err != nil {
 		t.Fatal(err)
 	}
 	s.run(time.Second)
@@ -343,7 +344,7 @@ func reapUnfilled(t *testing.T) string {
 	s.put(s.a, true)
 	s.noPulls = true
 	s.replace(s.a)
-	s.do(Request{Node: s.b, Op: core.OpDelete, Key: "k", Quorum: 3})
+	s.do(Request{Node: s.b, Op: clientop.OpDelete, Key: "k", Quorum: 3})
 	removedKeys := func() bool { return s.Key("k").Copies[s.b].Durable.IsEmpty() }
 	if s.run(2 * s.w.plan.removalTime()); removedKeys() {
 		return "the tombstone is removed while A is not filled"
@@ -362,15 +363,15 @@ func disksInTurn(t *testing.T) string {
 	for _, node := range s.list {
 		s.noPulls = true
 		if !s.replaceIfAllowed(node) {
-			if why := s.refusal(s.c, core.StopNode, node); !strings.Contains(why, "is not filled") {
+			if why := s.refusal(s.c, clientop.StopNode, node); !strings.Contains(why, "is not filled") {
 				return "the refusal does not name the cause: " + why
 			}
 			s.noPulls = false
-			s.await("the permission", func() bool { return s.refusal(s.c, core.StopNode, node) == "" })
+			s.await("the permission", func() bool { return s.refusal(s.c, clientop.StopNode, node) == "" })
 			s.noPulls = true
 			s.replace(node)
 		}
-		if why := s.refusal(s.c, core.StopNode, node); why != "" {
+		if why := s.refusal(s.c, clientop.StopNode, node); why != "" {
 			return "the node that is not filled may not stop: " + why
 		}
 	}
@@ -397,7 +398,7 @@ func lostHintThenStop(t *testing.T) string {
 	s := newFillStage(t, manualPlan(1, 4))
 	// A crash right after the answer loses the marker for the owner that has no hint.
 	s.cut(s.a, []int{s.b, s.c}, true)
-	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "x"}); code != contract.CodeOK {
+	if code := s.do(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "x"}); code != contract.CodeOK {
 		t.Fatalf("the put ends with %v", code)
 	}
 	s.cutPower(s.w.nodes[s.a])
@@ -408,7 +409,7 @@ func lostHintThenStop(t *testing.T) string {
 	if !s.replaceIfAllowed(s.a) {
 		s.noRepairs = false
 		began := s.Now()
-		s.await("the permission", func() bool { return s.refusal(s.c, core.StopNode, s.a) == "" })
+		s.await("the permission", func() bool { return s.refusal(s.c, clientop.StopNode, s.a) == "" })
 		if took := s.Now() - began; took > s.w.plan.AntiEntropy/2 {
 			return fmt.Sprintf("A may stop only after %v", took)
 		}
@@ -428,7 +429,7 @@ func removeBesideUnfilled(t *testing.T) string {
 	s.cutPower(s.w.nodes[s.b])
 	s.noPulls = false
 	s.run(time.Minute)
-	if why := s.refusal(s.c, core.RemoveNodes, s.b); !strings.Contains(why, "--force") {
+	if why := s.refusal(s.c, clientop.RemoveNodes, s.b); !strings.Contains(why, "--force") {
 		return fmt.Sprintf("the removal of B loses x, and is answered with %q", why)
 	}
 	s.w.crew.addOperator(&operator{kind: Remove, node: s.w.nodes[s.b], force: true, within: time.Hour})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -120,9 +121,9 @@ func (f *filler) fill() fillStep {
 		}
 		written++
 		k := f.newKey(pick(f.rng, databases...), size)
-		f.send(k.put(), func(r *core.Result) {
+		f.send(k.put(), func(r *clientop.Result) {
 			k.mustStay = r.Code == contract.CodeOK && k.database == kvstore.DefaultDatabase // a read of an ordinary key may miss a hint
-			k.deleted = r.Outcome == core.NotWritten
+			k.deleted = r.Outcome == clientop.NotWritten
 			if r.Code == contract.CodeOK {
 				refusals = 0
 			}
@@ -159,7 +160,7 @@ func (f *filler) checkStatus(began time.Duration) {
 }
 
 // eachKey returns a pass that sends one request for each key.
-func (f *filler) eachKey(request func(*fillerKey) *core.Request, answered func(*fillerKey, *core.Result)) fillStep {
+func (f *filler) eachKey(request func(*fillerKey) *clientop.Request, answered func(*fillerKey, *clientop.Result)) fillStep {
 	f.keys = slices.DeleteFunc(f.keys, func(k *fillerKey) bool { return k.deleted })
 	left := slices.Clone(f.keys)
 	return func(done func(bool)) bool {
@@ -168,7 +169,7 @@ func (f *filler) eachKey(request func(*fillerKey) *core.Request, answered func(*
 		}
 		k := left[0]
 		left = left[1:]
-		f.send(request(k), func(r *core.Result) {
+		f.send(request(k), func(r *clientop.Result) {
 			answered(k, r)
 			done(r.Code == contract.CodeOK || r.Code == contract.CodeNotFound || r.Code == contract.CodeStorageFull)
 		})
@@ -179,29 +180,29 @@ func (f *filler) eachKey(request func(*fillerKey) *core.Request, answered func(*
 // changeTTLs returns a pass that gives each key a TTL.
 func (f *filler) changeTTLs() fillStep {
 	f.w.trace.printf(f.w.now, "clients give all keys a TTL")
-	return f.eachKey(func(k *fillerKey) *core.Request {
+	return f.eachKey(func(k *fillerKey) *clientop.Request {
 		k.mustStay = false // a wrong clock may end the TTL
 		return k.expire(expiresOf(f.w.now + fillerTTL))
-	}, func(*fillerKey, *core.Result) {})
+	}, func(*fillerKey, *clientop.Result) {})
 }
 
 // deleteAll returns a pass that tries to delete each key.
 func (f *filler) deleteAll() fillStep {
 	f.w.trace.printf(f.w.now, "clients delete all keys")
-	return f.eachKey(func(k *fillerKey) *core.Request {
+	return f.eachKey(func(k *fillerKey) *clientop.Request {
 		k.mustStay = false
 		return k.delete()
-	}, func(k *fillerKey, r *core.Result) { k.deleted = r.Code == contract.CodeOK })
+	}, func(k *fillerKey, r *clientop.Result) { k.deleted = r.Code == contract.CodeOK })
 }
 
 // send sends a request to a random node. answered gets the result, or a timeout if the node does not answer.
-func (f *filler) send(q *core.Request, answered func(*core.Result)) {
+func (f *filler) send(q *clientop.Request, answered func(*clientop.Result)) {
 	w, p := f.w, f.w.nodes[f.rng.IntN(f.w.startedNodes)]
 	to := &fillerReply{world: w, answered: answered}
-	w.queue.push(w.now+w.plan.RequestTimeout+time.Second, func() { to.end(core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}) })
+	w.queue.push(w.now+w.plan.RequestTimeout+time.Second, func() { to.end(clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown}) })
 	w.arriveAt(p, w.now+drawTime(f.rng, 2*w.plan.Latency), func() {
 		if !p.up || !p.joined { // a node that has not joined is a cluster of its own
-			to.end(core.NotExecuted(contract.CodeNotReady))
+			to.end(clientop.NotExecuted(contract.CodeNotReady))
 			return
 		}
 		q.To, q.Arrived, q.Deadline = to, w.mono(p), w.mono(p)+w.plan.RequestTimeout
@@ -212,16 +213,16 @@ func (f *filler) send(q *core.Request, answered func(*core.Result)) {
 // fillerReply passes on the first result of a request.
 type fillerReply struct {
 	world    *world
-	answered func(*core.Result) // nil after the first result
+	answered func(*clientop.Result) // nil after the first result
 }
 
-// Take implements core.ResultReceiver.
-func (r *fillerReply) Take(reply *core.Reply) core.Flusher {
+// Take implements clientop.ResultReceiver.
+func (r *fillerReply) Take(reply *clientop.Reply) clientop.Flusher {
 	r.end(reply.Result)
 	return nil
 }
 
-func (r *fillerReply) end(result core.Result) {
+func (r *fillerReply) end(result clientop.Result) {
 	if answered := r.answered; answered != nil {
 		r.answered = nil
 		r.world.queue.push(r.world.now, func() { answered(&result) })
@@ -233,7 +234,7 @@ func (f *filler) checkEnd() {
 	w := f.w
 	w.runUntil(w.now + w.settleTimeout())
 	f.await(nil)
-	f.await(f.eachKey((*fillerKey).get, func(k *fillerKey, r *core.Result) {
+	f.await(f.eachKey((*fillerKey).get, func(k *fillerKey, r *clientop.Result) {
 		isAnswer := r.Code == contract.CodeOK || r.Code == contract.CodeNotFound
 		if k.mustStay && isAnswer && !bytes.Equal(r.Guarded.Data, k.value) {
 			w.fail("lost write", "the guarded key %s has lost its value", k.name)
@@ -278,7 +279,7 @@ func (f *filler) spaces() (all []string) {
 func (f *filler) checkWrites() {
 	w := f.w
 	for _, database := range []uint8{0, 1, fillerCache} {
-		f.send(f.newKey(database, 1000).put(), func(r *core.Result) {
+		f.send(f.newKey(database, 1000).put(), func(r *clientop.Result) {
 			if r.Code == contract.CodeStorageFull {
 				w.fail("space", "database %d refuses a write after all keys were deleted", database)
 			}
@@ -288,38 +289,38 @@ func (f *filler) checkWrites() {
 }
 
 // request returns an operation on an ordinary key, or else the one for a guarded key.
-func (k *fillerKey) request(ordinary, guarded core.Op) *core.Request {
+func (k *fillerKey) request(ordinary, guarded clientop.Op) *clientop.Request {
 	if k.database == 0 {
-		return &core.Request{Op: ordinary, Key: kvstore.NewKey(k.name)}
+		return &clientop.Request{Op: ordinary, Key: kvstore.NewKey(k.name)}
 	}
-	return &core.Request{Op: guarded, Key: kvstore.NewKey(k.name), Guarded: &core.Guarded{Database: k.database}}
+	return &clientop.Request{Op: guarded, Key: kvstore.NewKey(k.name), Guarded: &clientop.Guarded{Database: k.database}}
 }
 
-func (k *fillerKey) get() *core.Request { return k.request(core.OpGet, core.OpGuardedGet) }
+func (k *fillerKey) get() *clientop.Request { return k.request(clientop.OpGet, clientop.OpGuardedGet) }
 
-func (k *fillerKey) put() *core.Request {
-	q := k.request(core.OpPut, core.OpGuardedWrite)
+func (k *fillerKey) put() *clientop.Request {
+	q := k.request(clientop.OpPut, clientop.OpGuardedWrite)
 	if k.database == 0 {
 		q.Value = k.value
 	} else {
-		q.Guarded.Write.Value = core.GuardedValue{Type: types.Value, Data: k.value}
+		q.Guarded.Write.Value = clientop.GuardedValue{Type: types.Value, Data: k.value}
 	}
 	return q
 }
 
-func (k *fillerKey) delete() *core.Request {
-	q := k.request(core.OpDelete, core.OpGuardedWrite)
+func (k *fillerKey) delete() *clientop.Request {
+	q := k.request(clientop.OpDelete, clientop.OpGuardedWrite)
 	q.Options.Overwrite = k.database == 0
 	return q
 }
 
-func (k *fillerKey) expire(at int64) *core.Request {
-	q := k.request(core.OpUpdate, core.OpGuardedWrite)
+func (k *fillerKey) expire(at int64) *clientop.Request {
+	q := k.request(clientop.OpUpdate, clientop.OpGuardedWrite)
 	q.Options.OnlyExpiry = true
 	if k.database == 0 {
 		q.Update, q.Options.Expires = types.ExpireUpdate(), at
 	} else {
-		q.Guarded.Write.Value = core.GuardedValue{Expires: at, TTL: fillerTTL}
+		q.Guarded.Write.Value = clientop.GuardedValue{Expires: at, TTL: fillerTTL}
 	}
 	return q
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -133,15 +134,15 @@ type guardedClient struct {
 	rng       *rand.Rand
 	busyUntil time.Duration
 	working   bool
-	seen      map[*guardedKey]core.GuardedValue // the latest one
+	seen      map[*guardedKey]clientop.GuardedValue // the latest one
 }
 
 // guardedCall is a request of a client.
 type guardedCall struct {
-	key             *guardedKey       // nil: the request is in no history
-	then            func(core.Result) // is called when the client has the result; may be nil
-	op              core.Op
-	write           core.GuardedWrite
+	key             *guardedKey           // nil: the request is in no history
+	then            func(clientop.Result) // is called when the client has the result; may be nil
+	op              clientop.Op
+	write           clientop.GuardedWrite
 	lifetime        time.Duration // from which the node computes Expires
 	node            *process
 	gen             uint32
@@ -152,7 +153,7 @@ type guardedCall struct {
 	failed          bool                  // the node has answered without a result
 	copies          map[*core.Propose]int // how often each message with the write has arrived, minus 1
 	duplicated      bool
-	result          core.Result
+	result          clientop.Result
 	versions        []uint64      // with which proposers have asked owners to accept the write
 	proposed        time.Duration // when the last of them was first sent
 }
@@ -164,7 +165,7 @@ func newGuardedRun(w *world) *guardedRun {
 	g.votes = newVoteChecker(w.facts)
 	g.disruptor.w = w
 	for i := range w.plan.Guarded.Clients {
-		g.clients = append(g.clients, &guardedClient{rng: core.Stream(w.plan.Seed, "sim/guarded/"+strconv.Itoa(i)), seen: map[*guardedKey]core.GuardedValue{}})
+		g.clients = append(g.clients, &guardedClient{rng: core.Stream(w.plan.Seed, "sim/guarded/"+strconv.Itoa(i)), seen: map[*guardedKey]clientop.GuardedValue{}})
 	}
 	g.addLockers()
 	g.redis = newRedisRun(w, g.send, &g.stats.Redis)
@@ -233,7 +234,7 @@ func (g *guardedRun) work(c *guardedClient) {
 		i = (i + 1) % len(keys)
 	}
 	call := g.drawCall(rng, keys[i], c.seen[keys[i]])
-	call.then = func(r core.Result) {
+	call.then = func(r clientop.Result) {
 		if r.Guarded != nil {
 			c.seen[call.key] = *r.Guarded
 		}
@@ -243,36 +244,36 @@ func (g *guardedRun) work(c *guardedClient) {
 }
 
 // newValue returns a value that names the next request.
-func (g *guardedRun) newValue() core.GuardedValue {
-	return core.GuardedValue{Type: types.Value, Data: strconv.AppendInt(nil, int64(len(g.calls)), 10)}
+func (g *guardedRun) newValue() clientop.GuardedValue {
+	return clientop.GuardedValue{Type: types.Value, Data: strconv.AppendInt(nil, int64(len(g.calls)), 10)}
 }
 
 // drawCall draws a request of a client that has last seen a value.
-func (g *guardedRun) drawCall(rng *rand.Rand, k *guardedKey, seen core.GuardedValue) *guardedCall {
-	call, value := &guardedCall{key: k, op: core.OpGuardedWrite}, g.newValue()
+func (g *guardedRun) drawCall(rng *rand.Rand, k *guardedKey, seen clientop.GuardedValue) *guardedCall {
+	call, value := &guardedCall{key: k, op: clientop.OpGuardedWrite}, g.newValue()
 	switch n := rng.IntN(100); {
 	case n < 20:
-		call.op = core.OpGuardedGet
+		call.op = clientop.OpGuardedGet
 	case n < 28:
-		call.op = core.OpGuardedList
+		call.op = clientop.OpGuardedList
 	case n < 34 && k.expires:
-		call.onlyExpiry, call.write.If = true, core.IfExists
+		call.onlyExpiry, call.write.If = true, clientop.IfExists
 	case n < 48:
-		call.write = core.GuardedWrite{If: core.IfMissing, Value: value}
+		call.write = clientop.GuardedWrite{If: clientop.IfMissing, Value: value}
 	case n < 68:
-		call.write = core.GuardedWrite{If: core.IfVersion, Version: seen.Version, Value: value, Losses: uint32(rng.IntN(4))}
+		call.write = clientop.GuardedWrite{If: clientop.IfVersion, Version: seen.Version, Value: value, Losses: uint32(rng.IntN(4))}
 	case n < 82:
-		call.write = core.GuardedWrite{If: core.IfVersion, Version: seen.Version}
+		call.write = clientop.GuardedWrite{If: clientop.IfVersion, Version: seen.Version}
 	case n < 92:
-		call.write = core.GuardedWrite{If: pick(rng, core.Always, core.IfExists), Value: value}
+		call.write = clientop.GuardedWrite{If: pick(rng, clientop.Always, clientop.IfExists), Value: value}
 	default:
-		call.write = core.GuardedWrite{If: pick(rng, core.Always, core.IfExists)}
+		call.write = clientop.GuardedWrite{If: pick(rng, clientop.Always, clientop.IfExists)}
 	}
 	switch w := &call.write; {
 	case !w.Value.Exists() && !call.onlyExpiry:
 	case !call.onlyExpiry && rng.IntN(2000) == 0: // as a restore does
 		w.Above = seen.Version
-	case w.If == core.IfVersion && seen.Expires != 0 && rng.IntN(2) == 0:
+	case w.If == clientop.IfVersion && seen.Expires != 0 && rng.IntN(2) == 0:
 		w.Value.Expires = seen.Expires
 	case k.expires && rng.IntN(2) == 0:
 		call.lifetime = 1 + drawTime(rng, pick(rng, 50*time.Millisecond, 2*time.Second, time.Minute))
@@ -282,9 +283,9 @@ func (g *guardedRun) drawCall(rng *rand.Rand, k *guardedKey, seen core.GuardedVa
 }
 
 // send submits a request at a running process. It calls done with the result, unless the process ends before.
-func (g *guardedRun) send(p *process, q *core.Request, timeout time.Duration, done func(core.Result)) {
+func (g *guardedRun) send(p *process, q *clientop.Request, timeout time.Duration, done func(clientop.Result)) {
 	w := g.w
-	q.Req, q.Arrived, q.Deadline = core.ReqID(len(g.calls)), w.mono(p), w.mono(p)+timeout
+	q.Req, q.Arrived, q.Deadline = clientop.ID(len(g.calls)), w.mono(p), w.mono(p)+timeout
 	g.calls = append(g.calls, &guardedCall{op: q.Op, write: q.Guarded.Write, node: p, gen: p.gen, began: w.now, deadline: w.now + timeout, then: done})
 	w.input(p, w.shardOf(p, q.Position()), q)
 }
@@ -297,19 +298,19 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 	g.calls, call.key.calls = append(g.calls, call), append(call.key.calls, call)
 	w.arriveAt(p, arrives, func() {
 		if !p.up {
-			g.finish(call, core.NotExecuted(contract.CodeStopped))
+			g.finish(call, clientop.NotExecuted(contract.CodeStopped))
 			return
 		}
 		if call.gen = p.gen; call.lifetime != 0 {
 			call.write.Value.Expires = int64(w.wall(p) + call.lifetime)
 		}
-		q := &core.Request{
-			Req: core.ReqID(number), Op: call.op, Key: call.key.name, Guarded: &core.Guarded{Database: call.key.database, Write: call.write},
-			Options: core.Options{OnlyExpiry: call.onlyExpiry}, Arrived: w.mono(p), Deadline: w.mono(p) + timeout,
+		q := &clientop.Request{
+			Req: clientop.ID(number), Op: call.op, Key: call.key.name, Guarded: &clientop.Guarded{Database: call.key.database, Write: call.write},
+			Options: clientop.Options{OnlyExpiry: call.onlyExpiry}, Arrived: w.mono(p), Deadline: w.mono(p) + timeout,
 		}
 		g.large.pad(&q.Guarded.Write.Value, call.key == g.lock)
-		if call.op == core.OpGuardedList {
-			q.Range, q.List = &core.Range{First: q.Key.Position()}, &core.ListOptions{Data: true}
+		if call.op == clientop.OpGuardedList {
+			q.Range, q.List = &clientop.Range{First: q.Key.Position()}, &clientop.ListOptions{Data: true}
 		}
 		w.input(p, w.shardOf(p, q.Position()), q)
 	})
@@ -317,12 +318,12 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 		if !call.answered && call.gen == p.gen && p.up && p.lastStallEnd < call.began {
 			w.fail("deadline", "%v has not answered %v of %v, request %d, by its deadline", p.id, call.op, call.key.key(), number)
 		}
-		g.finish(call, core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown})
+		g.finish(call, clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown})
 	})
 }
 
 // submit gives a request to a shard, and notes how the nodes will name it.
-func (g *guardedRun) submit(p *process, l *loop, now core.Now, q *core.Request) {
+func (g *guardedRun) submit(p *process, l *loop, now core.Now, q *clientop.Request) {
 	before, call := l.shard.GuardedSerial(), g.calls[q.Req]
 	q.Connection = g.w.connectionOf(q.Req)
 	l.shard.Submit(now, q, &l.out)
@@ -346,7 +347,7 @@ func (g *guardedRun) noteSend(p *process, e *core.Envelope) {
 	switch m := e.Msg.(type) {
 	case *core.Propose:
 		g.countProposal(e, m, -1)
-		if m.Step.Is(core.DecideStep) {
+		if m.Step.Is(clientop.DecideStep) {
 			g.stats.Redis.Decisions++
 		}
 	case *core.Accept:
@@ -395,7 +396,7 @@ func (g *guardedRun) noteAccept(m *core.Accept) {
 }
 
 // handleReply checks a node's reply and sends it to the client.
-func (g *guardedRun) handleReply(p *process, r *core.Reply) {
+func (g *guardedRun) handleReply(p *process, r *clientop.Reply) {
 	w, call := g.w, g.calls[r.Request.Req]
 	if call.answered {
 		w.fail("reply", "%v answers request %d twice", p.id, uint64(r.Request.Req))
@@ -418,7 +419,7 @@ func (g *guardedRun) handleReply(p *process, r *core.Reply) {
 }
 
 // finish ends a request at its client.
-func (g *guardedRun) finish(call *guardedCall, r core.Result) {
+func (g *guardedRun) finish(call *guardedCall, r clientop.Result) {
 	if call.ended != 0 {
 		return
 	}
@@ -426,9 +427,9 @@ func (g *guardedRun) finish(call *guardedCall, r core.Result) {
 	switch {
 	case r.Code == contract.CodeNoMajority:
 		g.stats.Refused++
-	case call.op == core.OpGuardedGet && r.Guarded != nil:
+	case call.op == clientop.OpGuardedGet && r.Guarded != nil:
 		g.stats.Reads++
-	case r.Outcome == core.Written:
+	case r.Outcome == clientop.Written:
 		g.stats.Won++
 	case r.Code == contract.CodeConditionFailed:
 		g.stats.Lost++

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -71,7 +72,7 @@ const (
 
 // resize changes the number of copies, if a node agrees.
 func (g *guardedRun) resize() {
-	g.w.crew.askWithoutWaiting(g.w.load.chooseNode(&client{rng: g.rng}), &core.Change{Kind: core.SetReplicas, Replicas: 1 + g.rng.IntN(5)})
+	g.w.crew.askWithoutWaiting(g.w.load.chooseNode(&client{rng: g.rng}), &clientop.Change{Kind: clientop.SetReplicas, Replicas: 1 + g.rng.IntN(5)})
 }
 
 // acceptLoss accepts the loss of guarded keys at each node that reports one, again and again.
@@ -80,7 +81,7 @@ func (g *guardedRun) acceptLoss() {
 	for p := range g.w.members() {
 		if p.up && p.joined && p.view != nil && p.view.Guard.IsChanging() {
 			if st := p.ctl.control.Status(); st.Guarded().Lost > 0 && !st.VotersLost {
-				g.w.crew.askWithoutWaiting(p, &core.Change{Kind: core.AcceptLoss, Force: true})
+				g.w.crew.askWithoutWaiting(p, &clientop.Change{Kind: clientop.AcceptLoss, Force: true})
 			}
 		}
 	}
@@ -171,7 +172,7 @@ func (g *guardedRun) noteView(p *process, v *core.View) {
 
 // checkAvailable checks that a request succeeds if all members have worked since shortly before it. It competes with the requests of
 // other nodes, and a lost message of any guarded key makes a node avoid its peer for a while.
-func (g *guardedRun) checkAvailable(p *process, call *guardedCall, r *core.Result) {
+func (g *guardedRun) checkAvailable(p *process, call *guardedCall, r *clientop.Result) {
 	w := g.w
 	g.stats.Answers++
 	stable := g.disks.changed+10*time.Second < call.began && p.view != nil && p.view.Guard != nil && !p.view.Guard.IsChanging()
@@ -229,7 +230,7 @@ func (w *facts) lacksMajority(g *decision.Group) bool {
 }
 
 // checkExpired checks that a result has no value whose TTL is over, if nothing has failed since it was written.
-func (g *guardedRun) checkExpired(call *guardedCall, r *core.Result) {
+func (g *guardedRun) checkExpired(call *guardedCall, r *clientop.Result) {
 	if r.Guarded == nil || r.Guarded.Expires == 0 {
 		return
 	}
@@ -246,7 +247,7 @@ func (g *guardedRun) checkExpired(call *guardedCall, r *core.Result) {
 }
 
 // checkDurable checks that a result shows no value that a power loss could take from a majority of the owners.
-func (g *guardedRun) checkDurable(call *guardedCall, r *core.Result) {
+func (g *guardedRun) checkDurable(call *guardedCall, r *clientop.Result) {
 	guard := g.disks.latest
 	showsVersion := r.Guarded != nil && r.Guarded.Version != 0
 	sameOwners := guard != nil && !guard.IsChanging() && g.disks.changed < call.began
@@ -335,7 +336,7 @@ func (g *guardedRun) checkEnd() {
 	g.checkCopies()
 	g.checkCaches()
 	keys := slices.Concat(g.retired, g.keys, g.hot)
-	for _, op := range []core.Op{core.OpGuardedGet, core.OpGuardedWrite} {
+	for _, op := range []clientop.Op{clientop.OpGuardedGet, clientop.OpGuardedWrite} {
 		for _, k := range keys {
 			if !g.mustSucceed(k, op) {
 				return
@@ -367,7 +368,7 @@ func (g *guardedRun) isChanging() bool {
 }
 
 // mustSucceed reads or deletes a key, and reports whether one of some tries has succeeded.
-func (g *guardedRun) mustSucceed(k *guardedKey, op core.Op) bool {
+func (g *guardedRun) mustSucceed(k *guardedKey, op clientop.Op) bool {
 	w, code := g.w, contract.CodeOK
 	for range 5 {
 		call := &guardedCall{key: k, op: op}

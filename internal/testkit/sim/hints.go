@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -24,17 +24,17 @@ type hintState struct {
 
 // storedHint is a hint record.
 type storedHint struct {
-	owners []core.HintOwner
+	owners []clientop.HintOwner
 	set    version.Siblings
 }
 
-func (s *storedHint) find(n id.Node) core.HintOwner {
+func (s *storedHint) find(n id.Node) clientop.HintOwner {
 	for _, o := range s.owners {
 		if o.Node == n {
 			return o
 		}
 	}
-	return core.HintOwner{Node: n}
+	return clientop.HintOwner{Node: n}
 }
 
 // HintStats counts events of hints.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -79,7 +80,7 @@ func (s *holderStage) isolateF(cut bool) {
 // writeAtF writes x with W=1, when F has noticed whom it cannot reach.
 func (s *holderStage) writeAtF() contract.Code {
 	s.run(time.Minute)
-	return s.do(Request{Node: s.f, Op: core.OpPut, Key: "k", Value: "x", Quorum: 1})
+	return s.do(Request{Node: s.f, Op: clientop.OpPut, Key: "k", Value: "x", Quorum: 1})
 }
 
 func (s *holderStage) expectOK(what string, code contract.Code) {
@@ -92,7 +93,7 @@ func (s *holderStage) expectOK(what string, code contract.Code) {
 // deleteAtA deletes x with the context of its write.
 func (s *holderStage) deleteAtA() {
 	s.t.Helper()
-	s.expectOK("the delete", s.do(Request{Node: s.a, Op: core.OpDelete, Key: "k"}))
+	s.expectOK("the delete", s.do(Request{Node: s.a, Op: clientop.OpDelete, Key: "k"}))
 }
 
 // leaveHintAtF gives F a hint with x, which it cannot deliver. Then F loses its role.

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
@@ -20,8 +21,8 @@ type hotClient struct {
 	rng   *rand.Rand
 	until time.Duration
 	key   *guardedKey
-	seen  core.GuardedValue // the latest one
-	draw  func(*rand.Rand, *guardedKey, core.GuardedValue) *guardedCall
+	seen  clientop.GuardedValue // the latest one
+	draw  func(*rand.Rand, *guardedKey, clientop.GuardedValue) *guardedCall
 }
 
 // beginDisruption begins a fault of the kind Disrupt, and starts its clients.
@@ -55,7 +56,7 @@ func (g *guardedRun) useHotKey(c *hotClient) {
 			return
 		}
 		call := c.draw(rng, c.key, c.seen)
-		call.then = func(r core.Result) {
+		call.then = func(r clientop.Result) {
 			if r.Guarded != nil {
 				c.seen = *r.Guarded
 			}
@@ -67,8 +68,8 @@ func (g *guardedRun) useHotKey(c *hotClient) {
 	})
 }
 
-func newRead(_ *rand.Rand, k *guardedKey, _ core.GuardedValue) *guardedCall {
-	return &guardedCall{key: k, op: core.OpGuardedGet}
+func newRead(_ *rand.Rand, k *guardedKey, _ clientop.GuardedValue) *guardedCall {
+	return &guardedCall{key: k, op: clientop.OpGuardedGet}
 }
 
 func drawHotPause(rng *rand.Rand) time.Duration {
@@ -76,11 +77,11 @@ func drawHotPause(rng *rand.Rand) time.Duration {
 }
 
 // drawLeaseCall draws a request for a key whose values end only by their TTLs: a read of the time left, or a create.
-func (g *guardedRun) drawLeaseCall(rng *rand.Rand, k *guardedKey, seen core.GuardedValue) *guardedCall {
+func (g *guardedRun) drawLeaseCall(rng *rand.Rand, k *guardedKey, seen clientop.GuardedValue) *guardedCall {
 	if rng.IntN(2) == 0 {
 		return newRead(rng, k, seen)
 	}
 	value := g.newValue()
 	value.TTL = pick(rng, time.Second, 3*time.Second)
-	return &guardedCall{key: k, op: core.OpGuardedWrite, write: core.GuardedWrite{If: core.IfMissing, Value: value}, lifetime: value.TTL}
+	return &guardedCall{key: k, op: clientop.OpGuardedWrite, write: clientop.GuardedWrite{If: clientop.IfMissing, Value: value}, lifetime: value.TTL}
 }

@@ -5,11 +5,12 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
-// In some runs, a few guarded values are padded to more than core.SmallGuardedBytes. The padding is added when a request enters a
+// In some runs, a few guarded values are padded to more than clientop.SmallGuardedBytes. The padding is added when a request enters a
 // node, and is checked and removed when a result leaves it. So the histories have short values, and cost no more to judge.
 
 const (
@@ -57,15 +58,15 @@ func newLargeValues(w *world) largeValues {
 }
 
 // pad pads the values of some requests. The value of the lock stays small, because its clients rely on quick answers.
-func (l *largeValues) pad(v *core.GuardedValue, isLock bool) {
+func (l *largeValues) pad(v *clientop.GuardedValue, isLock bool) {
 	bandwidth := l.w.net.bandwidth
 	isTooSlow := bandwidth != 0 && bandwidth < id.ExpectedRate
 	if !l.w.plan.Guarded.LargeValues || isLock || isTooSlow || len(v.Data) == 0 || !l.hasBudget() || l.rng.IntN(paddedOneIn) != 0 {
 		return
 	}
-	size := core.SmallGuardedBytes + 1 + l.rng.IntN(100)
+	size := clientop.SmallGuardedBytes + 1 + l.rng.IntN(100)
 	if l.rng.IntN(largestOneIn) == 0 {
-		size = core.MaxGuardedBytes
+		size = clientop.MaxGuardedBytes
 	}
 	l.sizes[string(v.Data)] = size
 	padded := bytes.Repeat([]byte{padding}, size)
@@ -80,11 +81,11 @@ func (l *largeValues) hasBudget() bool {
 }
 
 // handleReply checks the reply to a client of a register, and removes the padding from its values.
-func (l *largeValues) handleReply(p *process, call *guardedCall, r *core.Reply) {
+func (l *largeValues) handleReply(p *process, call *guardedCall, r *clientop.Reply) {
 	if len(l.sizes) == 0 || call.key == nil {
 		return
 	}
-	if isPadded := l.sizes[string(call.write.Value.Data)] != 0; isPadded && r.Result.Outcome == core.Written {
+	if isPadded := l.sizes[string(call.write.Value.Data)] != 0; isPadded && r.Result.Outcome == clientop.Written {
 		l.stats.Written++
 	}
 	if found := r.Result.Guarded; found != nil {
@@ -93,7 +94,7 @@ func (l *largeValues) handleReply(p *process, call *guardedCall, r *core.Reply) 
 	if page := r.Result.GuardedPage; page != nil {
 		short := *page
 		// The history ignores the other keys. A Redis key among them may have the same digits without padding.
-		short.Items = slices.DeleteFunc(slices.Clone(page.Items), func(item core.GuardedItem) bool { return item.Key.Compare(call.key.key()) != 0 })
+		short.Items = slices.DeleteFunc(slices.Clone(page.Items), func(item clientop.GuardedItem) bool { return item.Key.Compare(call.key.key()) != 0 })
 		for i := range short.Items {
 			short.Items[i].Value = l.unpadded(p, short.Items[i].Value)
 		}
@@ -102,7 +103,7 @@ func (l *largeValues) handleReply(p *process, call *guardedCall, r *core.Reply) 
 }
 
 // unpadded returns a value without its padding, which must be complete.
-func (l *largeValues) unpadded(p *process, v core.GuardedValue) core.GuardedValue {
+func (l *largeValues) unpadded(p *process, v clientop.GuardedValue) clientop.GuardedValue {
 	digits, _, _ := bytes.Cut(v.Data, []byte{padding})
 	size := max(l.sizes[string(digits)], len(digits))
 	if len(v.Data) != size || bytes.Count(v.Data, []byte{padding}) != size-len(digits) {
@@ -141,7 +142,7 @@ func largeValueBytes(m core.Message) (size int) {
 			size += len(m.States[i].State)
 		}
 	}
-	if size <= core.SmallGuardedBytes {
+	if size <= clientop.SmallGuardedBytes {
 		return 0
 	}
 	return size

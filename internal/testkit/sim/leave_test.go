@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -42,7 +43,7 @@ func (s stage) await(what string, happened func() bool) {
 func (s stage) do(r Request) (code contract.Code) {
 	s.t.Helper()
 	done := false
-	if err := s.Submit(r, func(res *core.Result) { code, done = res.Code, true }); err != nil {
+	if err := s.Submit(r, func(res *clientop.Result) { code, done = res.Code, true }); err != nil {
 		s.t.Fatal(err)
 	}
 	s.await("the answer", func() bool { return done })
@@ -97,7 +98,7 @@ func oneSuccessor(t *testing.T) string {
 	s.delayPlans(list)
 	s.cut(a, []int{b, c, g}, true)
 	s.cut(f, []int{b, c, g}, true)
-	if code := s.do(Request{Node: a, Op: core.OpPut, Key: "k", Value: "x"}); code != contract.CodeOK {
+	if code := s.do(Request{Node: a, Op: clientop.OpPut, Key: "k", Value: "x"}); code != contract.CodeOK {
 		t.Fatalf("the put ends with %v", code)
 	}
 	s.leave(g)
@@ -133,17 +134,17 @@ func cutOffPlanner(t *testing.T) string {
 		}
 		s.cut(behind, append(rest[1:], second), true)
 		for i := range 32 {
-			s.do(Request{Node: stays, Op: core.OpPut, Key: fmt.Sprint(i), Value: "x", Strict: true})
+			s.do(Request{Node: stays, Op: clientop.OpPut, Key: fmt.Sprint(i), Value: "x", Strict: true})
 		}
 		s.cut(0, []int{behind}, false)
 		s.run(time.Minute)
 		for i := range 32 {
-			s.do(Request{Client: 1, Op: core.OpGet, Key: fmt.Sprint(i), Strict: true})
+			s.do(Request{Client: 1, Op: clientop.OpGet, Key: fmt.Sprint(i), Strict: true})
 		}
 		s.cut(0, others, false)
 		s.cut(behind, append(rest[1:], second), false)
 		for i := range 4 * 32 {
-			s.do(Request{Client: 1, Node: i / 32 % 2 * stays, Op: core.OpGet, Key: fmt.Sprint(i % 32), Strict: true})
+			s.do(Request{Client: 1, Node: i / 32 % 2 * stays, Op: clientop.OpGet, Key: fmt.Sprint(i % 32), Strict: true})
 		}
 		if bad := s.violations(); bad != "" {
 			return bad

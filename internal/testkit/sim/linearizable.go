@@ -8,8 +8,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // maxJudgeSteps limits the search for an order of a key's history. A valid history needs a few steps for each request.
@@ -30,7 +30,7 @@ type register struct {
 type effect struct {
 	call        *guardedCall
 	kind        effectKind
-	seen        core.GuardedValue
+	seen        clientop.GuardedValue
 	versions    []uint64 // that a write may have, ascending
 	from, until time.Duration
 	evictable   time.Duration // of a write: as in register
@@ -102,8 +102,8 @@ func (g *guardedRun) effectsOf(k *guardedKey) (all []effect) {
 	}
 	for _, c := range k.calls {
 		r, e := &c.result, effect{call: c, from: c.began, until: c.ended}
-		open := c.ended == 0 || c.ended >= end || r.Outcome == core.Unknown
-		if c.op == core.OpGuardedWrite && r.Outcome == core.Unknown {
+		open := c.ended == 0 || c.ended >= end || r.Outcome == clientop.Unknown
+		if c.op == clientop.OpGuardedWrite && r.Outcome == clientop.Unknown {
 			g.stats.Unknown++
 		}
 		switch {
@@ -112,7 +112,7 @@ func (g *guardedRun) effectsOf(k *guardedKey) (all []effect) {
 			g.stats.TookEffect++
 			all = append(all, undecided(c))
 		case open:
-		case r.Outcome == core.Written:
+		case r.Outcome == clientop.Written:
 			e.kind, e.versions = wins, []uint64{r.Guarded.Version}
 			all = append(all, e)
 		case r.Code == contract.CodeConditionFailed:
@@ -131,7 +131,7 @@ func (g *guardedRun) effectsOf(k *guardedKey) (all []effect) {
 }
 
 // seen returns what the result of a call says about its key, or nil. The page of a list may end before the key.
-func (c *guardedCall) seen() *core.GuardedValue {
+func (c *guardedCall) seen() *clientop.GuardedValue {
 	page := c.result.GuardedPage
 	if page == nil {
 		return c.result.Guarded
@@ -140,10 +140,10 @@ func (c *guardedCall) seen() *core.GuardedValue {
 	if !page.Done && key.Compare(page.Through) > 0 {
 		return nil
 	}
-	if i := slices.IndexFunc(page.Items, func(it core.GuardedItem) bool { return it.Key.Compare(key) == 0 }); i >= 0 {
+	if i := slices.IndexFunc(page.Items, func(it clientop.GuardedItem) bool { return it.Key.Compare(key) == 0 }); i >= 0 {
 		return &page.Items[i].Value
 	}
-	return new(core.GuardedValue)
+	return new(clientop.GuardedValue)
 }
 
 // apply returns the register after an effect, and whether the effect is possible. A value with a TTL expires at any time
@@ -171,9 +171,9 @@ func (r register) apply(e *effect, slack time.Duration) (register, bool) {
 
 // step is apply for a value that does not expire meanwhile.
 func (r register) step(e *effect) (register, bool) {
-	write, present := &e.call.write, core.GuardedValue{}
+	write, present := &e.call.write, clientop.GuardedValue{}
 	if r.data != "" {
-		present = core.GuardedValue{Version: r.version}
+		present = clientop.GuardedValue{Version: r.version}
 	}
 	switch e.kind {
 	case sees:
@@ -195,16 +195,16 @@ func (r register) step(e *effect) (register, bool) {
 	}
 	if write.Value.TTL != 0 {
 		next.lasts = e.call.began + write.Value.TTL
-	} else if write.If == core.IfVersion && next.expires == r.expires {
+	} else if write.If == clientop.IfVersion && next.expires == r.expires {
 		next.lasts = r.lasts
 	}
 	return next, holds(write, &present)
 }
 
-// holds is core.GuardedWrite.Holds, which the model must not trust.
-func holds(w *core.GuardedWrite, v *core.GuardedValue) bool {
+// holds is clientop.GuardedWrite.Holds, which the model must not trust.
+func holds(w *clientop.GuardedWrite, v *clientop.GuardedValue) bool {
 	exists := v.Version != 0
-	return w.If == core.Always || w.If == core.IfMissing && !exists || exists && (w.If == core.IfExists || w.If == core.IfVersion && w.Version == v.Version)
+	return w.If == clientop.Always || w.If == clientop.IfMissing && !exists || exists && (w.If == clientop.IfExists || w.If == clientop.IfVersion && w.Version == v.Version)
 }
 
 // undecided returns the effect of a write whose client knows no outcome. It has the version that others have seen of it, if
@@ -217,8 +217,8 @@ func undecided(c *guardedCall) effect {
 		case seen == nil:
 		case seen.Exists() && (c.onlyExpiry || string(seen.Data) == string(c.write.Value.Data)) && slices.Contains(c.versions, seen.Version):
 			e.versions = []uint64{seen.Version}
-		case other.op != core.OpGuardedWrite || c.key.retiredAt != 0 && other.ended >= c.key.retiredAt:
-		case other.result.Outcome == core.Written && seen.Version > highest, other.began > c.proposed:
+		case other.op != clientop.OpGuardedWrite || c.key.retiredAt != 0 && other.ended >= c.key.retiredAt:
+		case other.result.Outcome == clientop.Written && seen.Version > highest, other.began > c.proposed:
 			e.until = min(e.until, max(other.ended, c.began)+1)
 		}
 	}

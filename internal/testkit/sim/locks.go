@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -52,24 +53,24 @@ func (g *guardedRun) tryLater(l *locker) {
 	w.queue.push(w.now+drawTime(l.rng, pick(l.rng, 50*time.Millisecond, time.Second)), func() {
 		if l.working = w.now < l.busyUntil && !w.healing; l.working {
 			ttl := pick(l.rng, 100*time.Millisecond, time.Second, 8*time.Second)
-			g.hold(l, g.lock, ttl, core.GuardedWrite{If: core.IfMissing})
+			g.hold(l, g.lock, ttl, clientop.GuardedWrite{If: clientop.IfMissing})
 		}
 	})
 }
 
 // hold takes or renews the lock.
-func (g *guardedRun) hold(l *locker, k *guardedKey, ttl time.Duration, write core.GuardedWrite) {
+func (g *guardedRun) hold(l *locker, k *guardedKey, ttl time.Duration, write clientop.GuardedWrite) {
 	w := g.w
 	write.Value = g.newValue()
 	write.Value.TTL = ttl
-	call := &guardedCall{key: k, op: core.OpGuardedWrite, write: write, lifetime: ttl}
-	call.then = func(r core.Result) {
+	call := &guardedCall{key: k, op: clientop.OpGuardedWrite, write: write, lifetime: ttl}
+	call.then = func(r clientop.Result) {
 		if r.Code != contract.CodeOK || w.now >= call.began+ttl || k.retiredAt != 0 {
 			g.tryLater(l)
 			return
 		}
 		g.believe(l, k, call, r.Guarded.Version)
-		next := core.GuardedWrite{If: core.IfVersion, Version: r.Guarded.Version}
+		next := clientop.GuardedWrite{If: clientop.IfVersion, Version: r.Guarded.Version}
 		w.queue.push(w.now+drawTime(l.rng, ttl/2), func() {
 			switch n := l.rng.IntN(4); {
 			case n == 0 || w.healing: // it dies
@@ -92,7 +93,7 @@ func (g *guardedRun) believe(l *locker, k *guardedKey, call *guardedCall, token 
 		w.fail("two holders", "client %d gets %v, which client %d holds for another %v", l.name, k.key(), before.locker.name, before.until-w.now)
 	case token <= before.token:
 		w.fail("two holders", "client %d gets %v with the token %d, after %d", l.name, k.key(), token, before.token)
-	case call.write.If == core.IfVersion:
+	case call.write.If == clientop.IfVersion:
 		g.stats.Renewals++
 	case before.locker != nil && !before.released:
 		g.stats.Expired++
@@ -103,10 +104,10 @@ func (g *guardedRun) believe(l *locker, k *guardedKey, call *guardedCall, token 
 	k.holder = holder{locker: l, token: token, until: call.began + call.lifetime + call.lifetime/remoteclock.Drift}
 }
 
-func (g *guardedRun) release(l *locker, k *guardedKey, write core.GuardedWrite) {
+func (g *guardedRun) release(l *locker, k *guardedKey, write clientop.GuardedWrite) {
 	if k.holder.locker == l {
 		k.holder.until, k.holder.released = g.w.now, true
 	}
-	call := &guardedCall{key: k, op: core.OpGuardedWrite, write: write, then: func(core.Result) { g.tryLater(l) }}
+	call := &guardedCall{key: k, op: clientop.OpGuardedWrite, write: write, then: func(clientop.Result) { g.tryLater(l) }}
 	g.begin(call, g.w.load.chooseNode(&client{rng: l.rng}), defaultRequest)
 }

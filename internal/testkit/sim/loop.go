@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -14,7 +15,7 @@ import (
 
 // machine is what an event loop steps: a node.Shard or a node.Control.
 type machine interface {
-	Submit(now core.Now, r *core.Request, out *core.Out)
+	Submit(now core.Now, r *clientop.Request, out *core.Out)
 	Deliver(now core.Now, e *core.Envelope, out *core.Out)
 	SendFailed(now core.Now, e *core.Envelope, out *core.Out)
 	Durable(now core.Now, batch uint64, out *core.Out)
@@ -23,7 +24,7 @@ type machine interface {
 	EndBatch() uint64
 }
 
-// input is one input of an event loop: a *core.Request, a *core.Envelope, a *core.View, one of the reports for
+// input is one input of an event loop: a *clientop.Request, a *core.Envelope, a *core.View, one of the reports for
 // Control, or one of the types below.
 type input any
 
@@ -69,7 +70,7 @@ type pendingBatch struct {
 	batch     uint64
 	diskBatch uint64 // the batch is durable when the disk has synced this one of its own batches
 	sends     []core.Envelope
-	replies   []core.Reply
+	replies   []clientop.Reply
 }
 
 // input adds an input to a loop's queue.
@@ -150,11 +151,11 @@ func (w *world) step(p *process, l *loop, now core.Now, in input) {
 		defer l.shard.StepTook(now.Mono, stepTime)
 	}
 	switch in := in.(type) {
-	case *core.Request:
+	case *clientop.Request:
 		l.clients++
 		switch {
 		case p.stopping && l.shard != nil:
-			out.Replies = append(out.Replies, core.Reply{Request: in, Result: core.NotExecuted(contract.CodeStopped)})
+			out.Replies = append(out.Replies, clientop.Reply{Request: in, Result: clientop.NotExecuted(contract.CodeStopped)})
 		case in.Guarded != nil && in.To == nil:
 			w.guarded.submit(p, l, now, in)
 		default:
@@ -317,7 +318,7 @@ func (w *world) releaseBatches(p *process, l *loop, n uint64) {
 }
 
 // sendAll sends messages to peers, and replies to clients.
-func (w *world) sendAll(p *process, l *loop, sends []core.Envelope, replies []core.Reply) {
+func (w *world) sendAll(p *process, l *loop, sends []core.Envelope, replies []clientop.Reply) {
 	for i := range sends {
 		if withGuarded && w.guarded != nil {
 			w.guarded.votes.noteDeparture(p, &sends[i])

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
@@ -95,11 +95,11 @@ func (w *crew) lostNodes(o *operator) (all []*process) {
 }
 
 // changeOf returns the change that an operator wants after the loss of a datacentre: to remove it, or to fill it again.
-func (w *crew) changeOf(o *operator) *core.Change {
+func (w *crew) changeOf(o *operator) *clientop.Change {
 	if o.state == opAsking {
-		return &core.Change{Kind: core.RemoveNodes, Datacentre: o.datacentre, Force: true}
+		return &clientop.Change{Kind: clientop.RemoveNodes, Datacentre: o.datacentre, Force: true}
 	}
-	return &core.Change{Kind: core.SetReplicas, Copies: []core.Copies{{Datacentre: o.datacentre, Replicas: w.plan.N}}}
+	return &clientop.Change{Kind: clientop.SetReplicas, Copies: []clientop.Copies{{Datacentre: o.datacentre, Replicas: w.plan.N}}}
 }
 
 // lossAnswered handles the answer to such a change.

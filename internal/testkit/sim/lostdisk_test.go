@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -200,7 +201,7 @@ func TestOldCopyWhileAReadRuns(t *testing.T) {
 	get.mustSee = s.w.history.mustBeRead(s.k, 0, 2)
 	s.w.replaceDisk(s.w.nodes[0], table{{key: kvstore.ControlKey("identity")}})
 	s.allowExcuses()
-	if must := s.w.due(s.w.stillOwed(get, &core.Result{Code: contract.CodeNotFound}, get.mustSee)); !must.IsEmpty() {
+	if must := s.w.due(s.w.stillOwed(get, &clientop.Result{Code: contract.CodeNotFound}, get.mustSee)); !must.IsEmpty() {
 		t.Errorf("the read must find %v, although the copy lacks it", must)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -79,7 +80,7 @@ func (p *Plan) mixedOf(key int) *mixedKey {
 
 // mayNotRead reports whether the operation is a put that may mint its version before it has read a quorum.
 func (o *operation) mayNotRead() bool {
-	return o.op == core.OpPut && !o.options.Previous && o.options.Expires == 0
+	return o.op == clientop.OpPut && !o.options.Previous && o.options.Expires == 0
 }
 
 // countKeys returns the number of keys of a run.

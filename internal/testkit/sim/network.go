@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -117,7 +118,7 @@ func payload(m core.Message) int {
 	return largeValueBytes(m)
 }
 
-func sizeOfSets(items []core.Item) (size int) {
+func sizeOfSets(items []clientop.Item) (size int) {
 	for i := range items {
 		size += items[i].Set.Size()
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -36,7 +37,7 @@ func newOldDiskStage(t *testing.T) oldDiskStage {
 	t.Helper()
 	s := oldDiskStage{newFillStage(t, manualPlan(1, 3))}
 	s.noRepairs, s.w.plan.Swaps = false, false
-	s.mustDo(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "v", Quorum: 3})
+	s.mustDo(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "v", Quorum: 3})
 	s.must(s.Snapshot(s.a))
 	s.must(s.Snapshot(s.b))
 	return s
@@ -45,7 +46,7 @@ func newOldDiskStage(t *testing.T) oldDiskStage {
 // deleteAndRemove deletes k, and waits until its tombstone is removed.
 func (s oldDiskStage) deleteAndRemove() {
 	s.t.Helper()
-	s.mustDo(Request{Node: s.a, Op: core.OpDelete, Key: "k", Quorum: 3})
+	s.mustDo(Request{Node: s.a, Op: clientop.OpDelete, Key: "k", Quorum: 3})
 	if s.run(removalTime); !s.w.history.byKey["k"].tombstoneRemoved {
 		s.t.Fatal("the tombstone is not removed")
 	}
@@ -84,9 +85,9 @@ func carryOwnVersions(t *testing.T) string {
 	s := newOldDiskStage(t)
 	s.run(removalTime)
 	s.revertAlone(s.a)
-	s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "x"})
+	s.do(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "x"})
 	s.restart(s.a)
-	s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "y", Blind: true})
+	s.do(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "y", Blind: true})
 	s.SetClock(s.a, 0)
 	return s.expectAside(1)
 }
@@ -97,8 +98,8 @@ func carryBesideOldPeer(t *testing.T) string {
 	s := newOldDiskStage(t)
 	s.run(removalTime)
 	s.revertPair()
-	s.mustDo(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "x"})
-	s.mustDo(Request{Node: s.b, Op: core.OpPut, Key: "k", Value: "y", Blind: true})
+	s.mustDo(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "x"})
+	s.mustDo(Request{Node: s.b, Op: clientop.OpPut, Key: "k", Value: "y", Blind: true})
 	s.restart(s.a)
 	found := s.expectAside(2)
 	if n := s.w.report.Stats.Excuses[oldDisk]; found == "" && n != 1 {
@@ -131,8 +132,8 @@ func trustUnverified(t *testing.T) string {
 		return 0
 	}
 	s.isolate(false, s.c)
-	s.do(Request{Node: s.a, Op: core.OpGet, Key: "k", Quorum: 3})
-	s.do(Request{Node: s.c, Op: core.OpGet, Key: "k", Quorum: 3})
+	s.do(Request{Node: s.a, Op: clientop.OpGet, Key: "k", Quorum: 3})
+	s.do(Request{Node: s.c, Op: clientop.OpGet, Key: "k", Quorum: 3})
 	return s.expectAside(2)
 }
 
@@ -145,7 +146,7 @@ func refillBesideOldDisk(t *testing.T) string {
 	s.cut(s.a, []int{s.c}, false)
 	s.run(time.Minute)
 	s.restart(s.b)
-	s.do(Request{Node: s.b, Op: core.OpGet, Key: "k"})
+	s.do(Request{Node: s.b, Op: clientop.OpGet, Key: "k"})
 	s.run(time.Minute)
 	return s.expectAside(2)
 }
@@ -157,7 +158,7 @@ func verifyAmongKnown(t *testing.T) string {
 	s := newOldDiskStage(t)
 	s.must(s.Kill(s.c))
 	s.run(time.Minute)
-	s.commandAt(s.a, &core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{nodeID(s.c)}, Force: true})
+	s.commandAt(s.a, &clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{nodeID(s.c)}, Force: true})
 	s.run(changeTime)
 	s.must(s.Start(s.c))
 	s.run(changeTime)
@@ -191,9 +192,9 @@ func reapUnverified(t *testing.T) string {
 		}
 	}
 	s.run(time.Minute)
-	s.expectOK("the put", s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "v"}))
+	s.expectOK("the put", s.do(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "v"}))
 	s.must(s.Snapshot(s.a))
-	s.expectOK("the delete", s.do(Request{Node: s.a, Op: core.OpDelete, Key: "k"}))
+	s.expectOK("the delete", s.do(Request{Node: s.a, Op: clientop.OpDelete, Key: "k"}))
 	s.run(removalTime)
 	s.must(s.Revert(s.a))
 	s.run(2 * time.Minute)

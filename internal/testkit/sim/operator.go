@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -70,7 +71,7 @@ const maxRemovals = 15
 
 // changeReq is the first request ID of changes. The lower bits have the index of the operator
 // and the number of its request.
-const changeReq = core.ReqID(1 << 62)
+const changeReq = clientop.ID(1 << 62)
 
 // OperatorStats counts what operators have done.
 type OperatorStats struct {
@@ -198,45 +199,45 @@ func (w *crew) askChange(o *operator) {
 		return
 	}
 	p := able[w.rng.IntN(len(able))]
-	c := &core.Change{}
+	c := &clientop.Change{}
 	switch o.kind {
 	case Leave:
-		c.Kind, c.Nodes = core.LeaveNode, []id.Node{o.node.id}
+		c.Kind, c.Nodes = clientop.LeaveNode, []id.Node{o.node.id}
 	case Remove:
-		c.Kind, c.Nodes, c.Force = core.RemoveNodes, []id.Node{o.node.id}, o.force
+		c.Kind, c.Nodes, c.Force = clientop.RemoveNodes, []id.Node{o.node.id}, o.force
 	case Swap:
-		c.Kind, c.Nodes = core.StopNode, []id.Node{o.node.id}
+		c.Kind, c.Nodes = clientop.StopNode, []id.Node{o.node.id}
 	case Divide:
 		c = w.divide()
 	case Limit:
-		c.Kind, c.Fallbacks = core.SetFallbacks, o.fallbacks
+		c.Kind, c.Fallbacks = clientop.SetFallbacks, o.fallbacks
 		w.mayLimit = true
 	case Lose:
 		c = w.changeOf(o)
 	default:
-		c.Kind = core.CancelChange
+		c.Kind = clientop.CancelChange
 	}
 	w.sendChange(o, p, c)
 }
 
-func (w *crew) sendChange(o *operator, p *process, c *core.Change) {
+func (w *crew) sendChange(o *operator, p *process, c *clientop.Change) {
 	o.asked++
-	req := changeReq | core.ReqID(o.index)<<16 | core.ReqID(o.asked)
+	req := changeReq | clientop.ID(o.index)<<16 | clientop.ID(o.asked)
 	w.trace.printf(w.now, "an operator asks %v to %v %v %v", p.id, c.Kind, c.Nodes, c.Copies)
-	w.input(p, controlLoop, &core.Request{Req: req, Op: core.OpChange, Change: c, Deadline: w.mono(p) + operatorPause})
+	w.input(p, controlLoop, &clientop.Request{Req: req, Op: clientop.OpChange, Change: c, Deadline: w.mono(p) + operatorPause})
 }
 
 // askWithoutWaiting asks a node for a change. Nobody waits for the answer.
-func (w *crew) askWithoutWaiting(p *process, c *core.Change) {
+func (w *crew) askWithoutWaiting(p *process, c *clientop.Change) {
 	if p.up {
 		w.trace.printf(w.now, "an operator asks %v to %v %d", p.id, c.Kind, c.Replicas)
 		w.lastDisturbance = w.now
-		w.input(p, controlLoop, &core.Request{Req: joinReq, Op: core.OpChange, Change: c, Deadline: w.mono(p) + operatorPause})
+		w.input(p, controlLoop, &clientop.Request{Req: joinReq, Op: clientop.OpChange, Change: c, Deadline: w.mono(p) + operatorPause})
 	}
 }
 
 // changeAnswered handles the answer to an operator.
-func (w *crew) changeAnswered(p *process, r *core.Reply) {
+func (w *crew) changeAnswered(p *process, r *clientop.Reply) {
 	o := w.operators[int(r.Request.Req&^changeReq)>>16]
 	w.trace.printf(w.now, "%v answers an operator: %v %s", p.id, r.Result.Code, r.Detail)
 	if r.Result.Code != contract.CodeOK {
@@ -245,7 +246,7 @@ func (w *crew) changeAnswered(p *process, r *core.Reply) {
 		return
 	}
 	kind := r.Request.Change.Kind
-	ofDrain := o.kind == Lose && (kind == core.DrainDatacentre || kind == core.CancelChange) // its operator looks at the status
+	ofDrain := o.kind == Lose && (kind == clientop.DrainDatacentre || kind == clientop.CancelChange) // its operator looks at the status
 	if ofDrain || o.state != opAsking && o.kind != Lose {
 		return
 	}
@@ -263,7 +264,7 @@ func (w *crew) changeAnswered(p *process, r *core.Reply) {
 	case Limit:
 		w.endOperator(o)
 	case Lose:
-		if c := r.Request.Change; (c.Kind == core.RemoveNodes) == (o.state == opAsking) && o.state != opAway {
+		if c := r.Request.Change; (c.Kind == clientop.RemoveNodes) == (o.state == opAsking) && o.state != opAway {
 			w.lossAnswered(o)
 		}
 	default:

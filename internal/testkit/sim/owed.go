@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
@@ -73,7 +73,7 @@ func (h *history) mustSurvive(k *keyHistory) (mints audit.Set) {
 }
 
 // stillOwed returns what an operation had to find when it began, if it has got a whole quorum in the same datacentre.
-func (w *facts) stillOwed(o *operation, r *core.Result, must owed) owed {
+func (w *facts) stillOwed(o *operation, r *clientop.Result, must owed) owed {
 	if isReduced(r) || o.answeredIn != o.home {
 		return owed{}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -347,7 +348,7 @@ func (w *world) callJoin(p *process) {
 		return
 	}
 	if p.up && w.cluster != 0 {
-		j := &core.Request{Req: joinReq, Op: core.OpJoin, Seeds: w.seedsOf(p), Deadline: w.mono(p) + joinTimeout}
+		j := &clientop.Request{Req: joinReq, Op: clientop.OpJoin, Seeds: w.seedsOf(p), Deadline: w.mono(p) + joinTimeout}
 		w.input(p, controlLoop, j)
 	}
 	w.queue.push(w.now+joinTimeout+time.Second, func() { w.callJoin(p) })
@@ -358,4 +359,4 @@ const joinTimeout = 5 * time.Second
 
 // joinReq is the request ID of every Join request. Nobody waits for the reply, because the view
 // shows the result.
-const joinReq = core.ReqID(1<<64 - 1)
+const joinReq = clientop.ID(1<<64 - 1)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 // RedisStats counts the commands of Redis for guarded keys.
@@ -34,4 +34,4 @@ func (s *RedisStats) String() string {
 }
 
 // guardedSender submits a guarded request at a running process. It calls done with the result, unless the process crashes first.
-type guardedSender func(p *process, q *core.Request, timeout time.Duration, done func(core.Result))
+type guardedSender func(p *process, q *clientop.Request, timeout time.Duration, done func(clientop.Result))

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/increments"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -17,15 +17,15 @@ import (
 
 // guardedAddition returns the command "add" with its options, as a node makes it at a time since the Unix epoch.
 func guardedAddition(key []byte, options []string, wall time.Duration) onekey.Command {
-	var w core.GuardedWrite
+	var w clientop.GuardedWrite
 	if slices.Contains(options, "xx") {
-		w.If = core.IfExists
+		w.If = clientop.IfExists
 	}
 	if slices.Contains(options, "px") {
 		w.Value.TTL = milliseconds(options[1])
 		w.Value.Expires = int64(wall + w.Value.TTL)
 	}
-	q := &core.Request{Key: kvstore.NewKey(key), Guarded: &core.Guarded{Write: w}, Increment: &core.Increment{Amount: 1}}
+	q := &clientop.Request{Key: kvstore.NewKey(key), Guarded: &clientop.Guarded{Write: w}, Increment: &clientop.Increment{Amount: 1}}
 	return increments.NewAddition(q).Command()
 }
 

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 const (
@@ -47,7 +47,7 @@ func (r *redisRun) newCrowd(clients int, large bool) *redisCrowd {
 	for i := range clients {
 		keys := pick(r.rng, 1, 1, 2)
 		if large && i == 0 {
-			keys = core.SmallTransactionKeys + pick(r.rng, 0, 200)
+			keys = clientop.SmallTransactionKeys + pick(r.rng, 0, 200)
 		}
 		var own []int
 		for range keys {

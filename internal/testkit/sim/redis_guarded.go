@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -105,13 +106,13 @@ type redisNode struct {
 // redisQueue is a batch.Across or a singleQueue.
 type redisQueue interface {
 	Len() int
-	Finish(now core.Now, results []core.Result) time.Duration
+	Finish(now core.Now, results []clientop.Result) time.Duration
 }
 
 // singleQueue gives a batch.Queue the methods of a batch.Across.
 type singleQueue struct{ *batch.Queue }
 
-func (q singleQueue) Finish(now core.Now, results []core.Result) time.Duration {
+func (q singleQueue) Finish(now core.Now, results []clientop.Result) time.Duration {
 	return q.Queue.Finish(now, results[0])
 }
 
@@ -150,9 +151,9 @@ func (k *redisKey) isUsedUp() bool {
 type redisCall struct {
 	commands []redisCommand // none: the call is a WATCH
 	multi    bool
-	watch    uint64            // the bit of a WATCH in the model, also for its transaction; 0: there is none
-	watchOn  int               // the member of that WATCH
-	watched  core.GuardedValue // what that WATCH has read
+	watch    uint64                // the bit of a WATCH in the model, also for its transaction; 0: there is none
+	watchOn  int                   // the member of that WATCH
+	watched  clientop.GuardedValue // what that WATCH has read
 
 	began, ended time.Duration // ended is 0 while the client waits
 	outcome      redisOutcome
@@ -370,7 +371,7 @@ func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) 
 	w := r.w
 	call.began, k.calls = w.now, append(k.calls, call)
 	job := &batch.Job{Command: r.parse(k, call), Database: k.database(), Patient: r.rng.IntN(2) == 0}
-	job.Connection = core.Connection(len(k.calls)) // no client has two calls in flight
+	job.Connection = clientop.Connection(len(k.calls)) // no client has two calls in flight
 	finish := func(result batch.Result) {
 		if call.ended == 0 {
 			r.finish(k, call, job.ReadOnly, &result)
@@ -389,7 +390,7 @@ func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) 
 	}
 	w.arriveAt(p, w.now+drawTime(r.rng, 2*w.plan.Latency), func() { r.add(redisServer{p, k.pace}, job) })
 	w.queue.push(w.now+k.pace.timeout+longestRequest-defaultRequest, func() {
-		finish(batch.Result{Result: core.Result{Code: contract.CodeTimeout, Outcome: core.Unknown}})
+		finish(batch.Result{Result: clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown}})
 	})
 }
 
@@ -417,7 +418,7 @@ func (r *redisRun) after(n *redisNode, d time.Duration, do func()) {
 func (r *redisRun) finish(k *redisKey, call *redisCall, readOnly bool, result *batch.Result) {
 	call.ended = r.w.now
 	switch reply := result.Reply; {
-	case result.Code != contract.CodeOK && result.Outcome == core.Unknown && !readOnly:
+	case result.Code != contract.CodeOK && result.Outcome == clientop.Unknown && !readOnly:
 		k.unknown++
 		r.stats.Unknown++
 	case result.Code != contract.CodeOK, reply.Aborts: // scripts have a limit in real time
@@ -440,7 +441,7 @@ func (r *redisRun) countAcross(job *batch.Job, o redisOutcome) {
 		r.stats.AcrossFailed++
 	case redisReplied:
 		r.stats.Across++
-		if len(job.Others) >= core.SmallTransactionKeys {
+		if len(job.Others) >= clientop.SmallTransactionKeys {
 			r.stats.Large++
 		}
 	}
@@ -449,7 +450,7 @@ func (r *redisRun) countAcross(job *batch.Job, o redisOutcome) {
 // add gives a job to the queue of its keys in a process, as batch.Runner does.
 func (r *redisRun) add(s redisServer, job *batch.Job) {
 	if !s.p.up { // the connection is refused
-		job.Done(batch.Result{Result: core.NotExecuted(contract.CodeStopped)})
+		job.Done(batch.Result{Result: clientop.NotExecuted(contract.CodeStopped)})
 		return
 	}
 	job.Arrived = r.w.mono(s.p) - job.Spent
@@ -467,7 +468,7 @@ func (r *redisRun) add(s redisServer, job *batch.Job) {
 }
 
 func (p redisPace) limits() batch.Limits {
-	return batch.Limits{Timeout: p.timeout, MaxBytes: core.MaxGuardedBytes}
+	return batch.Limits{Timeout: p.timeout, MaxBytes: clientop.MaxGuardedBytes}
 }
 
 // nodeOf returns the queues of a running process.
@@ -490,7 +491,7 @@ func (r *redisRun) step(n *redisNode, key string) {
 		delete(n.queues, key)
 		return
 	}
-	r.execute(n, singleQueue{q}, []*core.Request{request}, timeout, func() { r.step(n, key) })
+	r.execute(n, singleQueue{q}, []*clientop.Request{request}, timeout, func() { r.step(n, key) })
 }
 
 // stepAcross executes the next requests of some attempts, and goes on until they and those that follow them have ended.
@@ -506,8 +507,8 @@ func (r *redisRun) stepAcross(n *redisNode, attempts ...*batch.Across) {
 }
 
 // execute executes requests, gives their results to their queue and calls then, unless the process crashes first.
-func (r *redisRun) execute(n *redisNode, q redisQueue, requests []*core.Request, timeout time.Duration, then func()) {
-	r.sendAll(n, q, requests, timeout, func(results []core.Result) {
+func (r *redisRun) execute(n *redisNode, q redisQueue, requests []*clientop.Request, timeout time.Duration, then func()) {
+	r.sendAll(n, q, requests, timeout, func(results []clientop.Result) {
 		r.after(n, r.drawWakeTime(n, requests[0]), func() {
 			jobs := q.Len()
 			r.after(n, q.Finish(n.clock(), results), then)
@@ -519,7 +520,7 @@ func (r *redisRun) execute(n *redisNode, q redisQueue, requests []*core.Request,
 }
 
 // drawWakeTime returns how late a queue gets a result. Some transactions are so slow that others abort or complete them.
-func (r *redisRun) drawWakeTime(n *redisNode, q *core.Request) time.Duration {
+func (r *redisRun) drawWakeTime(n *redisNode, q *clientop.Request) time.Duration {
 	if r.w.healing || n.prompt { // a slow process is a fault too
 		return 0
 	}
@@ -530,7 +531,7 @@ func (r *redisRun) drawWakeTime(n *redisNode, q *core.Request) time.Duration {
 }
 
 // sendAll sends requests at the same time, and calls done with their results when all have arrived, or their attempt is interrupted.
-func (r *redisRun) sendAll(n *redisNode, queue redisQueue, requests []*core.Request, timeout time.Duration, done func([]core.Result)) {
+func (r *redisRun) sendAll(n *redisNode, queue redisQueue, requests []*clientop.Request, timeout time.Duration, done func([]clientop.Result)) {
 	step, ended := batch.NewStep(n.clock(), len(requests)), false
 	var check func()
 	check = func() {
@@ -553,7 +554,7 @@ func (r *redisRun) sendAll(n *redisNode, queue redisQueue, requests []*core.Requ
 		if q.Guarded.Step != nil && q.Guarded.Step.Losses > 0 {
 			r.stats.Reservations++
 		}
-		r.send(n.p, q, timeout, func(result core.Result) {
+		r.send(n.p, q, timeout, func(result clientop.Result) {
 			if !ended && step.Add(n.clock(), i, result) {
 				ended = true
 				done(step.Results)

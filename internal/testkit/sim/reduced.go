@@ -3,7 +3,7 @@ package sim
 import (
 	"math/rand/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 // drawReduced lets quorums be reduced in a quarter of the runs.
@@ -15,7 +15,7 @@ func (p *Plan) drawReduced(rng *rand.Rand) {
 
 // isReduced reports whether a result is a success with a reduced quorum. It is outside the promises of strict
 // quorums.
-func isReduced(r *core.Result) bool {
+func isReduced(r *clientop.Result) bool {
 	return succeeded(r) && r.Acknowledged < r.Required
 }
 
@@ -25,6 +25,6 @@ func (w *facts) mayReduce(o *operation) bool {
 	if o.write == nil {
 		least = w.plan.MinR
 	}
-	kept := o.options.Quorum == core.QuorumStrict || o.options.Quorum == core.QuorumEach || o.options.Repair == core.RepairBlocking
+	kept := o.options.Quorum == clientop.QuorumStrict || o.options.Quorum == clientop.QuorumEach || o.options.Repair == clientop.RepairBlocking
 	return least > 0 && o.options.R == 0 && o.options.W == 0 && !kept
 }

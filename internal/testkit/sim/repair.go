@@ -3,6 +3,7 @@ package sim
 import (
 	"math/rand/v2"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
@@ -18,7 +19,7 @@ type RepairStats struct {
 // drawRepair chooses the memory for read repairs: enough in most runs, little in some, and none
 // if other repairs are to be tested.
 func (p *Plan) drawRepair(rng *rand.Rand) {
-	p.RepairBytes = pick[uint64](rng, core.DefaultRepairBytes, core.DefaultRepairBytes, 1<<10, 0)
+	p.RepairBytes = pick[uint64](rng, clientop.DefaultRepairBytes, clientop.DefaultRepairBytes, 1<<10, 0)
 	p.BlockingShare = pick(rng, 0, 0.1, 0.5)
 	if p.HintsOnly {
 		p.RepairBytes, p.BlockingShare = 0, 0

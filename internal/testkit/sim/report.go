@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // maxViolations limits the violations that a report has of each checker. One bug causes many,
@@ -130,7 +130,7 @@ func (n *ReadsAndWrites) count(o *operation) {
 
 // ClientStats counts the operations of clients and their results.
 type ClientStats struct {
-	Operations [core.Ops]uint64
+	Operations [clientop.Ops]uint64
 	Blind      uint64 // puts without context
 	ByRead     uint64 // writes with the context of a read
 	ByPut      uint64 // writes with the context of a write, whose clock has a single dot
@@ -193,7 +193,7 @@ func (s *Stats) operation(o *operation) {
 	}
 }
 
-func (s *Stats) result(o *operation, r *core.Result) {
+func (s *Stats) result(o *operation, r *clientop.Result) {
 	if s.Results == nil {
 		s.Results = make(map[string]uint64)
 	}
@@ -205,13 +205,13 @@ func (s *Stats) result(o *operation, r *core.Result) {
 		s.Reduced.count(o)
 	case r.Code == contract.CodeStale:
 		s.Sessions.Stale++
-	case r.Code == contract.CodeStorageFull && r.Outcome == core.NotWritten:
+	case r.Code == contract.CodeStorageFull && r.Outcome == clientop.NotWritten:
 		s.Space.NotWritten++
 	case r.Code == contract.CodeStorageFull:
 		s.Space.Unknown++
 	}
 	name := o.op.String() + " " + r.Code.String()
-	if o.write != nil && r.Outcome != core.Written {
+	if o.write != nil && r.Outcome != clientop.Written {
 		name += " " + r.Outcome.String()
 	}
 	s.Results[name]++
@@ -222,7 +222,7 @@ func (s *Stats) result(o *operation, r *core.Result) {
 
 // Total returns the number of operations.
 func (s *Stats) Total() uint64 {
-	return s.Operations[core.OpGet] + s.Operations[core.OpPut] + s.Operations[core.OpDelete] + s.Operations[core.OpUpdate]
+	return s.Operations[clientop.OpGet] + s.Operations[clientop.OpPut] + s.Operations[clientop.OpDelete] + s.Operations[clientop.OpUpdate]
 }
 
 // FaultTotal returns the number of faults that have affected a node.
@@ -280,7 +280,7 @@ func (s *Stats) String() string {
 	}
 	line("simulated", "%.1f cluster-hours in %d runs, %d steps", s.Hours(), s.Runs, s.Steps)
 	line("operations", "%d (%.0f an hour): %d gets, %d puts, %d deletes, %d updates; %d blind, %d by a read's context, %d by a write's, %d overwrites; %d retries",
-		s.Total(), float64(s.Total())/s.Hours(), s.Operations[core.OpGet], s.Operations[core.OpPut], s.Operations[core.OpDelete], s.Operations[core.OpUpdate],
+		s.Total(), float64(s.Total())/s.Hours(), s.Operations[clientop.OpGet], s.Operations[clientop.OpPut], s.Operations[clientop.OpDelete], s.Operations[clientop.OpUpdate],
 		s.Blind, s.ByRead, s.ByPut, s.Overwrites, s.Retries)
 	line("availability", "%v", &s.Availability)
 	line("upgrades", "%d clusters; members took a newer format %d times, %d of them during faults", s.Upgrades.Clusters, s.Upgrades.Agreed, s.Upgrades.AmidFaults)

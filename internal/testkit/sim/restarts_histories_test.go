@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
@@ -96,15 +96,15 @@ func (r *rack) playHistory() {
 		}
 	}
 	r.run(time.Minute)
-	early := r.mustWrite(core.OpPut, r.keysOfAllPartitions("early"))
-	gone := r.mustWrite(core.OpPut, r.keysOfAllPartitions("gone"))
-	deleted := r.mustWrite(core.OpPut, r.keysOfAllPartitions("deleted"))
+	early := r.mustWrite(clientop.OpPut, r.keysOfAllPartitions("early"))
+	gone := r.mustWrite(clientop.OpPut, r.keysOfAllPartitions("gone"))
+	deleted := r.mustWrite(clientop.OpPut, r.keysOfAllPartitions("deleted"))
 	r.run(time.Minute)
 	if h.then != nil {
 		h.then(r)
 	}
 	r.run(time.Minute)
-	gone = r.mustWrite(core.OpDelete, gone)
+	gone = r.mustWrite(clientop.OpDelete, gone)
 	tombstonesGone := r.within(eraseTimeout, func() bool {
 		r.noteHolders(gone)
 		return !slices.ContainsFunc(gone, func(k rackKey) bool { return len(k.withTombstone) > 0 })
@@ -112,7 +112,7 @@ func (r *rack) playHistory() {
 	if !h.hasAbsentMember() && (!tombstonesGone || r.whyNotServing() != "") {
 		r.failf("[history] the tombstones are not gone, or the cluster has not settled: %s", r.whyNotServing())
 	}
-	r.keys = slices.Concat(early, gone, r.mustWrite(core.OpDelete, deleted), r.mustWrite(core.OpPut, r.keysOfAllPartitions("late")))
+	r.keys = slices.Concat(early, gone, r.mustWrite(clientop.OpDelete, deleted), r.mustWrite(clientop.OpPut, r.keysOfAllPartitions("late")))
 	r.run(5 * time.Second)
 	for _, p := range r.running() {
 		r.w.crash(p)
@@ -123,7 +123,7 @@ func (r *rack) playHistory() {
 	r.noteHolders(r.keys)
 }
 
-func (r *rack) mustWrite(op core.Op, keys []rackKey) []rackKey {
+func (r *rack) mustWrite(op clientop.Op, keys []rackKey) []rackKey {
 	written := r.write(op, keys)
 	if len(written) < len(keys) {
 		r.failf("[history] only %d of %d writes like that of %v succeed", len(written), len(keys), &keys[0])
@@ -131,7 +131,7 @@ func (r *rack) mustWrite(op core.Op, keys []rackKey) []rackKey {
 	return written
 }
 
-func (r *rack) mustChange(c core.Change) {
+func (r *rack) mustChange(c clientop.Change) {
 	if reply := r.change(r.w.nodes[0], c); reply.Result.Code != contract.CodeOK {
 		r.failf("[history] %v ends with %v: %s", c.Kind, reply.Result.Code, reply.Detail)
 	}
@@ -157,14 +157,14 @@ func replaceThird(r *rack) {
 	r.switchOff(2)
 	r.replacement = r.w.nodes[3]
 	r.addMachines()
-	r.mustChange(core.Change{Kind: core.ReplaceNode, Nodes: []id.Node{nodeID(2)}, Replacement: nodeID(3)})
+	r.mustChange(clientop.Change{Kind: clientop.ReplaceNode, Nodes: []id.Node{nodeID(2)}, Replacement: nodeID(3)})
 }
 
 func removeMachines(machines ...int) func(*rack) {
 	return func(r *rack) {
 		for _, machine := range machines {
 			r.switchOff(machine)
-			r.mustChange(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{nodeID(machine)}})
+			r.mustChange(clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{nodeID(machine)}})
 			r.run(time.Minute)
 		}
 	}
@@ -188,6 +188,6 @@ func setReplicas(n int) func(*rack) {
 		if absent := strings.IndexRune(r.history.roles, absentRole); absent >= 0 {
 			r.w.crash(r.w.nodes[absent])
 		}
-		r.mustChange(core.Change{Kind: core.SetReplicas, Replicas: n})
+		r.mustChange(clientop.Change{Kind: clientop.SetReplicas, Replicas: n})
 	}
 }

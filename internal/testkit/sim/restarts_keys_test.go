@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -31,28 +31,28 @@ func (k *rackKey) String() string {
 func (k *rackKey) value() []byte { return []byte("value of " + k.name) }
 
 // request returns a get, put or delete of the key.
-func (k *rackKey) request(op core.Op) *core.Request {
-	q := &core.Request{Op: op, Key: kvstore.NewKey(k.name)}
+func (k *rackKey) request(op clientop.Op) *clientop.Request {
+	q := &clientop.Request{Op: op, Key: kvstore.NewKey(k.name)}
 	if k.guarded {
-		q.Op, q.Guarded = core.OpGuardedWrite, &core.Guarded{Database: 1, Write: core.GuardedWrite{If: core.Always}}
-	} else if k.strict || op == core.OpGet {
-		q.Options.Quorum = core.QuorumStrict
+		q.Op, q.Guarded = clientop.OpGuardedWrite, &clientop.Guarded{Database: 1, Write: clientop.GuardedWrite{If: clientop.Always}}
+	} else if k.strict || op == clientop.OpGet {
+		q.Options.Quorum = clientop.QuorumStrict
 	}
 	switch {
-	case k.guarded && op == core.OpGet:
-		q.Op = core.OpGuardedGet
-	case k.guarded && op == core.OpPut:
-		q.Guarded.Write.Value = core.GuardedValue{Type: types.Value, Data: k.value()}
-	case op == core.OpPut:
+	case k.guarded && op == clientop.OpGet:
+		q.Op = clientop.OpGuardedGet
+	case k.guarded && op == clientop.OpPut:
+		q.Guarded.Write.Value = clientop.GuardedValue{Type: types.Value, Data: k.value()}
+	case op == clientop.OpPut:
 		q.Value = k.value()
-	case op == core.OpDelete:
+	case op == clientop.OpDelete:
 		q.Options.Overwrite = !k.guarded
 	}
 	return q
 }
 
 // isShownBy reports whether the result of a get has the key's value.
-func (k *rackKey) isShownBy(result *core.Result) bool {
+func (k *rackKey) isShownBy(result *clientop.Result) bool {
 	if k.guarded {
 		return result.Guarded != nil && bytes.Equal(result.Guarded.Data, k.value())
 	}
@@ -73,7 +73,7 @@ func (r *rack) keysOfAllPartitions(prefix string) (keys []rackKey) {
 }
 
 // sendAll sends a request for each key, through the running machines in turn, and waits for the replies.
-func (r *rack) sendAll(op core.Op, keys []rackKey) (replies []*rackReply) {
+func (r *rack) sendAll(op clientop.Op, keys []rackKey) (replies []*rackReply) {
 	running := r.running()
 	for i := range keys {
 		replies = append(replies, r.send(running[i/2%len(running)], keys[i].request(op)))
@@ -83,10 +83,10 @@ func (r *rack) sendAll(op core.Op, keys []rackKey) (replies []*rackReply) {
 }
 
 // write puts or deletes keys, and returns those whose write was acknowledged.
-func (r *rack) write(op core.Op, keys []rackKey) (acknowledged []rackKey) {
+func (r *rack) write(op clientop.Op, keys []rackKey) (acknowledged []rackKey) {
 	for i, reply := range r.sendAll(op, keys) {
 		if k := keys[i]; reply.Result.Code == contract.CodeOK {
-			k.deleted = op == core.OpDelete
+			k.deleted = op == clientop.OpDelete
 			acknowledged = append(acknowledged, k)
 		}
 	}
@@ -130,13 +130,13 @@ func (r *rack) useKeys(prefix string) {
 	for i := range keys {
 		keys[i].strict = i%3 == 0
 	}
-	keys = r.write(core.OpPut, keys)
+	keys = r.write(clientop.OpPut, keys)
 	r.noteHolders(keys)
 	r.keys = append(r.keys, keys...)
 	running := r.running()
 	for i := range r.keys {
-		q := r.keys[i].request(core.OpGet)
-		q.Options = core.Options{}
+		q := r.keys[i].request(clientop.OpGet)
+		q.Options = clientop.Options{}
 		r.send(running[r.w.rng.IntN(len(running))], q)
 	}
 }
@@ -147,7 +147,7 @@ func (r *rack) checkKeys(survivors []uint64, anyMember bool) {
 	survives := func(disks []uint64) bool {
 		return slices.ContainsFunc(disks, func(d uint64) bool { return slices.Contains(survivors, d) })
 	}
-	for i, reply := range r.sendAll(core.OpGet, r.keys) {
+	for i, reply := range r.sendAll(clientop.OpGet, r.keys) {
 		k, result := &r.keys[i], &reply.Result
 		deleteIsLost := !anyMember || survives(k.withValue) && !survives(k.withTombstone)
 		switch {
@@ -163,7 +163,7 @@ func (r *rack) checkKeys(survivors []uint64, anyMember bool) {
 	for i := range keys {
 		keys[i].strict = true
 	}
-	if written := r.write(core.OpPut, keys); len(written) < len(keys) {
+	if written := r.write(clientop.OpPut, keys); len(written) < len(keys) {
 		r.failf("[serving] only %d of %d writes succeed", len(written), len(keys))
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	changes "github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
@@ -95,18 +96,18 @@ func (r *rack) wipe(p *process) {
 }
 
 // rackReply receives the reply to a request. Its code is 0 until then.
-type rackReply struct{ core.Reply }
+type rackReply struct{ clientop.Reply }
 
-func (a *rackReply) Take(reply *core.Reply) core.Flusher {
+func (a *rackReply) Take(reply *clientop.Reply) clientop.Flusher {
 	a.Reply = *reply
 	return nil
 }
 
 // send submits a request to a running process.
-func (r *rack) send(p *process, q *core.Request) *rackReply {
+func (r *rack) send(p *process, q *clientop.Request) *rackReply {
 	reply := new(rackReply)
 	q.To, q.Arrived, q.Deadline = reply, r.w.mono(p), r.w.mono(p)+defaultRequest
-	if q.Op == core.OpChange {
+	if q.Op == clientop.OpChange {
 		r.w.input(p, controlLoop, q)
 	} else {
 		r.w.input(p, 0, q)
@@ -122,9 +123,9 @@ func (r *rack) await(replies ...*rackReply) {
 }
 
 // change sends an operator's command to a node.
-func (r *rack) change(p *process, c core.Change) *rackReply {
+func (r *rack) change(p *process, c clientop.Change) *rackReply {
 	r.w.trace.printf(r.w.now, "an operator asks %v to %v %v", p.id, c.Kind, c.Nodes)
-	reply := r.send(p, &core.Request{Op: core.OpChange, Change: &c})
+	reply := r.send(p, &clientop.Request{Op: clientop.OpChange, Change: &c})
 	r.await(reply)
 	return reply
 }

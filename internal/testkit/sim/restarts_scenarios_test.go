@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -114,7 +115,7 @@ func inheritedSource(*testing.T) string {
 
 // addKey writes an ordinary key with the default quorum.
 func (r *rack) addKey(name string) {
-	keys := r.mustWrite(core.OpPut, []rackKey{{name: name}})
+	keys := r.mustWrite(clientop.OpPut, []rackKey{{name: name}})
 	r.noteHolders(keys)
 	r.keys = append(r.keys, keys...)
 }
@@ -131,7 +132,7 @@ func sourceRemovedLater(*testing.T) string {
 		return "the new disks do not serve, or are not provisional"
 	}
 	r.switchOff(2)
-	r.mustChange(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{nodeID(2)}})
+	r.mustChange(clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{nodeID(2)}})
 	r.run(time.Minute)
 	r.takeSteps(startEmpty, 2)
 	if r.w.report.Stats.LostDisks.SetAside > 0 {
@@ -174,8 +175,8 @@ func unverifiedOwners(*testing.T) string {
 	if p.view == nil || len(p.view.Untrusted) != len(r.w.nodes)-1 {
 		return "the new disk does not serve, or uses a peer"
 	}
-	for _, op := range []core.Op{core.OpGet, core.OpPut} {
-		q := &core.Request{Op: op, Key: kvstore.NewKey("new key")}
+	for _, op := range []clientop.Op{clientop.OpGet, clientop.OpPut} {
+		q := &clientop.Request{Op: op, Key: kvstore.NewKey("new key")}
 		reply := r.send(p, q)
 		if r.await(reply); isReduced(&reply.Result) {
 			return "the new disk answers a " + op.String() + " by itself, although other owners are running"

@@ -15,6 +15,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -216,7 +217,7 @@ func (r *rack) followAdvice(p *process) remedy {
 	case !strings.Contains(notes, "dynamo layout accept-loss"):
 		return ""
 	}
-	r.change(p, core.Change{Kind: core.AcceptLoss, Force: true})
+	r.change(p, clientop.Change{Kind: clientop.AcceptLoss, Force: true})
 	if !st.VotersLost {
 		return acceptGuardedLoss
 	}

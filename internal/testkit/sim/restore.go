@@ -5,8 +5,8 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
@@ -85,14 +85,14 @@ func (c *client) restoreKey(w *world, k *keyHistory) (o *operation) {
 
 // submitSlice delivers the attempts for the keys of a slice to their node, in one request.
 func (w *workload) submitSlice(p *process, slice []*attempt) {
-	r := &core.Request{Req: core.ReqID(slice[0].number), Op: core.OpRestoreSlice, Arrived: w.mono(p), Deadline: w.mono(p) + longestRequest}
+	r := &clientop.Request{Req: clientop.ID(slice[0].number), Op: clientop.OpRestoreSlice, Arrived: w.mono(p), Deadline: w.mono(p) + longestRequest}
 	for _, a := range slice {
 		if !p.up { // the connection is refused
-			w.finishAttempt(a, &core.Result{Code: contract.CodeStopped, Outcome: core.NotWritten})
+			w.finishAttempt(a, &clientop.Result{Code: contract.CodeStopped, Outcome: clientop.NotWritten})
 			continue
 		}
 		a.gen, a.sent = p.gen, true
-		r.Slice = append(r.Slice, core.RestoredKey{Key: a.operation.key.stored(), Writes: w.restoredWrites(p, a.operation)})
+		r.Slice = append(r.Slice, clientop.RestoredKey{Key: a.operation.key.stored(), Writes: w.restoredWrites(p, a.operation)})
 	}
 	if p.up {
 		r.Key = r.Slice[0].Key
@@ -105,16 +105,16 @@ func (w *workload) restoredWrites(p *process, o *operation) []version.Write {
 }
 
 // restoreRequest turns the put of a restored key into an OpRestore.
-func (w *workload) restoreRequest(p *process, o *operation, r *core.Request) {
+func (w *workload) restoreRequest(p *process, o *operation, r *clientop.Request) {
 	set := o.write.sliced
 	if set.IsEmpty() {
-		set, _ = set.PutAll(version.Clock{}, core.NotMinted(), w.restoredWrites(p, o))
+		set, _ = set.PutAll(version.Clock{}, clientop.NotMinted(), w.restoredWrites(p, o))
 	}
-	restore, err := core.NewRestore(set)
+	restore, err := clientop.NewRestore(set)
 	if err != nil {
 		w.fail("reply", "write %d cannot be restored: %v", o.write.number, err)
 	}
-	r.Op, r.Restore, r.Value, r.Options.Expires = core.OpRestore, restore, nil, 0
+	r.Op, r.Restore, r.Value, r.Options.Expires = clientop.OpRestore, restore, nil, 0
 	w.report.Stats.Restores.Single++
 }
 
@@ -122,14 +122,14 @@ func (w *workload) restoreRequest(p *process, o *operation, r *core.Request) {
 func (o *operation) isSliced() bool { return o.write != nil && o.write.restores && o.attempts == 1 }
 
 // answerSlice gives the result of a slice to the attempt of each key. All owners must have an acknowledged one durably.
-func (w *workload) answerSlice(p *process, slice []*attempt, result core.Result) {
+func (w *workload) answerSlice(p *process, slice []*attempt, result clientop.Result) {
 	for i, a := range slice {
 		wr, r := a.operation.write, result
 		switch {
 		case r.Page != nil && !a.done:
 			w.report.Stats.Restores.Unknown++
 			wr.sliced = r.Page.Items[i].Set
-		case r.Outcome != core.Written:
+		case r.Outcome != clientop.Written:
 		case len(wr.mints) == 0:
 			w.fail("durable", "%v acknowledges write %d to %s in a slice, but no node has it", p.id, wr.number, wr.key.key)
 		case !a.done: // otherwise the key may have been sent again

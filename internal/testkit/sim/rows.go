@@ -5,8 +5,8 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -81,17 +81,17 @@ func (w *workload) startRange(c *client) {
 		return
 	}
 	rows, keys := w.drawRows(c)
-	list := &core.ListOptions{Rows: &rows, Data: true, Limit: kvstore.Limit{Keys: pick(c.ranges, 0, 0, 1, 2, 3)}}
-	all := w.readRows(c, keys, &core.Request{Op: core.OpRange, List: list})
+	list := &clientop.ListOptions{Rows: &rows, Data: true, Limit: kvstore.Limit{Keys: pick(c.ranges, 0, 0, 1, 2, 3)}}
+	all := w.readRows(c, keys, &clientop.Request{Op: clientop.OpRange, List: list})
 	if c.ranges.Float64() < rangeDeleteShare {
 		for _, a := range all {
-			a.operation.done = func(r *core.Result) { w.deleteListed(a.operation, r) }
+			a.operation.done = func(r *clientop.Result) { w.deleteListed(a.operation, r) }
 		}
 	}
 }
 
 // readRows completes and sends a request that reads some keys. Each of them has an operation.
-func (w *workload) readRows(c *client, keys []*keyHistory, r *core.Request) []*attempt {
+func (w *workload) readRows(c *client, keys []*keyHistory, r *clientop.Request) []*attempt {
 	p, arrives := w.chooseNode(c), w.now+drawTime(c.ranges, 2*w.plan.Latency)
 	like := (&drawing{w: w.world, c: c, k: keys[0]}).list()
 	var all []*attempt
@@ -106,18 +106,18 @@ func (w *workload) readRows(c *client, keys []*keyHistory, r *core.Request) []*a
 		all = append(all, a)
 	}
 	all[0].slice = all
-	watches := r.Op == core.OpRange && !r.ListsCollections() && like.strict && c.ranges.IntN(3) == 0 && !like.options.ForWrite
+	watches := r.Op == clientop.OpRange && !r.ListsCollections() && like.strict && c.ranges.IntN(3) == 0 && !like.options.ForWrite
 	w.arriveAt(p, arrives, func() {
 		for _, a := range all {
 			if a.gen, a.sent = p.gen, p.up; !p.up { // the connection is refused
-				w.finishAttempt(a, &core.Result{Code: contract.CodeStopped})
+				w.finishAttempt(a, &clientop.Result{Code: contract.CodeStopped})
 			}
 		}
 		if p.up {
-			r.Req, r.Options = core.ReqID(all[0].number), like.options
+			r.Req, r.Options = clientop.ID(all[0].number), like.options
 			r.Arrived, r.Deadline = w.mono(p), w.mono(p)+like.timeout
 			if watches {
-				r.Op, r.List, r.Watch = core.OpWatch, nil, &core.Watch{Collection: r.Collection()}
+				r.Op, r.List, r.Watch = clientop.OpWatch, nil, &clientop.Watch{Collection: r.Collection()}
 			}
 			w.input(p, w.shardOf(p, r.Position()), r)
 		}
@@ -126,8 +126,8 @@ func (w *workload) readRows(c *client, keys []*keyHistory, r *core.Request) []*a
 }
 
 // pageOf returns the page of a range, or nil. The list of a strict watch must have the same rows as a range.
-func (w *workload) pageOf(reply *core.Reply) (*kvstore.RowRange, *core.Page) {
-	if reply.Request.Op == core.OpRange {
+func (w *workload) pageOf(reply *clientop.Reply) (*kvstore.RowRange, *clientop.Page) {
+	if reply.Request.Op == clientop.OpRange {
 		return reply.Request.List.Rows, reply.Result.Page
 	}
 	rows, e := &kvstore.RowRange{Collection: reply.Request.Watch.Collection}, reply.Result.Events
@@ -135,7 +135,7 @@ func (w *workload) pageOf(reply *core.Reply) (*kvstore.RowRange, *core.Page) {
 		return rows, nil
 	}
 	w.report.Stats.Rows.Lists++
-	page := &core.Page{Items: e.Items, Done: len(e.Cursor.Listed) == 0}
+	page := &clientop.Page{Items: e.Items, Done: len(e.Cursor.Listed) == 0}
 	if !page.Done {
 		page.Through = rows.Collection.Row(e.Cursor.Listed)
 	}
@@ -143,7 +143,7 @@ func (w *workload) pageOf(reply *core.Reply) (*kvstore.RowRange, *core.Page) {
 }
 
 // answerRange gives the attempt of each key what the page has of it.
-func (w *workload) answerRange(p *process, all []*attempt, reply *core.Reply) {
+func (w *workload) answerRange(p *process, all []*attempt, reply *clientop.Reply) {
 	rows, page := w.pageOf(reply)
 	if s := &w.report.Stats.Rows; page != nil {
 		s.Ranges, s.SloppyRanges = s.Ranges+1, s.SloppyRanges+uint64(min(1, reply.Result.Fallbacks))
@@ -160,7 +160,7 @@ func (w *workload) answerRange(p *process, all []*attempt, reply *core.Reply) {
 }
 
 // answerRows answers the attempts of some keys with the result of a range.
-func (w *workload) answerRows(p *process, all []*attempt, rows *kvstore.RowRange, result *core.Result) {
+func (w *workload) answerRows(p *process, all []*attempt, rows *kvstore.RowRange, result *clientop.Result) {
 	for _, a := range all {
 		k, r, page := a.operation.key, *result, result.Page
 		if r.Page = nil; page != nil {
@@ -172,12 +172,12 @@ func (w *workload) answerRows(p *process, all []*attempt, rows *kvstore.RowRange
 }
 
 // takeRow turns the result of a range into that of a get of one row.
-func (w *workload) takeRow(p *process, k *keyHistory, rows *kvstore.RowRange, page *core.Page, r *core.Result) {
+func (w *workload) takeRow(p *process, k *keyHistory, rows *kvstore.RowRange, page *clientop.Page, r *clientop.Result) {
 	if !page.Done && new(rows.Behind(page.Through.SortKey())).Has(k.row) { // another page would have it
 		r.Code = contract.CodeTimeout
 		return
 	}
-	if i := slices.IndexFunc(page.Items, func(it core.Item) bool { return it.Key.Equal(k.row) }); i >= 0 {
+	if i := slices.IndexFunc(page.Items, func(it clientop.Item) bool { return it.Key.Equal(k.row) }); i >= 0 {
 		takeItem(r, page.Items[i])
 	}
 	if k.isTyped() || k.mixed != nil {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -61,21 +61,21 @@ func TestRowScenarios(t *testing.T) { coretest.RunScenarios(t, rowScenarios()) }
 // rowStage is a cluster with rows and one watcher.
 type rowStage struct {
 	*fillStage
-	watch  core.Watch
+	watch  clientop.Watch
 	has    map[string]bool // the sort keys of the watcher's rows
 	resets int
-	quorum core.Quorum // of the watch
-	value  string      // of puts
+	quorum clientop.Quorum // of the watch
+	value  string          // of puts
 }
 
 func newRowStage(t *testing.T, nodes int) *rowStage {
 	t.Helper()
 	plan := manualPlan(1, nodes).WithRows()
-	return &rowStage{fillStage: newFillStage(t, plan), watch: core.Watch{Collection: kvstore.NewCollection(plan.Partitions, "k")}, value: "x", quorum: core.QuorumSloppy}
+	return &rowStage{fillStage: newFillStage(t, plan), watch: clientop.Watch{Collection: kvstore.NewCollection(plan.Partitions, "k")}, value: "x", quorum: clientop.QuorumSloppy}
 }
 
 // write puts or deletes a row through a node that does not reach some others. It needs all other owners.
-func (s *rowStage) write(node int, op core.Op, row string, missing ...int) {
+func (s *rowStage) write(node int, op clientop.Op, row string, missing ...int) {
 	s.t.Helper()
 	s.cut(node, missing, true)
 	if code := s.do(Request{Node: node, Op: op, Key: "k/" + row, Value: s.value, Strict: true, Quorum: Replicas - len(missing)}); code != contract.CodeOK {
@@ -87,15 +87,15 @@ func (s *rowStage) write(node int, op core.Op, row string, missing ...int) {
 }
 
 // keptResult receives the result of a request.
-type keptResult struct{ core.Result }
+type keptResult struct{ clientop.Result }
 
-func (k *keptResult) Take(r *core.Reply) core.Flusher {
+func (k *keptResult) Take(r *clientop.Reply) clientop.Flusher {
 	k.Result = r.Result
 	return nil
 }
 
 // ask sends a request that the checkers do not see. It must succeed.
-func (s *rowStage) ask(node int, r *core.Request) core.Result {
+func (s *rowStage) ask(node int, r *clientop.Request) clientop.Result {
 	s.t.Helper()
 	w, p, kept := s.w, s.w.nodes[node], new(keptResult)
 	r.To, r.Arrived, r.Deadline = kept, w.mono(p), w.mono(p)+watchTimeout
@@ -111,7 +111,7 @@ func (s *rowStage) read(node int, want string) string {
 	s.t.Helper()
 	var got []string
 	for rows := (kvstore.RowRange{Collection: s.watch.Collection}); ; {
-		page := s.ask(node, &core.Request{Op: core.OpRange, List: &core.ListOptions{Rows: new(rows), Data: true, Limit: kvstore.Limit{Keys: 2}}}).Page
+		page := s.ask(node, &clientop.Request{Op: clientop.OpRange, List: &clientop.ListOptions{Rows: new(rows), Data: true, Limit: kvstore.Limit{Keys: 2}}}).Page
 		for _, it := range page.Items {
 			if len(it.Set.Live()) > 0 {
 				got = append(got, string(it.Key.SortKey()))
@@ -140,9 +140,9 @@ func (s *rowStage) step(node int) bool {
 }
 
 // takeRows lets the watcher ask a node once, and take the rows of the answer but no cursor.
-func (s *rowStage) takeRows(node int) *core.Events {
+func (s *rowStage) takeRows(node int) *clientop.Events {
 	s.t.Helper()
-	e := s.ask(node, &core.Request{Op: core.OpWatch, Watch: new(s.watch), Options: core.Options{Quorum: s.quorum}}).Events
+	e := s.ask(node, &clientop.Request{Op: clientop.OpWatch, Watch: new(s.watch), Options: clientop.Options{Quorum: s.quorum}}).Events
 	s.watch.Resumes = false
 	if e.Reset {
 		s.has, s.resets = map[string]bool{}, s.resets+1
@@ -193,10 +193,10 @@ func rangeTombstones(t *testing.T) string {
 	t.Helper()
 	s := newRowStage(t, 3)
 	for _, row := range []string{"1", "2", "3"} {
-		s.write(s.a, core.OpPut, row)
+		s.write(s.a, clientop.OpPut, row)
 	}
-	s.write(s.a, core.OpDelete, "1", s.b)
-	s.write(s.a, core.OpDelete, "2", s.b)
+	s.write(s.a, clientop.OpDelete, "1", s.b)
+	s.write(s.a, clientop.OpDelete, "2", s.b)
 	s.cutPower(s.w.nodes[s.c])
 	return s.read(s.a, "3")
 }
@@ -214,7 +214,7 @@ func stageWithHintedRow(t *testing.T) *rowStage {
 	s.cut(s.f, s.list[:3], true)
 	s.cut(s.list[4], s.list[:3], true)
 	s.run(time.Minute)
-	if code := s.do(Request{Node: s.f, Op: core.OpPut, Key: "k/1", Value: "x"}); code != contract.CodeOK {
+	if code := s.do(Request{Node: s.f, Op: clientop.OpPut, Key: "k/1", Value: "x"}); code != contract.CodeOK {
 		t.Fatalf("the put ends with %v", code)
 	}
 	return s
@@ -224,7 +224,7 @@ func stageWithHintedRow(t *testing.T) *rowStage {
 func rangeLostPage(t *testing.T) string {
 	t.Helper()
 	s := newRowStage(t, 3)
-	s.write(s.a, core.OpPut, "1")
+	s.write(s.a, clientop.OpPut, "1")
 	s.loseIndex(kvstore.RowPage)
 	return s.read(s.a, "1")
 }
@@ -234,7 +234,7 @@ func watchLostEntry(t *testing.T) string {
 	t.Helper()
 	s := newRowStage(t, 3)
 	s.follow(s.a, "", false)
-	s.write(s.a, core.OpPut, "1")
+	s.write(s.a, clientop.OpPut, "1")
 	s.loseIndex(kvstore.RowArrival)
 	return s.catchUp(s.a, "1")
 }
@@ -243,9 +243,9 @@ func watchLostEntry(t *testing.T) string {
 func watchRemoved(t *testing.T) string {
 	t.Helper()
 	s := newRowStage(t, 3)
-	s.write(s.a, core.OpPut, "1")
+	s.write(s.a, clientop.OpPut, "1")
 	s.follow(s.a, "1", false)
-	s.write(s.a, core.OpDelete, "1")
+	s.write(s.a, clientop.OpDelete, "1")
 	s.noRepairs = false
 	if s.run(2 * s.w.plan.removalTime()); !s.Key("k/1").Copies[s.a].Replica.IsEmpty() {
 		t.Fatal("the tombstone stays")
@@ -260,13 +260,13 @@ func watchOldDisk(t *testing.T) string {
 	if err := s.Snapshot(s.a); err != nil {
 		t.Fatal(err)
 	}
-	s.write(s.a, core.OpPut, "1", s.b, s.c)
+	s.write(s.a, clientop.OpPut, "1", s.b, s.c)
 	s.follow(s.a, "1", false)
 	if err := s.Revert(s.a); err != nil {
 		t.Fatal(err)
 	}
 	s.run(time.Minute)
-	s.write(s.a, core.OpPut, "2")
+	s.write(s.a, clientop.OpPut, "2")
 	return s.catchUp(s.a, "2")
 }
 
@@ -275,7 +275,7 @@ func watchRefilled(t *testing.T) string {
 	t.Helper()
 	s := newRowStage(t, 3)
 	s.follow(s.a, "", false)
-	s.write(s.a, core.OpPut, "1")
+	s.write(s.a, clientop.OpPut, "1")
 	s.replace(s.a)
 	s.awaitFilled(s.a)
 	return s.catchUp(s.a, "1")
@@ -285,9 +285,9 @@ func watchRefilled(t *testing.T) string {
 func watchLostSource(t *testing.T) string {
 	t.Helper()
 	s := newRowStage(t, 3)
-	s.write(s.a, core.OpPut, "1")
+	s.write(s.a, clientop.OpPut, "1")
 	s.follow(s.a, "1", true)
-	s.write(s.a, core.OpPut, "2", s.b, s.c)
+	s.write(s.a, clientop.OpPut, "2", s.b, s.c)
 	s.follow(s.a, "1 2", false)
 	s.cutPower(s.w.nodes[s.a])
 	s.run(time.Minute)
@@ -301,8 +301,8 @@ func watchDroppedElsewhere(t *testing.T) string {
 	s.SetClock(s.a, -8*time.Second)
 	s.run(time.Minute)
 	k := s.w.load.addKey("k/1")
-	o := &operation{client: s.w.clients[1], key: k, op: core.OpPut, timeout: s.w.plan.RequestTimeout, via: s.w.nodes[s.b], done: func(*core.Result) {}}
-	s.w.load.addWrite(o, Request{Op: core.OpPut, Value: "x"})
+	o := &operation{client: s.w.clients[1], key: k, op: clientop.OpPut, timeout: s.w.plan.RequestTimeout, via: s.w.nodes[s.b], done: func(*clientop.Result) {}}
+	s.w.load.addWrite(o, Request{Op: clientop.OpPut, Value: "x"})
 	o.options.Expires = expiresOf(s.w.now + time.Minute)
 	s.w.load.startOperation(o)
 	s.run(10 * time.Second)
@@ -318,11 +318,11 @@ func watchDroppedElsewhere(t *testing.T) string {
 func rangeDeletedBesidePut(t *testing.T) string {
 	t.Helper()
 	s := newRowStage(t, 3)
-	s.write(s.a, core.OpPut, "1")
-	s.write(s.a, core.OpPut, "3")
-	s.write(s.b, core.OpPut, "2", s.a, s.c)
-	s.write(s.a, core.OpDelete, "1", s.b)
-	s.write(s.a, core.OpDelete, "3", s.b)
+	s.write(s.a, clientop.OpPut, "1")
+	s.write(s.a, clientop.OpPut, "3")
+	s.write(s.b, clientop.OpPut, "2", s.a, s.c)
+	s.write(s.a, clientop.OpDelete, "1", s.b)
+	s.write(s.a, clientop.OpDelete, "3", s.b)
 	s.noRepairs = false
 	s.run(5 * time.Minute)
 	return s.read(s.a, "2") + s.read(s.b, "2")
@@ -332,7 +332,7 @@ func rangeDeletedBesidePut(t *testing.T) string {
 func watchBeginsAtSource(t *testing.T) string {
 	t.Helper()
 	s := newRowStage(t, 3)
-	s.write(s.a, core.OpPut, "1", s.b, s.c)
+	s.write(s.a, clientop.OpPut, "1", s.b, s.c)
 	return s.catchUp(s.a, "1")
 }
 
@@ -340,11 +340,11 @@ func watchBeginsAtSource(t *testing.T) string {
 func watchBehindSource(t *testing.T) string {
 	t.Helper()
 	s := newRowStage(t, 3)
-	s.write(s.a, core.OpPut, "1")
+	s.write(s.a, clientop.OpPut, "1")
 	s.follow(s.a, "1", true)
-	s.value = strings.Repeat("x", core.MaxListBytes)
-	s.write(s.a, core.OpPut, "2")
-	s.write(s.a, core.OpPut, "3")
+	s.value = strings.Repeat("x", clientop.MaxListBytes)
+	s.write(s.a, clientop.OpPut, "2")
+	s.write(s.a, clientop.OpPut, "3")
 	if s.watch.Idle = true; s.step(s.a) {
 		t.Fatal("one step has read all changes")
 	}
@@ -357,8 +357,8 @@ func watchBehindSource(t *testing.T) string {
 func watchLateRow(t *testing.T) string {
 	t.Helper()
 	s := newRowStage(t, 3)
-	s.write(s.b, core.OpPut, "1", s.a)
-	s.write(s.a, core.OpPut, "2")
+	s.write(s.b, clientop.OpPut, "1", s.a)
+	s.write(s.a, clientop.OpPut, "2")
 	s.follow(s.a, "2", false)
 	s.noRepairs = false
 	s.run(5 * time.Minute)
@@ -372,10 +372,10 @@ func watchLateRow(t *testing.T) string {
 func watchMoves(t *testing.T) string {
 	t.Helper()
 	s := newRowStage(t, 3)
-	s.write(s.a, core.OpPut, "1")
+	s.write(s.a, clientop.OpPut, "1")
 	s.follow(s.a, "1", true)
 	s.cutPower(s.w.nodes[s.a])
-	s.write(s.b, core.OpPut, "2", s.a)
+	s.write(s.b, clientop.OpPut, "2", s.a)
 	if bad := s.catchUp(s.c, "1 2"); bad != "" || s.resets == 1 {
 		return bad
 	}
@@ -393,7 +393,7 @@ func watchLoneSource(t *testing.T) string {
 	s.follow(s.a, "", false)
 	s.cut(s.a, []int{s.b, s.c}, true)
 	s.run(10 * time.Minute)
-	if code := s.do(Request{Node: s.b, Op: core.OpPut, Key: "k/1", Value: "x", Strict: true}); code != contract.CodeOK {
+	if code := s.do(Request{Node: s.b, Op: clientop.OpPut, Key: "k/1", Value: "x", Strict: true}); code != contract.CodeOK {
 		t.Fatalf("the put ends with %v", code)
 	}
 	return s.catchUp(s.f, "1")

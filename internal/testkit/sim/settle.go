@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
@@ -171,7 +172,7 @@ func (w *world) readAll() {
 	c := w.clients[0]
 	replicas := w.allOwners()
 	for _, k := range w.history.keys {
-		o := &operation{client: c, key: k, op: core.OpGet, timeout: w.plan.RequestTimeout, final: true, r: replicas}
+		o := &operation{client: c, key: k, op: clientop.OpGet, timeout: w.plan.RequestTimeout, final: true, r: replicas}
 		o.options.R, o.options.Typed = replicas, k.isTyped() || k.mixed != nil
 		w.load.startOperation(o)
 	}

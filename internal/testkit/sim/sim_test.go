@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
@@ -314,7 +315,7 @@ func check(t *testing.T, r *sim.Report) {
 func checkCoverage(t *testing.T, s *sim.Stats) {
 	t.Helper()
 	must := map[string]uint64{
-		"gets": s.Operations[core.OpGet], "puts": s.Operations[core.OpPut], "deletes": s.Operations[core.OpDelete],
+		"gets": s.Operations[clientop.OpGet], "puts": s.Operations[clientop.OpPut], "deletes": s.Operations[clientop.OpDelete],
 		"blind puts": s.Blind, "writes with a read's context": s.ByRead, "writes with a write's context": s.ByPut,
 		"overwrites": s.Overwrites, "retries": s.Retries, "gets with siblings": s.Siblings,
 		"writes with several mints": s.MintedTwice, "lost replies": s.RepliesLost, "spans": s.Spans,
@@ -340,7 +341,7 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 		"writes with a reduced quorum":           s.Reduced.Writes,
 		"reads with a quorum in each datacentre": s.Each.Reads, "writes with a quorum in each datacentre": s.Each.Writes,
 		"gets that covered what their client had seen": s.Sessions.Found, "stale gets": s.Sessions.Stale,
-		"updates": s.Operations[core.OpUpdate], "increments that count": s.Types.Counted, "increments that were deleted": s.Types.Removed,
+		"updates": s.Operations[clientop.OpUpdate], "increments that count": s.Types.Counted, "increments that were deleted": s.Types.Removed,
 		"skipped writes": s.Types.Skipped, "confirmations": s.Types.Confirmed, "differences": s.Types.Differences, "refused differences": s.Types.Differed,
 		"summaries": s.Large.Summaries, "excerpts": s.Large.Excerpts,
 		"blocking gets": s.Repairs.Blocking, "blocking gets that waited": s.Repairs.Waited, "gets after a blocking get": s.Repairs.Checked,

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -40,7 +40,7 @@ func (w *world) fill(large int) {
 	c := w.clients[0]
 	for i, k := range w.history.keys {
 		o := c.overwrite(w, k, false)
-		o.options, o.strict, o.timeout = core.Options{Overwrite: true, WriteID: o.write.id}, false, longestRequest
+		o.options, o.strict, o.timeout = clientop.Options{Overwrite: true, WriteID: o.write.id}, false, longestRequest
 		o.write.required = w.plan.W
 		padding := 100
 		if i%10 == 0 {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -63,7 +64,7 @@ func TestLayoutOfSnapshotIsExcused(t *testing.T) {
 	for _, age := range []time.Duration{0, id.MaxDiskAge + time.Minute} {
 		s := newFormerOwnerStage(t, 1, 2)
 		s.run(age)
-		s.mustDo(Request{Node: s.b, Op: core.OpPut, Key: "k", Value: "x", Strict: true})
+		s.mustDo(Request{Node: s.b, Op: clientop.OpPut, Key: "k", Value: "x", Strict: true})
 		s.revertAlone(s.a)
 		s.missUntilReconnected(s.a)
 	}
@@ -73,7 +74,7 @@ func TestLayoutOfSnapshotIsExcused(t *testing.T) {
 func TestWriteByLayoutOfSnapshotIsExcused(t *testing.T) {
 	s := newFormerOwnerStage(t, 2, 1)
 	s.revertAlone(s.a)
-	s.mustDo(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "x", Strict: true})
+	s.mustDo(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "x", Strict: true})
 	s.missUntilReconnected(s.b)
 }
 

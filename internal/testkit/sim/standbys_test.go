@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // These scenarios belong to rowScenarios. The watcher follows A, and B and C are its standbys.
@@ -16,7 +16,7 @@ import (
 func newStandbyStage(t *testing.T) *rowStage {
 	t.Helper()
 	s := newRowStage(t, 3)
-	s.write(s.a, core.OpPut, "1")
+	s.write(s.a, clientop.OpPut, "1")
 	s.follow(s.a, "1", false)
 	return s
 }
@@ -43,7 +43,7 @@ func (s *rowStage) putLongRows(missing ...int) string {
 	s.t.Helper()
 	rows := []string{strings.Repeat("2", 400), strings.Repeat("3", 400)}
 	for _, row := range rows {
-		s.write(s.a, core.OpPut, row, missing...)
+		s.write(s.a, clientop.OpPut, row, missing...)
 	}
 	return strings.Join(rows, " ")
 }
@@ -52,7 +52,7 @@ func (s *rowStage) putLongRows(missing ...int) string {
 func watchStandbyAhead(t *testing.T) string {
 	t.Helper()
 	s := newStandbyStage(t)
-	s.write(s.b, core.OpPut, "2", s.a)
+	s.write(s.b, clientop.OpPut, "2", s.a)
 	s.run(time.Minute)
 	s.follow(s.a, "1", true)
 	return s.withoutReset(s.leaveOnlyB("1 2"))
@@ -62,9 +62,9 @@ func watchStandbyAhead(t *testing.T) string {
 func watchStandbyUnread(t *testing.T) string {
 	t.Helper()
 	s := newStandbyStage(t)
-	s.value = strings.Repeat("x", core.MaxListBytes)
-	s.write(s.a, core.OpPut, "2", s.b)
-	s.write(s.a, core.OpPut, "3")
+	s.value = strings.Repeat("x", clientop.MaxListBytes)
+	s.write(s.a, clientop.OpPut, "2", s.b)
+	s.write(s.a, clientop.OpPut, "3")
 	if s.watch.Idle = true; s.step(s.a) {
 		t.Fatal("one step has read all changes")
 	}
@@ -86,7 +86,7 @@ func watchStandbyCatchesUp(t *testing.T) string {
 	rows := "1 " + s.putLongRows(s.b)
 	s.follow(s.a, rows, false)
 	s.putLongRows()
-	s.write(s.a, core.OpPut, "4", s.b)
+	s.write(s.a, clientop.OpPut, "4", s.b)
 	s.follow(s.a, rows+" 4", false)
 	return s.withoutReset(s.leaveOnlyB(rows))
 }
@@ -95,11 +95,11 @@ func watchStandbyCatchesUp(t *testing.T) string {
 func watchStandbyInPages(t *testing.T) string {
 	t.Helper()
 	s := newRowStage(t, 3)
-	s.value = strings.Repeat("x", core.MaxListBytes)
-	s.write(s.a, core.OpPut, "1", s.b)
-	s.write(s.a, core.OpPut, "2")
-	s.write(s.b, core.OpPut, "3", s.a)
-	s.write(s.a, core.OpPut, "4")
+	s.value = strings.Repeat("x", clientop.MaxListBytes)
+	s.write(s.a, clientop.OpPut, "1", s.b)
+	s.write(s.a, clientop.OpPut, "2")
+	s.write(s.b, clientop.OpPut, "3", s.a)
+	s.write(s.a, clientop.OpPut, "4")
 	s.follow(s.a, "1 2 4", false)
 	return s.withoutReset(s.leaveOnlyB("2 3 4"))
 }
@@ -112,8 +112,8 @@ func watchStandbyOldDisk(t *testing.T) string {
 	if err := s.Snapshot(s.b); err != nil {
 		t.Fatal(err)
 	}
-	s.write(s.b, core.OpPut, "2", s.a, s.c)
-	s.write(s.a, core.OpPut, "3", s.c)
+	s.write(s.b, clientop.OpPut, "2", s.a, s.c)
+	s.write(s.a, clientop.OpPut, "3", s.c)
 	s.follow(s.a, "1 3", true)
 	if err := s.Revert(s.b); err != nil {
 		t.Fatal(err)
@@ -126,15 +126,15 @@ func watchStandbyOldDisk(t *testing.T) string {
 func watchStrictList(t *testing.T) string {
 	t.Helper()
 	s := newRowStage(t, 3)
-	s.value = strings.Repeat("x", core.MaxListBytes)
+	s.value = strings.Repeat("x", clientop.MaxListBytes)
 	for _, row := range []string{"1", "3", "4"} {
-		s.write(s.a, core.OpPut, row)
+		s.write(s.a, clientop.OpPut, row)
 	}
-	s.write(s.b, core.OpDelete, "1", s.a)
-	s.write(s.b, core.OpPut, "2", s.a)
-	s.write(s.b, core.OpDelete, "4", s.a)
-	s.quorum = core.QuorumStrict
-	s.watch.Cursor = core.Cursor{Sources: []core.Source{{Node: "gone"}}, Listed: []byte("3")}
+	s.write(s.b, clientop.OpDelete, "1", s.a)
+	s.write(s.b, clientop.OpPut, "2", s.a)
+	s.write(s.b, clientop.OpDelete, "4", s.a)
+	s.quorum = clientop.QuorumStrict
+	s.watch.Cursor = clientop.Cursor{Sources: []clientop.Source{{Node: "gone"}}, Listed: []byte("3")}
 	return s.catchUp(s.a, "2 3")
 }
 
@@ -145,7 +145,7 @@ func watchBusyPrefix(t *testing.T) string {
 	s.watch.Prefix = []byte("1")
 	s.follow(s.a, "", false)
 	for row := range strings.FieldsSeq("10 2 11 11 11 11 11 11 11 11") {
-		if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k/" + row, Value: "x"}); code != contract.CodeOK {
+		if code := s.do(Request{Node: s.a, Op: clientop.OpPut, Key: "k/" + row, Value: "x"}); code != contract.CodeOK {
 			t.Fatalf("the put ends with %v", code)
 		}
 	}
@@ -157,7 +157,7 @@ func watchRollingRestart(t *testing.T) string {
 	t.Helper()
 	s, rows := newStandbyStage(t), "1"
 	for i, node := range s.list[:3] {
-		s.write(node, core.OpPut, fmt.Sprint(i+2))
+		s.write(node, clientop.OpPut, fmt.Sprint(i+2))
 		rows += fmt.Sprint(" ", i+2)
 		s.follow(node, rows, false)
 		s.cutPower(s.w.nodes[node])
@@ -175,11 +175,11 @@ func watchCrowd(t *testing.T) string {
 	s.cut(s.b, []int{s.a}, true)
 	w, p, results := s.w, s.w.nodes[s.b], make([]keptResult, 200)
 	for i := range results {
-		r := &core.Request{Op: core.OpWatch, Watch: new(s.watch), To: &results[i], Arrived: w.mono(p), Deadline: w.mono(p) + watchTimeout}
+		r := &clientop.Request{Op: clientop.OpWatch, Watch: new(s.watch), To: &results[i], Arrived: w.mono(p), Deadline: w.mono(p) + watchTimeout}
 		w.input(p, w.shardOf(p, r.Position()), r)
 	}
 	s.run(200 * time.Millisecond)
-	if code := s.do(Request{Node: s.b, Op: core.OpPut, Key: "k/2", Value: "x"}); code != contract.CodeOK || results[0].Code != 0 {
+	if code := s.do(Request{Node: s.b, Op: clientop.OpPut, Key: "k/2", Value: "x"}); code != contract.CodeOK || results[0].Code != 0 {
 		return fmt.Sprintf("the put ends with %v, when the first watcher has the code %v", code, results[0].Code)
 	}
 	s.run(watchTimeout)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -100,7 +101,7 @@ func (t *tracer) walk(v reflect.Value) {
 			t.number(v.Interface().(*ring.Layout).Name().Digest)
 		} else if v.Type() == reflect.TypeFor[*decision.Guard]() {
 			t.number(v.Interface().(*decision.Guard).NameOrZero().Digest)
-		} else if !v.IsNil() && v.Type() != reflect.TypeFor[core.ResultReceiver]() {
+		} else if !v.IsNil() && v.Type() != reflect.TypeFor[clientop.ResultReceiver]() {
 			t.walk(v.Elem())
 		}
 	case reflect.Func: // of a prefetch
@@ -130,12 +131,12 @@ func (t *tracer) flush() error {
 // inputText describes an input in one line.
 func inputText(in input) string {
 	switch in := in.(type) {
-	case *core.Request:
+	case *clientop.Request:
 		if in.Guarded != nil {
 			return fmt.Sprintf("Submit %v %d/%s req %d %+v", in.Op, in.Guarded.Database, in.Key, uint64(in.Req), shortened(&in.Guarded.Write))
 		}
 		return fmt.Sprintf("Submit %v %s req %d context %v overwrite %v R=%d W=%d id %v blocking %v",
-			in.Op, in.Key, uint64(in.Req), in.Context, in.Options.Overwrite, in.Options.R, in.Options.W, in.Options.WriteID, in.Options.Repair == core.RepairBlocking)
+			in.Op, in.Key, uint64(in.Req), in.Context, in.Options.Overwrite, in.Options.R, in.Options.W, in.Options.WriteID, in.Options.Repair == clientop.RepairBlocking)
 	case *core.Envelope:
 		return "Deliver " + envelopeText(in)
 	case sendFailed:
@@ -167,24 +168,24 @@ func shortened(field any) any {
 	switch v := field.(type) {
 	case version.Siblings:
 		return v.Clock
-	case core.Result:
+	case clientop.Result:
 		return fmt.Sprint(v.Code, v.Outcome, v.Context)
 	case core.GossipState:
 		return gossipText(&v)
-	case core.Page:
+	case clientop.Page:
 		return fmt.Sprintf("(%d), done %v", len(v.Items), v.Done)
-	case []byte, []core.Item, []core.TreeHash, []core.KeyHash, []core.AcceptedState:
+	case []byte, []clientop.Item, []core.TreeHash, []core.KeyHash, []core.AcceptedState:
 		return fmt.Sprintf("(%d)", reflect.ValueOf(v).Len())
-	case core.GuardedValue:
+	case clientop.GuardedValue:
 		v.Data = v.Data[:min(len(v.Data), tracedBytes)]
 		return v
-	case *core.GuardedWrite:
+	case *clientop.GuardedWrite:
 		short := *v
 		short.Value.Data = v.Value.Data[:min(len(v.Value.Data), tracedBytes)]
 		return short
 	case *types.Update:
 		return v.Type
-	case core.ListOptions: // without the address of Rows, which differs between runs
+	case clientop.ListOptions: // without the address of Rows, which differs between runs
 		rows := v.Rows
 		v.Rows = nil
 		return fmt.Sprintf("%+v, rows %+v", v, rows)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -57,7 +58,7 @@ func (d *drawing) multiOrScript() *operation {
 	if !d.w.plan.FirstOwner || d.rng.IntN(2) == 0 {
 		return d.multi()
 	}
-	return d.after(d.read(), func(r *core.Result) *operation {
+	return d.after(d.read(), func(r *clientop.Result) *operation {
 		o := d.multi()
 		if o != nil {
 			t := o.write.transaction()
@@ -74,7 +75,7 @@ func (d *drawing) hit(windowEnds time.Duration) *operation {
 		return nil
 	}
 	wr := o.write
-	wr.update = core.HitUpdate(wr.update.Changes[0].Number, expiresOf(windowEnds))
+	wr.update = clientop.HitUpdate(wr.update.Changes[0].Number, expiresOf(windowEnds))
 	wr.change.Expiry = windowEnds
 	o.options.FirstOwner = d.rng.IntN(10) > 0 // the others stand for the second try after a wrong clock
 	return o
@@ -141,7 +142,7 @@ func (d *drawing) inSteps(o *operation) *operation {
 	default:
 		steps = []types.Step{{Kind: types.StepPut, Value: []byte("unfinished")}, put}
 	}
-	o.op, o.options.Expires = core.OpUpdate, 0
+	o.op, o.options.Expires = clientop.OpUpdate, 0
 	o.field = d.drawOnlyField()
 	wr.overwrite, wr.update = false, &types.Update{Transaction: &types.Transaction{Steps: steps, Reads: o.names()}}
 	return o

@@ -5,13 +5,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
-// Some runs have keys for counters, sets and maps, which clients change with core.OpUpdate. Each version of them is a
+// Some runs have keys for counters, sets and maps, which clients change with clientop.OpUpdate. Each version of them is a
 // mint, as with values, so the other checkers apply to them too. In addition, the history says what each sibling set
 // must show:
 //
@@ -86,7 +86,7 @@ func (c *client) drawTyped(w *world) *operation {
 // update returns a random change of a counter, set or map.
 func (c *client) update(w *world, k *keyHistory) *operation {
 	o := c.newWrite(w, k, false)
-	o.op = core.OpUpdate
+	o.op = clientop.OpUpdate
 	u := &types.Update{Type: k.typ}
 	change := types.Change{Action: types.Add, Number: c.types.Int64N(maxIncrement) - maxIncrement/4}
 	name := ""

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -43,7 +43,7 @@ func (s *story) execute(o *operation, n id.Node, start uint64, set version.Sibli
 
 // updated acknowledges an update.
 func (s *story) updated(o *operation, r *types.Result) {
-	resultChecker{s.w.facts}.writeDone(o, &core.Result{Code: contract.CodeOK, Outcome: core.Written, Context: r.Set.Clock, Number: r.Number})
+	resultChecker{s.w.facts}.writeDone(o, &clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Context: r.Set.Clock, Number: r.Number})
 }
 
 func newCounterStory(t *testing.T) *story {
@@ -89,7 +89,7 @@ func (s *story) putAndAdd() (put *operation, set version.Siblings) {
 	} {
 		s.w.now += time.Second
 		o := s.w.clients[0].newWrite(s.w, s.k, false)
-		o.op, o.write.update = core.OpUpdate, &types.Update{Type: types.Map, Changes: []types.Change{c}}
+		o.op, o.write.update = clientop.OpUpdate, &types.Update{Type: types.Map, Changes: []types.Change{c}}
 		r := s.execute(o, "n2", 1, set)
 		s.updated(o, &r)
 		set = r.Set
@@ -130,6 +130,6 @@ func TestPartOfCounter(t *testing.T) {
 	}
 	o := s.w.clients[0].get(s.w, s.k)
 	o.options.Typed = true
-	s.w.emit(finished{o, &core.Result{Code: contract.CodeOK, Set: got, Context: got.Clock}})
+	s.w.emit(finished{o, &clientop.Result{Code: contract.CodeOK, Set: got, Context: got.Clock}})
 	s.expect("false sibling")
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -26,19 +27,19 @@ const (
 type watcher struct {
 	w     *world
 	rng   *rand.Rand
-	watch core.Watch
+	watch clientop.Watch
 	keys  []*keyHistory      // that it watches
 	has   []version.Siblings // by index of the key
 
 	// kept is the latest cursor that the client has got. With OnlyCurrent, its node is further.
-	kept core.Cursor
+	kept clientop.Cursor
 	// unrecorded says, by index of the key, which rows a client with OnlyCurrent has got after kept. ahead says which of them it
 	// had when a connection broke. No cursor knows of these, so it may have a newer state than its source.
 	unrecorded, ahead []bool
 
 	node    *process // that it asks; nil: any
 	turn    int      // grows with each step, so that earlier timers and answers do nothing
-	waiting bool     // for a notice or core.WatchInterval
+	waiting bool     // for a notice or clientop.WatchInterval
 	noticed bool     // since the latest request
 	before  []stamp  // of each node when that request began
 	checked bool     // it was compared with its source since then
@@ -101,10 +102,10 @@ func (t *watcher) step(idle bool) {
 	if t.rng.IntN(20) == 0 {
 		watch.Cursor = t.disturbed(watch.Cursor)
 	}
-	r := &core.Request{Op: core.OpWatch, Watch: &watch, To: watchStep{t, t.turn}, Arrived: w.mono(p), Deadline: w.mono(p) + watchTimeout}
+	r := &clientop.Request{Op: clientop.OpWatch, Watch: &watch, To: watchStep{t, t.turn}, Arrived: w.mono(p), Deadline: w.mono(p) + watchTimeout}
 	w.input(p, w.shardOf(p, r.Position()), r)
 	if t.rng.IntN(10) == 0 {
-		lease := &core.Request{Op: core.OpLease, Key: pick(t.rng, w.history.keys...).stored(), To: watchStep{t, -1}}
+		lease := &clientop.Request{Op: clientop.OpLease, Key: pick(t.rng, w.history.keys...).stored(), To: watchStep{t, -1}}
 		w.input(p, w.shardOf(p, lease.Position()), lease)
 	}
 }
@@ -119,7 +120,7 @@ func (t *watcher) disconnect() {
 
 // disturbed returns a cursor that is as valid as c, and leads to a rare step: a move to a standby, the comparison of a new
 // standby, or more differences than the few short keys of a plan can cause.
-func (t *watcher) disturbed(c core.Cursor) core.Cursor {
+func (t *watcher) disturbed(c clientop.Cursor) clientop.Cursor {
 	if len(c.Sources) < 2 || len(c.Sources[0].Differs) > 0 {
 		return c
 	}
@@ -138,7 +139,7 @@ func (t *watcher) disturbed(c core.Cursor) core.Cursor {
 	case s.IsReady():
 		t.w.report.Stats.Rows.Resent += uint64(min(1, len(s.Differs)))
 		c.Sources[0], *s = *s, c.Sources[0]
-		c.Sources = slices.DeleteFunc(c.Sources, func(s core.Source) bool { return s.Lags })
+		c.Sources = slices.DeleteFunc(c.Sources, func(s clientop.Source) bool { return s.Lags })
 	}
 	return c
 }
@@ -149,8 +150,8 @@ type watchStep struct {
 	of int // its turn
 }
 
-// Take implements core.ResultReceiver.
-func (t watchStep) Take(r *core.Reply) core.Flusher {
+// Take implements clientop.ResultReceiver.
+func (t watchStep) Take(r *clientop.Reply) clientop.Flusher {
 	w, e := t.w, r.Result.Events
 	switch {
 	case t.of != t.turn:
@@ -170,7 +171,7 @@ func (t watchStep) Take(r *core.Reply) core.Flusher {
 	return nil
 }
 
-func (t *watcher) planNext(e *core.Events) {
+func (t *watcher) planNext(e *clientop.Events) {
 	w := t.w
 	switch {
 	case !w.healing && t.rng.IntN(100) == 0:
@@ -178,12 +179,12 @@ func (t *watcher) planNext(e *core.Events) {
 	case !e.Current || e.Comparing || t.noticed:
 		t.after(drawTime(t.rng, 2*w.plan.Latency), false)
 	default:
-		t.after(core.WatchInterval, true)
+		t.after(clientop.WatchInterval, true)
 	}
 }
 
 // applyRows applies the events up to the first n rows.
-func (t *watcher) applyRows(e *core.Events, n int) {
+func (t *watcher) applyRows(e *clientop.Events, n int) {
 	w, s, source := t.w, &t.w.report.Stats.Rows, e.Cursor.Sources[0]
 	switch old := t.watch.Cursor.Sources; {
 	case len(old) == 0:
@@ -195,7 +196,7 @@ func (t *watcher) applyRows(e *core.Events, n int) {
 		s.Restarted++
 	}
 	if e.Reset {
-		t.kept = core.Cursor{}
+		t.kept = clientop.Cursor{}
 		clear(t.has)
 		clear(t.unrecorded)
 		clear(t.ahead)
@@ -233,7 +234,7 @@ func resolved(set version.Siblings) version.Siblings {
 }
 
 // applyCursor takes the cursor that follows the rows.
-func (t *watcher) applyCursor(e *core.Events) {
+func (t *watcher) applyCursor(e *clientop.Events) {
 	t.watch.Cursor, t.watch.Resumes = e.Cursor, false
 	if e.Current || !t.watch.OnlyCurrent {
 		t.kept = e.Cursor

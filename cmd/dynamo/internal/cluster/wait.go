@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
@@ -110,8 +110,8 @@ type goal struct {
 	// replicas and quorums are those that the layout must have; 0: any.
 	replicas  int
 	quorums   ring.Quorums
-	copies    []core.Copies // that the datacentres must have; empty: any
-	fallbacks *int          // the limit that the layout must have; nil: any
+	copies    []clientop.Copies // that the datacentres must have; empty: any
+	fallbacks *int              // the limit that the layout must have; nil: any
 
 	stays int // answers in a row by which the leaving node stays
 }

@@ -7,13 +7,14 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/gossip"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // join is a waiting Join request.
 type join struct {
-	request   *core.Request
+	request   *clientop.Request
 	seeds     []int // indexes into Joiner.seeds
 	startedAt time.Duration
 	deadline  time.Duration
@@ -26,9 +27,9 @@ type join struct {
 
 // Join makes this node a member of its seeds' cluster. The reply comes when the node has
 // stored the cluster, members and layouts durably, or has failed to join.
-func (jn *Joiner) Join(now core.Now, j *core.Request, out *core.Out) {
+func (jn *Joiner) Join(now core.Now, j *clientop.Request, out *core.Out) {
 	if code, why := jn.checkJoin(j); code != contract.CodeOK {
-		out.Replies = append(out.Replies, core.Reply{Request: j, Result: core.Result{Code: code}, Detail: why})
+		out.Replies = append(out.Replies, clientop.Reply{Request: j, Result: clientop.Result{Code: code}, Detail: why})
 		return
 	}
 	waiting := join{request: j, startedAt: now.Mono, deadline: j.Deadline, refusedAt: core.Never}
@@ -42,7 +43,7 @@ func (jn *Joiner) Join(now core.Now, j *core.Request, out *core.Out) {
 }
 
 // checkJoin returns why a Join request is refused, or contract.CodeOK.
-func (jn *Joiner) checkJoin(j *core.Request) (contract.Code, string) {
+func (jn *Joiner) checkJoin(j *clientop.Request) (contract.Code, string) {
 	bad := slices.IndexFunc(j.Seeds, func(addr string) bool { return addr == "" || len(addr) > roster.MaxAddrBytes })
 	switch {
 	case len(j.Seeds) == 0:
@@ -66,7 +67,7 @@ func (jn *Joiner) FinishJoins(now core.Now, out *core.Out) {
 			waiting = append(waiting, j)
 			continue
 		}
-		out.Replies = append(out.Replies, core.Reply{Request: j.request, Result: core.Result{Code: code}, Detail: why})
+		out.Replies = append(out.Replies, clientop.Reply{Request: j.request, Result: clientop.Result{Code: code}, Detail: why})
 	}
 	jn.joins = waiting
 	foreign := jn.foreignSeed()

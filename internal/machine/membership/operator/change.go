@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/layouts"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -16,30 +17,30 @@ import (
 
 // Apply returns the decisions after an operator's change, and notes about it. st is the state
 // of the cluster, and wall the present time. If the change is not possible, refusal says why.
-func Apply(st *core.ClusterStatus, wall time.Duration, c *core.Change, s decision.State) (next decision.State, notes []string, refusal string) {
+func Apply(st *core.ClusterStatus, wall time.Duration, c *clientop.Change, s decision.State) (next decision.State, notes []string, refusal string) {
 	a := applier{st: st, wall: wall, change: c, state: s, layout: st.Layouts.Newest()}
 	switch c.Kind {
-	case core.LeaveNode:
+	case clientop.LeaveNode:
 		a.leave(c.Nodes[0], "")
-	case core.DrainDatacentre:
+	case clientop.DrainDatacentre:
 		a.drain(c.Datacentre)
-	case core.RemoveNodes:
+	case clientop.RemoveNodes:
 		a.remove()
-	case core.ReplaceNode:
+	case clientop.ReplaceNode:
 		a.replace(c.Nodes[0], c.Replacement)
-	case core.StopNode:
+	case clientop.StopNode:
 		a.stop(c.Nodes[0])
-	case core.SetReplicas:
+	case clientop.SetReplicas:
 		if len(c.Copies) > 0 {
 			a.setCopies()
 		} else {
 			a.setReplicas()
 		}
-	case core.SetFallbacks:
+	case clientop.SetFallbacks:
 		a.setFallbacks()
-	case core.CancelChange:
+	case clientop.CancelChange:
 		a.cancel()
-	case core.AcceptLoss:
+	case clientop.AcceptLoss:
 		a.acceptLoss()
 	}
 	return a.state, a.notes, a.refusal
@@ -47,7 +48,7 @@ func Apply(st *core.ClusterStatus, wall time.Duration, c *core.Change, s decisio
 
 // Advice returns the commands for lost nodes that a node would accept.
 func Advice(st *core.ClusterStatus) nodestatus.Advice {
-	return nodestatus.AdviceOf(st, func(c *core.Change) bool {
+	return nodestatus.AdviceOf(st, func(c *clientop.Change) bool {
 		_, _, refusal := Apply(st, 0, c, st.Decisions) // only the permission to stop depends on the time
 		return refusal == ""
 	})
@@ -63,7 +64,7 @@ func StatusOf(st *core.ClusterStatus, policy nodestatus.Policy, at *time.Locatio
 
 // Preview returns the layout that follows on an operator's change, without changing anything.
 // next is nil if the layout stays. The notes and the refusal are those of Apply.
-func Preview(st *core.ClusterStatus, wall time.Duration, c *core.Change) (next *ring.Layout, notes []string, refusal string) {
+func Preview(st *core.ClusterStatus, wall time.Duration, c *clientop.Change) (next *ring.Layout, notes []string, refusal string) {
 	before := st.Decisions
 	after, notes, refusal := Apply(st, wall, c, before)
 	if refusal != "" || st.Layouts.Newest() == nil {
@@ -89,7 +90,7 @@ func Preview(st *core.ClusterStatus, wall time.Duration, c *core.Change) (next *
 type applier struct {
 	st      *core.ClusterStatus
 	wall    time.Duration
-	change  *core.Change
+	change  *clientop.Change
 	state   decision.State
 	layout  *ring.Layout // the newest one
 	notes   []string

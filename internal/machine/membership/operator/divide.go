@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
@@ -18,7 +19,7 @@ const maxDatacentreBytes = ring.MaxZoneBytes
 // setCopies changes the number of copies in each datacentre. The first time it divides the cluster.
 func (a *applier) setCopies() {
 	all := slices.Clone(a.change.Copies)
-	slices.SortFunc(all, func(x, y core.Copies) int { return strings.Compare(x.Datacentre, y.Datacentre) })
+	slices.SortFunc(all, func(x, y clientop.Copies) int { return strings.Compare(x.Datacentre, y.Datacentre) })
 	for i, c := range all {
 		switch {
 		case c.Datacentre == "":
@@ -47,7 +48,7 @@ func (a *applier) setCopies() {
 }
 
 // setCopiesOf changes the number of copies in one datacentre.
-func (a *applier) setCopiesOf(c core.Copies) {
+func (a *applier) setCopiesOf(c clientop.Copies) {
 	if c.Datacentre == a.state.Home {
 		a.state.Replicas, a.state.Quorums = c.Replicas, ring.Majority(c.Replicas)
 		a.noteCopies()
@@ -79,7 +80,7 @@ func (a *applier) copiesIn(datacentre string) (copies int, has bool) {
 }
 
 // allPlaced reports whether each member belongs to a datacentre that has copies or gets them.
-func (a *applier) allPlaced(all []core.Copies) bool {
+func (a *applier) allPlaced(all []clientop.Copies) bool {
 	self := a.st.Member(a.st.Self)
 	for _, m := range a.st.Members {
 		_, removed := a.state.FindRemoved(m.Disk())
@@ -92,7 +93,7 @@ func (a *applier) allPlaced(all []core.Copies) bool {
 		}
 		_, known := a.state.DatacentreNamed(m.Datacentre)
 		known = known || a.st.DatacentreNamed(m.Datacentre) != nil
-		if !known && m.Datacentre != a.state.Home && !slices.ContainsFunc(all, func(c core.Copies) bool { return c.Datacentre == m.Datacentre }) {
+		if !known && m.Datacentre != a.state.Home && !slices.ContainsFunc(all, func(c clientop.Copies) bool { return c.Datacentre == m.Datacentre }) {
 			a.refuse("%s is in datacentre %s, which would have no copies; name it too, or let the node leave", m.ID, m.Datacentre)
 			return false
 		}
@@ -102,7 +103,7 @@ func (a *applier) allPlaced(all []core.Copies) bool {
 
 // largestDatacentre returns the datacentre whose nodes own the most partitions. It keeps the present layout, so the
 // least data moves.
-func (a *applier) largestDatacentre(all []core.Copies) (home string) {
+func (a *applier) largestDatacentre(all []clientop.Copies) (home string) {
 	most := -1
 	for _, c := range all {
 		load := 0

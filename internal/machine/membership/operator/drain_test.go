@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
@@ -26,7 +27,7 @@ func TestDrainIsRefused(t *testing.T) {
 		{alone, "eu", "the only datacentre"},
 		{second, "eu", "us is leaving too"},
 	} {
-		next, _, refusal := operator.Apply(c.st, 0, &core.Change{Kind: core.DrainDatacentre, Datacentre: c.datacentre}, c.st.Decisions)
+		next, _, refusal := operator.Apply(c.st, 0, &clientop.Change{Kind: clientop.DrainDatacentre, Datacentre: c.datacentre}, c.st.Decisions)
 		if next.Drain != 0 || !strings.Contains(refusal, c.want) {
 			t.Errorf("the drain is %d and the refusal %q; want %q", next.Drain, refusal, c.want)
 		}
@@ -37,8 +38,8 @@ func TestDrainIsRefused(t *testing.T) {
 func TestDrainNeedsItsOwnBarrier(t *testing.T) {
 	st := guarded(t, "aaa", "aaa")
 	st.Decisions.Format = uint32(core.FormatOldest)
-	decide := func(kind core.ChangeKind) {
-		next, _, refusal := operator.Apply(st, 0, &core.Change{Kind: kind, Datacentre: "eu"}, st.Decisions)
+	decide := func(kind clientop.ChangeKind) {
+		next, _, refusal := operator.Apply(st, 0, &clientop.Change{Kind: kind, Datacentre: "eu"}, st.Decisions)
 		next.Number++
 		var err error
 		if st.Decisions, err = decision.DecodeState(next.AppendBinary(nil)); err != nil || refusal != "" {
@@ -51,15 +52,15 @@ func TestDrainNeedsItsOwnBarrier(t *testing.T) {
 			t.Errorf("%s: %v", when, d)
 		}
 	}
-	decide(core.DrainDatacentre)
+	decide(clientop.DrainDatacentre)
 	expect("at first", false)
 	st.Links = []core.Link{{Target: st.OtherDatacentres[0].ID, Drained: st.Decisions.Drain}}
-	decide(core.DrainDatacentre)
+	decide(clientop.DrainDatacentre)
 	expect("after a barrier and a repeated command", true)
 	st.OtherDatacentres[0].Decisions.Drain = 1
 	expect("while both datacentres leave", false)
 	st.OtherDatacentres[0].Decisions.Drain = 0
-	decide(core.CancelChange)
-	decide(core.DrainDatacentre)
+	decide(clientop.CancelChange)
+	decide(clientop.DrainDatacentre)
 	expect("in a second drain", false)
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -96,11 +97,11 @@ func TestWaitsForGuardedKeys(t *testing.T) {
 }
 
 func TestGuardedKeysLimitChanges(t *testing.T) {
-	stop := core.Change{Kind: core.StopNode, Nodes: []id.Node{"n2"}}
-	remove := core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n2"}}
+	stop := clientop.Change{Kind: clientop.StopNode, Nodes: []id.Node{"n2"}}
+	remove := clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{"n2"}}
 	for name, c := range map[string]struct {
 		st            *core.ClusterStatus
-		change        core.Change
+		change        clientop.Change
 		refusal, note string
 	}{
 		"all vote":                    {st: guarded(t, "aaa"), change: stop},
@@ -114,11 +115,11 @@ func TestGuardedKeysLimitChanges(t *testing.T) {
 		"a removal beside a new disk": {renewed(guarded(t, "ada"), "n3"), remove, "the guarded keys of 16 partitions lose too many disks", ""},
 		"a datacentre is removed beside a new disk": {
 			renewed(guarded(t, "aaa", "ddd"), "n3"),
-			core.Change{Kind: core.RemoveNodes, Datacentre: "us", Force: true},
+			clientop.Change{Kind: clientop.RemoveNodes, Datacentre: "us", Force: true},
 			"", "the guarded keys of 16 partitions lose too many disks",
 		},
 		"a node leaves during a cut": {
-			guarded(t, "aaaa", "ddd"), core.Change{Kind: core.LeaveNode, Nodes: []id.Node{"n2"}}, "", "if us is permanently lost, remove it first",
+			guarded(t, "aaaa", "ddd"), clientop.Change{Kind: clientop.LeaveNode, Nodes: []id.Node{"n2"}}, "", "if us is permanently lost, remove it first",
 		},
 	} {
 		_, notes, refusal := operator.Apply(c.st, 0, &c.change, c.st.Decisions)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -37,7 +38,7 @@ func (v *Voting) answerChange(c *Change, code contract.Code, detail string, out 
 		return
 	}
 	v.changes = slices.DeleteFunc(v.changes, func(o Change) bool { return o.Request == c.Request })
-	out.Replies = append(out.Replies, core.Reply{Request: c.Request, Result: core.Result{Code: code}, Detail: detail, Notes: c.notes})
+	out.Replies = append(out.Replies, clientop.Reply{Request: c.Request, Result: clientop.Result{Code: code}, Detail: detail, Notes: c.notes})
 }
 
 // Advance gives up changes that are late, and begins or repeats a proposal.

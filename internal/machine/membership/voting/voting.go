@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/gossip"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -53,8 +54,8 @@ type Voting struct {
 
 // Change is a change of the decisions.
 type Change struct {
-	Request *core.Request   // nil: this node wants it without an operator
-	Lost    []decision.Disk // voters that the operator removes by force
+	Request *clientop.Request // nil: this node wants it without an operator
+	Lost    []decision.Disk   // voters that the operator removes by force
 	// AcceptsLoss lets the change be decided without votes if all voters have lost their disks.
 	AcceptsLoss bool
 	// Apply returns the changed decisions. If it refuses, it says why.

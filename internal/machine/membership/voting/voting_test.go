@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/gossip"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/voting"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -24,7 +25,7 @@ func start(t *testing.T, names ...id.Node) (*voting.Voting, membertest.Node) {
 // propose begins a proposal of five replicas, with a deadline of ten seconds.
 func propose(v *voting.Voting, out *core.Out) {
 	v.Add(core.Now{}, voting.Change{
-		Request: &core.Request{Deadline: 10 * time.Second},
+		Request: &clientop.Request{Deadline: 10 * time.Second},
 		Apply: func(s decision.State) (decision.State, []string, string) {
 			s.Replicas = 5
 			return s, nil, ""

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -284,9 +285,9 @@ func forward(in *dynamov1.Forward) (core.Message, error) {
 	switch {
 	case in.Timeout > uint64(id.MaxMessageAge):
 		return nil, fmt.Errorf("the timeout of a forward is %d ns; the limit is %d", in.Timeout, id.MaxMessageAge)
-	case op != core.OpRestore && len(in.Value) > id.MaxValueBytes:
+	case op != clientop.OpRestore && len(in.Value) > id.MaxValueBytes:
 		return nil, fmt.Errorf("a value has %d bytes; the limit is %d", len(in.Value), id.MaxValueBytes)
-	case op == core.OpDelete && len(in.Value) > 0:
+	case op == clientop.OpDelete && len(in.Value) > 0:
 		return nil, fmt.Errorf("a delete has a value of %d bytes; it must have none", len(in.Value))
 	}
 	key, err := kvstore.ParseKey(in.Key)
@@ -322,25 +323,25 @@ func bytesOrNil(b []byte) []byte {
 	return b
 }
 
-func options(in *dynamov1.Options) (core.Options, error) {
+func options(in *dynamov1.Options) (clientop.Options, error) {
 	q, err := quorum(in.GetQuorum())
 	if err != nil {
-		return core.Options{}, err
+		return clientop.Options{}, err
 	}
 	if in.GetR() > maxReplicas || in.GetW() > maxReplicas {
-		return core.Options{}, fmt.Errorf("r is %d and w is %d; the limit is %d", in.GetR(), in.GetW(), maxReplicas)
+		return clientop.Options{}, fmt.Errorf("r is %d and w is %d; the limit is %d", in.GetR(), in.GetW(), maxReplicas)
 	}
-	out := core.Options{R: int(in.GetR()), W: int(in.GetW()), Quorum: q, Overwrite: in.GetOverwrite()}
+	out := clientop.Options{R: int(in.GetR()), W: int(in.GetW()), Quorum: q, Overwrite: in.GetOverwrite()}
 	if n := len(in.GetWriteId()); n != len(out.WriteID) {
-		return core.Options{}, fmt.Errorf("the write ID of a forward has %d bytes; it must have %d", n, len(out.WriteID))
+		return clientop.Options{}, fmt.Errorf("the write ID of a forward has %d bytes; it must have %d", n, len(out.WriteID))
 	}
 	copy(out.WriteID[:], in.GetWriteId())
 	out.Expires, out.Previous, out.IfExists = in.GetExpires(), in.GetPrevious(), in.GetIfExists()
-	if out.Repeat, err = enum(in.GetRepeat(), core.RepeatNamed); err != nil {
-		return core.Options{}, err
+	if out.Repeat, err = enum(in.GetRepeat(), clientop.RepeatNamed); err != nil {
+		return clientop.Options{}, err
 	}
 	if out.WriteID.IsZero() {
-		return core.Options{}, errors.New("the write ID of a forward is zero")
+		return clientop.Options{}, errors.New("the write ID of a forward is zero")
 	}
 	return out, nil
 }
@@ -361,7 +362,7 @@ func forwarded(m *dynamov1.Forwarded) (core.Message, error) {
 	if m.Fallbacks > in.GetAcknowledged() {
 		return nil, fmt.Errorf("there are %d fallbacks among %d replicas that have answered", m.Fallbacks, in.GetAcknowledged())
 	}
-	r := core.Result{
+	r := clientop.Result{
 		Code:         code,
 		Outcome:      outcome,
 		Acknowledged: int(in.GetAcknowledged()),
@@ -407,8 +408,8 @@ func pullReply(in *dynamov1.PullReply) (core.Message, error) {
 }
 
 func slice(in *dynamov1.Slice) (core.Message, error) {
-	if n := len(in.GetItems()); n < 1 || n > core.MaxSliceKeys {
-		return nil, fmt.Errorf("a slice has %d keys; 1 to %d are allowed", n, core.MaxSliceKeys)
+	if n := len(in.GetItems()); n < 1 || n > clientop.MaxSliceKeys {
+		return nil, fmt.Errorf("a slice has %d keys; 1 to %d are allowed", n, clientop.MaxSliceKeys)
 	}
 	all, err := items(in.Items)
 	return &core.Slice{Items: all}, err
@@ -428,14 +429,14 @@ func each[I, O any](in []I, convert func(n int, element I) (O, error)) (out []O,
 	return out, nil
 }
 
-func items(in []*dynamov1.Item) ([]core.Item, error) {
-	return each(in, func(n int, item *dynamov1.Item) (core.Item, error) {
+func items(in []*dynamov1.Item) ([]clientop.Item, error) {
+	return each(in, func(n int, item *dynamov1.Item) (clientop.Item, error) {
 		key, keyErr := kvstore.ParseKey(item.Key)
 		s, setErr := set(item.Set)
 		if err := cmp.Or(keyErr, setErr); err != nil {
-			return core.Item{}, fmt.Errorf("item %d of %d: %w", n, len(in), err)
+			return clientop.Item{}, fmt.Errorf("item %d of %d: %w", n, len(in), err)
 		}
-		return core.Item{Key: key, Set: s}, nil
+		return clientop.Item{Key: key, Set: s}, nil
 	})
 }
 

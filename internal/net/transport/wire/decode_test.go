@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -532,7 +533,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// requireValid checks the invariants of package core without using the decoder.
+// requireValid checks the invariants of the model without using the decoder.
 func requireValid(t *testing.T, e *core.Envelope, now time.Duration) {
 	t.Helper()
 	if left := e.Deadline - now; left < 1 || left > id.MaxMessageAge {
@@ -541,7 +542,7 @@ func requireValid(t *testing.T, e *core.Envelope, now time.Duration) {
 	if e.Reply != isReply(t, e.Msg) {
 		t.Errorf("%T is a reply: %v", e.Msg, e.Reply)
 	}
-	if e.Trace != nil && (e.Trace.ID == [16]byte{} || e.Trace.Span == core.SpanID{}) {
+	if e.Trace != nil && (e.Trace.ID == [16]byte{} || e.Trace.Span == clientop.SpanID{}) {
 		t.Errorf("an invalid trace: %+v", e.Trace)
 	}
 	var sets []version.Siblings

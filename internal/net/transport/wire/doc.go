@@ -8,7 +8,7 @@
 //
 // An Encoder encodes a batch, which has the envelopes of one sender for one receiver.
 // Decode checks everything. The envelopes that it delivers satisfy the invariants of
-// package core. For any input it returns an error if necessary, and neither panics nor
+// the model. For any input it returns an error if necessary, and neither panics nor
 // allocates memory out of proportion to the input. limits.go has the limits. Decode does
 // not keep its input, and the delivered envelopes do not share memory with others.
 //

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -282,7 +283,7 @@ func (c *Encoder) pullReply(m *core.PullReply) *dynamov1.PullReply {
 	return &dynamov1.PullReply{Done: m.Done, Through: m.Through.Bytes(), Items: c.items(m.Items), Unfilled: m.Unfilled, Kept: m.Kept, Pause: int64(m.Pause)}
 }
 
-func (c *Encoder) items(items []core.Item) []*dynamov1.Item {
+func (c *Encoder) items(items []clientop.Item) []*dynamov1.Item {
 	out, all := make([]*dynamov1.Item, len(items)), make([]dynamov1.Item, len(items))
 	for i := range items {
 		out[i] = &all[i]

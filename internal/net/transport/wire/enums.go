@@ -4,14 +4,15 @@ import (
 	"fmt"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
-// The enum values in peer.proto are those of the constants in package core. A test checks
-// this. A value after the last one comes from a newer node.
+// The enum values in peer.proto are those of the constants in packages core, clientop and contract.
+// A test checks this. A value after the last one comes from a newer node.
 
-// enum converts a protobuf enum to the type of package core, whose largest value is last.
+// enum converts a protobuf enum to its type in the model, whose largest value is last.
 func enum[C ~uint8, P ~int32](in P, last C) (C, error) {
 	if in < 0 || in > P(last) {
 		return 0, fmt.Errorf("%w: %T %d", errUnknown, in, in)
@@ -27,10 +28,10 @@ func enumNonZero[C ~uint8, P ~int32](in P, last C) (C, error) {
 	return enum(in, last)
 }
 
-func phase(in dynamov1.Phase) (core.Phase, error)       { return enum(in, core.PhaseDone) }
-func quorum(in dynamov1.Quorum) (core.Quorum, error)    { return enum(in, core.QuorumEach) }
-func outcome(in dynamov1.Outcome) (core.Outcome, error) { return enum(in, core.Unknown) }
-func memberState(in dynamov1.State) (core.State, error) { return enumNonZero(in, core.Left) }
+func phase(in dynamov1.Phase) (core.Phase, error)           { return enum(in, core.PhaseDone) }
+func quorum(in dynamov1.Quorum) (clientop.Quorum, error)    { return enum(in, clientop.QuorumEach) }
+func outcome(in dynamov1.Outcome) (clientop.Outcome, error) { return enum(in, clientop.Unknown) }
+func memberState(in dynamov1.State) (core.State, error)     { return enumNonZero(in, core.Left) }
 func code(in dynamov1.Code) (contract.Code, error) {
 	return enumNonZero(in, contract.Code(contract.Codes-1))
 }
@@ -40,9 +41,9 @@ func refusal(in dynamov1.Refusal) (core.Refusal, error) {
 }
 
 // writeOp returns the operation of a forward, which must be a write.
-func writeOp(in dynamov1.Op) (core.Op, error) {
-	op, err := enumNonZero(in, core.OpUpdate)
-	if err == nil && op != core.OpPut && op != core.OpDelete && op != core.OpRestore && op != core.OpUpdate {
+func writeOp(in dynamov1.Op) (clientop.Op, error) {
+	op, err := enumNonZero(in, clientop.OpUpdate)
+	if err == nil && op != clientop.OpPut && op != clientop.OpDelete && op != clientop.OpRestore && op != clientop.OpUpdate {
 		return 0, fmt.Errorf("the operation of a forward is %s; it must be put, delete, restore or update", op)
 	}
 	return op, err

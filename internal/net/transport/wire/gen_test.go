@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -127,12 +128,12 @@ func genForward(t *rapid.T) *core.Forward {
 		Timeout:  time.Duration(rapid.Int64Range(0, int64(id.MaxMessageAge)).Draw(t, "timeout")),
 		Attempt:  rapid.Uint32().Draw(t, "attempt"),
 		Fallback: rapid.Bool().Draw(t, "fallback"),
-		Op:       core.OpDelete,
+		Op:       clientop.OpDelete,
 		Key:      genKey(t),
-		Options: core.Options{
+		Options: clientop.Options{
 			R:         rapid.IntRange(0, 5).Draw(t, "r"),
 			W:         rapid.IntRange(0, 5).Draw(t, "w"),
-			Quorum:    rapid.SampledFrom([]core.Quorum{core.QuorumDefault, core.QuorumSloppy, core.QuorumStrict}).Draw(t, "quorum"),
+			Quorum:    rapid.SampledFrom([]clientop.Quorum{clientop.QuorumDefault, clientop.QuorumSloppy, clientop.QuorumStrict}).Draw(t, "quorum"),
 			Overwrite: rapid.Bool().Draw(t, "overwrite"),
 			WriteID:   genWriteID(t),
 			Expires:   rapid.Int64().Draw(t, "expires"),
@@ -141,7 +142,7 @@ func genForward(t *rapid.T) *core.Forward {
 		},
 	}
 	if rapid.Bool().Draw(t, "put") {
-		m.Op, m.Value = core.OpPut, genBytes(t, "value")
+		m.Op, m.Value = clientop.OpPut, genBytes(t, "value")
 	}
 	if rapid.Bool().Draw(t, "has context") {
 		m.Context = genClock(t)
@@ -149,11 +150,11 @@ func genForward(t *rapid.T) *core.Forward {
 	return m
 }
 
-func genResult(t *rapid.T) core.Result {
+func genResult(t *rapid.T) clientop.Result {
 	acknowledged := rapid.IntRange(0, 5).Draw(t, "acknowledged")
-	return core.Result{
+	return clientop.Result{
 		Code:         contract.Code(rapid.IntRange(int(contract.CodeOK), int(contract.CodeRefused)).Draw(t, "code")),
-		Outcome:      core.Outcome(rapid.IntRange(0, int(core.Unknown)).Draw(t, "outcome")),
+		Outcome:      clientop.Outcome(rapid.IntRange(0, int(clientop.Unknown)).Draw(t, "outcome")),
 		Acknowledged: acknowledged,
 		Fallbacks:    rapid.IntRange(0, acknowledged).Draw(t, "fallbacks"),
 		Number:       rapid.Int64().Draw(t, "number"),
@@ -167,7 +168,7 @@ func genPullReply(t *rapid.T) *core.PullReply {
 	m := &core.PullReply{Done: rapid.Bool().Draw(t, "done"), Through: genAfter(t), Unfilled: rapid.Bool().Draw(t, "unfilled")}
 	m.Pause = time.Duration(rapid.IntRange(0, 1000).Draw(t, "pause")) * time.Millisecond
 	for range rapid.IntRange(0, 3).Draw(t, "items") {
-		m.Items = append(m.Items, core.Item{Key: genKey(t), Set: genSet(t)})
+		m.Items = append(m.Items, clientop.Item{Key: genKey(t), Set: genSet(t)})
 	}
 	return m
 }
@@ -431,15 +432,15 @@ func genMessage(t *rapid.T) core.Message {
 		return genList(t)
 	case 23:
 		p := genPullReply(t)
-		return &core.Listed{Same: rapid.Bool().Draw(t, "same"), Unfilled: p.Unfilled, Page: core.Page{Items: p.Items, Through: p.Through, Done: p.Done}}
+		return &core.Listed{Same: rapid.Bool().Draw(t, "same"), Unfilled: p.Unfilled, Page: clientop.Page{Items: p.Items, Through: p.Through, Done: p.Done}}
 	}
 	return &core.GossipReply{State: genState(t)}
 }
 
 func genList(t *rapid.T) *core.List {
-	return &core.List{After: genAfter(t), Hints: rapid.Bool().Draw(t, "hints"), Root: core.TreeHash{rapid.Uint64().Draw(t, "root")}, ListOptions: core.ListOptions{
+	return &core.List{After: genAfter(t), Hints: rapid.Bool().Draw(t, "hints"), Root: core.TreeHash{rapid.Uint64().Draw(t, "root")}, ListOptions: clientop.ListOptions{
 		Prefix: genBytes(t, "prefix"), Data: rapid.Bool().Draw(t, "data"),
-		Limit: kvstore.Limit{Keys: rapid.IntRange(1, core.MaxListKeys).Draw(t, "keys"), Bytes: rapid.IntRange(1, core.MaxListBytes).Draw(t, "bytes")},
+		Limit: kvstore.Limit{Keys: rapid.IntRange(1, clientop.MaxListKeys).Draw(t, "keys"), Bytes: rapid.IntRange(1, clientop.MaxListBytes).Draw(t, "bytes")},
 	}}
 }
 
@@ -481,12 +482,12 @@ func genBatch(t *rapid.T, now time.Duration) []core.Envelope {
 	return batch
 }
 
-func genTrace(t *rapid.T) *core.Trace {
+func genTrace(t *rapid.T) *clientop.Trace {
 	if !rapid.Bool().Draw(t, "traced") {
 		return nil
 	}
 	b := rapid.SliceOfN(rapid.ByteRange(1, 255), traceBytes, traceBytes).Draw(t, "trace")
-	return &core.Trace{ID: [16]byte(b), Span: core.SpanID(b[16:])}
+	return &clientop.Trace{ID: [16]byte(b), Span: clientop.SpanID(b[16:])}
 }
 
 func isReply(t rapid.TB, m core.Message) bool {
@@ -554,22 +555,22 @@ func samples(tb testing.TB) []core.Message {
 		&core.Read{Key: kvstore.NewKey("key"), Hints: true, Write: w.ID, Known: 7},
 		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true, Comparing: true, Kept: true, Same: 7, Rate: 8},
 		&core.Forward{
-			Start: 1, BeginBy: time.Minute, Timeout: time.Second, Attempt: 2, Fallback: true, Op: core.OpPut, Key: kvstore.NewKey("key"),
+			Start: 1, BeginBy: time.Minute, Timeout: time.Second, Attempt: 2, Fallback: true, Op: clientop.OpPut, Key: kvstore.NewKey("key"),
 			Value: []byte("value"), Context: version.DotClock(dot),
-			Options: core.Options{R: 2, W: 3, Quorum: core.QuorumStrict, Overwrite: true, WriteID: w.ID, Expires: 12, Previous: true, IfExists: true, Repeat: core.RepeatNamed},
+			Options: clientop.Options{R: 2, W: 3, Quorum: clientop.QuorumStrict, Overwrite: true, WriteID: w.ID, Expires: 12, Previous: true, IfExists: true, Repeat: clientop.RepeatNamed},
 		},
-		&core.Forwarded{Result: core.Result{
-			Code: contract.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Fallbacks: 1, Required: 2, Set: set, Context: set.Clock, Number: -1,
+		&core.Forwarded{Result: clientop.Result{
+			Code: contract.CodeQuorum, Outcome: clientop.Unknown, Acknowledged: 1, Fallbacks: 1, Required: 2, Set: set, Context: set.Clock, Number: -1,
 			Found: &types.Snapshot{Type: types.Map, Fields: []types.Field{{Name: []byte("a"), Value: []byte("1")}}, Expires: 5, At: 6},
 		}, Clock: time.Minute},
 		&core.Pull{Layout: name, After: kvstore.NewKey("key"), Known: []uint64{1, 1 << 63}, Until: kvstore.NewKey("kez"), Hints: true, Root: core.TreeHash{1, 2}},
-		&core.PullReply{Items: []core.Item{{Key: kvstore.NewKey("key"), Set: set}}, Done: true, Through: kvstore.NewKey("kez"), Unfilled: true, Kept: true, Pause: time.Second},
-		&core.List{After: kvstore.NewKey("key"), Hints: true, Root: core.TreeHash{1, 2}, ListOptions: core.ListOptions{Prefix: []byte("k"), Limit: kvstore.Limit{Keys: 5, Bytes: 6}, Data: true}},
-		&core.Listed{Same: true, Unfilled: true, Pause: 7, Page: core.Page{Items: []core.Item{{Key: kvstore.NewKey("key"), Set: set}}, Through: kvstore.NewKey("kez"), Done: true}},
+		&core.PullReply{Items: []clientop.Item{{Key: kvstore.NewKey("key"), Set: set}}, Done: true, Through: kvstore.NewKey("kez"), Unfilled: true, Kept: true, Pause: time.Second},
+		&core.List{After: kvstore.NewKey("key"), Hints: true, Root: core.TreeHash{1, 2}, ListOptions: clientop.ListOptions{Prefix: []byte("k"), Limit: kvstore.Limit{Keys: 5, Bytes: 6}, Data: true}},
+		&core.Listed{Same: true, Unfilled: true, Pause: 7, Page: clientop.Page{Items: []clientop.Item{{Key: kvstore.NewKey("key"), Set: set}}, Through: kvstore.NewKey("kez"), Done: true}},
 		&core.Refused{Why: core.RefusedBehind, Attempt: 2, Clock: time.Minute, Searching: true},
 		&core.Hint{Key: kvstore.NewKey("key"), Set: set, Owner: "n3"},
 		&core.Hinted{},
-		&core.Slice{Items: []core.Item{{Key: kvstore.NewKey("key"), Set: set}}},
+		&core.Slice{Items: []clientop.Item{{Key: kvstore.NewKey("key"), Set: set}}},
 		&core.Relay{Key: kvstore.NewKey("key"), Set: set, Whole: 7},
 		&core.Relayed{},
 		&core.Gossip{State: state},
@@ -594,13 +595,13 @@ func samples(tb testing.TB) []core.Message {
 		&core.Forget{Round: 1, Members: 2, Keys: []core.KeyDigest{{Key: kvstore.NewKey("key"), Digest: 3}}},
 		&core.Forgotten{Except: []uint32{0, 4}},
 		&core.Follow{
-			Collection: kvstore.NewCollection(16, "inbox"), Prefix: []byte("p"), Continues: true, After: core.Arrival{Run: 1, Number: 2},
+			Collection: kvstore.NewCollection(16, "inbox"), Prefix: []byte("p"), Continues: true, After: clientop.Arrival{Run: 1, Number: 2},
 			Listed: []byte("p1"), Root: core.TreeHash{3, 4}, NextExpiry: 5,
-			Reached: 6, Keys: []string{"p2"}, Survey: core.SurveyList, ByPrefix: true, Repairs: []core.Item{{Key: kvstore.NewKey("p3"), Set: set}},
+			Reached: 6, Keys: []string{"p2"}, Survey: core.SurveyList, ByPrefix: true, Repairs: []clientop.Item{{Key: kvstore.NewKey("p3"), Set: set}},
 		},
 		&core.Followed{
-			Reset: true, Listing: true, Items: []core.Item{{Key: kvstore.NewCollection(16, "inbox").Row([]byte("p1")), Set: set}},
-			Through: core.Arrival{Run: 1, Number: 2}, Listed: []byte("p1"), Current: true, Root: core.TreeHash{3, 4}, NextExpiry: 5, Owners: 3, Full: true,
+			Reset: true, Listing: true, Items: []clientop.Item{{Key: kvstore.NewCollection(16, "inbox").Row([]byte("p1")), Set: set}},
+			Through: clientop.Arrival{Run: 1, Number: 2}, Listed: []byte("p1"), Current: true, Root: core.TreeHash{3, 4}, NextExpiry: 5, Owners: 3, Full: true,
 			Marks: []core.Mark{{SortKey: "p2", Digest: 7, Number: 8}}, Latest: 9,
 		},
 		&core.Lease{Topic: 7},
@@ -618,6 +619,6 @@ func sampleEnvelope(tb testing.TB, m core.Message) core.Envelope {
 		From: "n1", To: "n2", Cluster: 5, Instance: 10, Req: core.NewReqID(1, core.MachineHandoff, 2, 3),
 		Start: 8, Voted: 9, Traffic: core.TrafficBusy, Reply: isReply(tb, m), Partition: 4,
 		Stamp:    core.Stamp{Layout: ring.Name{Number: 6, Digest: 7}, Phase: core.PhaseMoved},
-		Deadline: time.Second, Trace: &core.Trace{ID: [16]byte{9}, Span: core.SpanID{7: 10}}, Msg: m,
+		Deadline: time.Second, Trace: &clientop.Trace{ID: [16]byte{9}, Span: clientop.SpanID{7: 10}}, Msg: m,
 	}
 }

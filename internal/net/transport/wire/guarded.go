@@ -8,6 +8,7 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -124,7 +125,7 @@ func encodeGuard(n ring.Name) *dynamov1.GuardName {
 	return &dynamov1.GuardName{Number: n.Number, Digest: n.Digest}
 }
 
-func encodeGuardedWrite(w *core.GuardedWrite) *dynamov1.ProposedWrite {
+func encodeGuardedWrite(w *clientop.GuardedWrite) *dynamov1.ProposedWrite {
 	if w == nil {
 		return nil
 	}
@@ -133,14 +134,14 @@ func encodeGuardedWrite(w *core.GuardedWrite) *dynamov1.ProposedWrite {
 	}
 }
 
-func encodeGuardedValue(v *core.GuardedValue) *dynamov1.ProposedValue {
+func encodeGuardedValue(v *clientop.GuardedValue) *dynamov1.ProposedValue {
 	return &dynamov1.ProposedValue{
 		Type: uint32(v.Type), Data: v.Data, Expires: v.Expires, Version: v.Version, Ttl: uint64(v.TTL), Left: uint64(v.Left),
 		Stamp: v.Stamp, Time: v.Time,
 	}
 }
 
-func encodeStep(s *core.GuardedStep) *dynamov1.ProposedStep {
+func encodeStep(s *clientop.GuardedStep) *dynamov1.ProposedStep {
 	if s == nil {
 		return nil
 	}
@@ -207,22 +208,22 @@ func propose(in *dynamov1.Propose) (core.Message, error) {
 	return out, cmp.Or(keyErr, writeErr, stepErr)
 }
 
-func guardedStep(in *dynamov1.ProposedStep, hasWrite bool) (*core.GuardedStep, error) {
+func guardedStep(in *dynamov1.ProposedStep, hasWrite bool) (*clientop.GuardedStep, error) {
 	if in == nil {
 		return nil, nil
 	}
-	kind, err := enum(int32(in.Kind), core.WaitStep)
+	kind, err := enum(int32(in.Kind), clientop.WaitStep)
 	switch {
 	case err != nil:
 		return nil, err
-	case hasWrite != (kind == core.HoldStep || kind == core.CommitStep):
+	case hasWrite != (kind == clientop.HoldStep || kind == clientop.CommitStep):
 		return nil, errors.New("only holds and commits have a write, and they need one")
-	case kind == core.HoldStep && len(in.Last) == 0:
+	case kind == clientop.HoldStep && len(in.Last) == 0:
 		return nil, errors.New("a hold names no last key")
-	case len(in.Held) >= core.MaxTransactionKeys:
-		return nil, fmt.Errorf("a commit has %d held keys; the limit is %d", len(in.Held), core.MaxTransactionKeys-1)
+	case len(in.Held) >= clientop.MaxTransactionKeys:
+		return nil, fmt.Errorf("a commit has %d held keys; the limit is %d", len(in.Held), clientop.MaxTransactionKeys-1)
 	}
-	out := &core.GuardedStep{Kind: kind, ID: in.Id, Losses: in.Losses, Stamp: in.Stamp, Writes: in.Writes, Large: in.Large, LastStamp: in.LastStamp}
+	out := &clientop.GuardedStep{Kind: kind, ID: in.Id, Losses: in.Losses, Stamp: in.Stamp, Writes: in.Writes, Large: in.Large, LastStamp: in.LastStamp}
 	for _, name := range in.Held {
 		key, err := kvstore.ParseKey(name)
 		if err != nil {
@@ -236,27 +237,27 @@ func guardedStep(in *dynamov1.ProposedStep, hasWrite bool) (*core.GuardedStep, e
 	return out, cmp.Or(err, checkBallots(in.Stamp, in.LastStamp))
 }
 
-func guardedWrite(in *dynamov1.ProposedWrite) (*core.GuardedWrite, error) {
+func guardedWrite(in *dynamov1.ProposedWrite) (*clientop.GuardedWrite, error) {
 	if in == nil {
 		return nil, nil
 	}
-	if in.Above > core.MaxRestoredVersion {
-		return nil, fmt.Errorf("a restored version is %d; the limit is %d", in.Above, uint64(core.MaxRestoredVersion))
+	if in.Above > clientop.MaxRestoredVersion {
+		return nil, fmt.Errorf("a restored version is %d; the limit is %d", in.Above, uint64(clientop.MaxRestoredVersion))
 	}
-	condition, conditionErr := enum(in.Condition, core.IfVersion)
+	condition, conditionErr := enum(in.Condition, clientop.IfVersion)
 	value, valueErr := guardedValue(in.Value)
-	return &core.GuardedWrite{If: condition, Version: in.Version, Value: value, Losses: in.Losses, Above: in.Above}, cmp.Or(conditionErr, valueErr)
+	return &clientop.GuardedWrite{If: condition, Version: in.Version, Value: value, Losses: in.Losses, Above: in.Above}, cmp.Or(conditionErr, valueErr)
 }
 
-func guardedValue(in *dynamov1.ProposedValue) (core.GuardedValue, error) {
-	if n := len(in.GetData()); n > core.MaxGuardedBytes {
-		return core.GuardedValue{}, fmt.Errorf("a guarded value has %d bytes; the limit is %d", n, core.MaxGuardedBytes)
+func guardedValue(in *dynamov1.ProposedValue) (clientop.GuardedValue, error) {
+	if n := len(in.GetData()); n > clientop.MaxGuardedBytes {
+		return clientop.GuardedValue{}, fmt.Errorf("a guarded value has %d bytes; the limit is %d", n, clientop.MaxGuardedBytes)
 	}
 	if in.GetExpires() < 0 {
-		return core.GuardedValue{}, fmt.Errorf("the end of a guarded value is %d; it must not be negative", in.GetExpires())
+		return clientop.GuardedValue{}, fmt.Errorf("the end of a guarded value is %d; it must not be negative", in.GetExpires())
 	}
 	typ, err := enum(int32(in.GetType()), types.MaxType)
-	out := core.GuardedValue{
+	out := clientop.GuardedValue{
 		Type: typ, Data: bytesOrNil(in.GetData()), Expires: in.GetExpires(), Version: in.GetVersion(),
 		TTL: nanoseconds(in.GetTtl()), Left: nanoseconds(in.GetLeft()), Stamp: in.GetStamp(), Time: max(0, in.GetTime()),
 	}
@@ -339,8 +340,8 @@ func guardedScan(in *dynamov1.Scan) (core.Message, error) {
 }
 
 func scanned(in *dynamov1.Scanned) (core.Message, error) {
-	if len(in.States) > core.MaxListKeys {
-		return nil, fmt.Errorf("a scan has %d states; the limit is %d", len(in.States), core.MaxListKeys)
+	if len(in.States) > clientop.MaxListKeys {
+		return nil, fmt.Errorf("a scan has %d states; the limit is %d", len(in.States), clientop.MaxListKeys)
 	}
 	through, throughErr := guardedAfter(in.ThroughDatabase, in.Through)
 	states, statesErr := each(in.States, func(n int, s *dynamov1.AcceptedState) (core.AcceptedState, error) {

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -33,8 +34,8 @@ func genGuardedBallot(t *rapid.T) core.Ballot {
 	return core.Ballot(rapid.Uint64Max(math.MaxInt64).Draw(t, "ballot"))
 }
 
-func genGuardedValue(t *rapid.T) core.GuardedValue {
-	return core.GuardedValue{
+func genGuardedValue(t *rapid.T) clientop.GuardedValue {
+	return clientop.GuardedValue{
 		Type: types.Type(rapid.Uint8Max(uint8(types.Map)).Draw(t, "type")), Data: genBytes(t, "data"),
 		Expires: rapid.Int64Min(0).Draw(t, "expires"), Version: uint64(genGuardedBallot(t)),
 	}
@@ -43,9 +44,9 @@ func genGuardedValue(t *rapid.T) core.GuardedValue {
 func genPropose(t *rapid.T) *core.Propose {
 	m := &core.Propose{Key: genGuardedKey(t), Serial: rapid.Uint64().Draw(t, "serial"), Open: rapid.Uint64().Draw(t, "open")}
 	if rapid.Bool().Draw(t, "writes") {
-		m.Write = &core.GuardedWrite{
-			If: core.Condition(rapid.Uint8Max(uint8(core.IfVersion)).Draw(t, "condition")), Version: rapid.Uint64().Draw(t, "version"),
-			Value: genGuardedValue(t), Losses: rapid.Uint32().Draw(t, "losses"), Above: rapid.Uint64Max(core.MaxRestoredVersion).Draw(t, "above"),
+		m.Write = &clientop.GuardedWrite{
+			If: clientop.Condition(rapid.Uint8Max(uint8(clientop.IfVersion)).Draw(t, "condition")), Version: rapid.Uint64().Draw(t, "version"),
+			Value: genGuardedValue(t), Losses: rapid.Uint32().Draw(t, "losses"), Above: rapid.Uint64Max(clientop.MaxRestoredVersion).Draw(t, "above"),
 		}
 	}
 	return m
@@ -102,14 +103,14 @@ func sampleGuard(tb rapid.TB, disks []decision.Disk) *decision.Guard {
 // guardedSamples is samples for the messages about guarded keys.
 func guardedSamples() []core.Message {
 	guard, key, state := ring.Name{Number: 3, Digest: 4}, kvstore.NewGuardedKey(2, kvstore.NewKey("key")), []byte("state")
-	value := core.GuardedValue{Type: types.Set, Data: []byte("value"), Expires: 5, Version: 6, TTL: 7, Left: 8, Stamp: 9, Time: 10}
-	step := &core.GuardedStep{
-		Kind: core.HoldStep, ID: 1, Losses: 2, Stamp: 3, Writes: true, Last: kvstore.NewKey("last"), LastStamp: 4, Held: []kvstore.Key{kvstore.NewKey("held")},
+	value := clientop.GuardedValue{Type: types.Set, Data: []byte("value"), Expires: 5, Version: 6, TTL: 7, Left: 8, Stamp: 9, Time: 10}
+	step := &clientop.GuardedStep{
+		Kind: clientop.HoldStep, ID: 1, Losses: 2, Stamp: 3, Writes: true, Last: kvstore.NewKey("last"), LastStamp: 4, Held: []kvstore.Key{kvstore.NewKey("held")},
 		Large: true,
 	}
 	return []core.Message{
 		&core.Propose{
-			Key: key, Step: step, Write: &core.GuardedWrite{If: core.IfVersion, Version: 1, Value: value, Losses: 2, Above: 3},
+			Key: key, Step: step, Write: &clientop.GuardedWrite{If: clientop.IfVersion, Version: 1, Value: value, Losses: 2, Above: 3},
 			Serial: 8, Open: 7, Start: 9, BeginBy: 10, Peeks: true,
 		},
 		&core.Proposed{Code: contract.CodeConditionFailed, Value: value, Again: true, Start: 1, Clock: 2, Delay: 3},
@@ -120,7 +121,7 @@ func guardedSamples() []core.Message {
 		&core.Accepted{Disk: 1, Granted: true, Promised: 2, Lived: 3},
 		&core.Erase{Guard: guard, Key: key, Ballot: 1},
 		&core.Scan{
-			Guard: guard, After: key, Database: 3, ListOptions: core.ListOptions{Prefix: []byte("k"), Limit: kvstore.Limit{Keys: 5, Bytes: 6}, Data: true},
+			Guard: guard, After: key, Database: 3, ListOptions: clientop.ListOptions{Prefix: []byte("k"), Limit: kvstore.Limit{Keys: 5, Bytes: 6}, Data: true},
 			Spans: []core.TreeSpan{{First: 1, Last: 2}}, Parts: 2,
 		},
 		&core.Scanned{
@@ -149,9 +150,9 @@ func breakGuarded() map[string]breaks {
 		"a hold names no last key":         breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Step.Last = nil }),
 		"only holds and commits":           breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write = nil }),
 		"a commit has 1024 held keys":      breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Step.Held = slices.Repeat(m.Propose.Step.Held, 1024) }),
-		"a restored version is":            breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write.Above = core.MaxRestoredVersion + 1 }),
+		"a restored version is":            breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write.Above = clientop.MaxRestoredVersion + 1 }),
 		"an answer is postponed for":       breaking(func(m *dynamov1.Envelope_Postponed) { m.Postponed.Bytes = core.MaxGuardedStateBytes + 1 }),
-		"a guarded value has 16777217":     breaking(func(m *dynamov1.Envelope_Proposed) { m.Proposed.Value.Data = make([]byte, core.MaxGuardedBytes+1) }),
+		"a guarded value has 16777217":     breaking(func(m *dynamov1.Envelope_Proposed) { m.Proposed.Value.Data = make([]byte, clientop.MaxGuardedBytes+1) }),
 		"the end of a guarded value is -1": breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write.Value.Expires = -1 }),
 		"the first ballot of a round is 3": breaking(func(m *dynamov1.Envelope_Prepare) { m.Prepare.First = 3 }),
 		"the number of a guard is 1048576": breaking(func(m *dynamov1.Envelope_Accept) { m.Accept.Guard.Number = decision.MaxGuardNumber + 1 }),
@@ -159,7 +160,7 @@ func breakGuarded() map[string]breaks {
 		"the state of a guarded key has":   breaking(func(m *dynamov1.Envelope_Prepared) { m.Prepared.State = make([]byte, core.MaxGuardedStateBytes+1) }),
 		"state 1 of 1: the key has 2049":   breaking(func(m *dynamov1.Envelope_Scanned) { m.Scanned.States[0].Key = longKey() }),
 		"a scan has 513 states": breaking(func(m *dynamov1.Envelope_Scanned) {
-			m.Scanned.States = slices.Repeat(m.Scanned.States, core.MaxListKeys+1)
+			m.Scanned.States = slices.Repeat(m.Scanned.States, clientop.MaxListKeys+1)
 		}),
 	}
 }

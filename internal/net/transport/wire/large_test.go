@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -55,7 +56,7 @@ func largeKeySamples() []core.Message {
 		&core.Read{Key: key, Since: &after.Clock},
 		&core.ReadReply{Summary: summary},
 		&core.ReadReply{Set: after, Excerpt: true},
-		&core.Forward{Op: core.OpUpdate, Key: key, Update: &types.Update{Transaction: transaction}, Options: core.Options{WriteID: version.WriteID{1}}},
-		&core.Forwarded{Result: core.Result{Code: contract.CodeOK, Outcome: core.Written, Found: found}},
+		&core.Forward{Op: clientop.OpUpdate, Key: key, Update: &types.Update{Transaction: transaction}, Options: clientop.Options{WriteID: version.WriteID{1}}},
+		&core.Forwarded{Result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Found: found}},
 	}
 }

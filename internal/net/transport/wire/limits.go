@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -135,7 +136,7 @@ func optionalClockSize(c *version.Clock) int {
 	return fieldBytes + clockSize(*c)
 }
 
-func resultSize(r *core.Result) int {
+func resultSize(r *clientop.Result) int {
 	size := resultBytes + r.Set.Size() + clockSize(r.Context)
 	if r.Found != nil {
 		const longerLengths = 1 + 3 // of a name and a value; Snapshot.Size counts one byte for each
@@ -146,7 +147,7 @@ func resultSize(r *core.Result) int {
 
 func clockSize(c version.Clock) int { return clockBytes + c.Len()*clockEntryBytes }
 
-func itemsSize(items []core.Item) int {
+func itemsSize(items []clientop.Item) int {
 	size := 0
 	for i := range items {
 		size += 3*fieldBytes + items[i].Key.Len() + items[i].Set.Size()

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -38,8 +39,8 @@ func TestSizeCountsEveryField(t *testing.T) {
 func alternativeSamples() []core.Message {
 	rows := &kvstore.RowRange{Collection: kvstore.NewCollection(16, "inbox"), From: []byte("a"), To: []byte("b")}
 	return append(largeKeySamples(),
-		&core.List{ListOptions: core.ListOptions{Rows: rows}},
-		&core.Forward{Op: core.OpRestore, Key: kvstore.NewKey("key"), Restore: &core.Restore{Encoded: []byte("set")}})
+		&core.List{ListOptions: clientop.ListOptions{Rows: rows}},
+		&core.Forward{Op: clientop.OpRestore, Key: kvstore.NewKey("key"), Restore: &clientop.Restore{Encoded: []byte("set")}})
 }
 
 // checkSize compares a message with its own bound, so that spare bytes in the bound of the envelope hide nothing.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -56,20 +57,20 @@ func list(in *dynamov1.List) (core.Message, error) {
 	return &core.List{After: key, Hints: in.Hints, Root: root, ListOptions: options}, cmp.Or(rootErr, keyErr, optionsErr)
 }
 
-func listOptions(prefix []byte, data bool, keys, bytes uint32) (core.ListOptions, error) {
+func listOptions(prefix []byte, data bool, keys, bytes uint32) (clientop.ListOptions, error) {
 	switch {
 	case len(prefix) > id.MaxKeyBytes:
-		return core.ListOptions{}, fmt.Errorf("the prefix of a list has %d bytes; the limit is %d", len(prefix), id.MaxKeyBytes)
-	case keys < 1 || keys > core.MaxListKeys || bytes < 1 || bytes > core.MaxListBytes:
-		return core.ListOptions{}, fmt.Errorf("a list is limited to %d keys and %d bytes; the limits must be between 1 and %d keys and %d bytes",
-			keys, bytes, core.MaxListKeys, core.MaxListBytes)
+		return clientop.ListOptions{}, fmt.Errorf("the prefix of a list has %d bytes; the limit is %d", len(prefix), id.MaxKeyBytes)
+	case keys < 1 || keys > clientop.MaxListKeys || bytes < 1 || bytes > clientop.MaxListBytes:
+		return clientop.ListOptions{}, fmt.Errorf("a list is limited to %d keys and %d bytes; the limits must be between 1 and %d keys and %d bytes",
+			keys, bytes, clientop.MaxListKeys, clientop.MaxListBytes)
 	}
-	return core.ListOptions{Prefix: bytesOrNil(prefix), Data: data, Limit: kvstore.Limit{Keys: int(keys), Bytes: int(bytes)}}, nil
+	return clientop.ListOptions{Prefix: bytesOrNil(prefix), Data: data, Limit: kvstore.Limit{Keys: int(keys), Bytes: int(bytes)}}, nil
 }
 
 func listed(in *dynamov1.Listed) (core.Message, error) {
 	through, throughErr := after(in.Through)
 	all, itemsErr := items(in.Items)
-	page := core.Page{Items: all, Through: through, Done: in.Done}
+	page := clientop.Page{Items: all, Through: through, Done: in.Done}
 	return &core.Listed{Same: in.Same, Unfilled: in.Unfilled, Pause: time.Duration(in.Pause), Page: page}, cmp.Or(throughErr, itemsErr)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -106,7 +107,7 @@ func checkBounds(all ...[]byte) error {
 
 func rowRange(in *dynamov1.RowRange, keys uint32) (*kvstore.RowRange, error) {
 	c, err := kvstore.ParseCollection(in.Collection)
-	if keys > core.MaxRangeRows {
+	if keys > clientop.MaxRangeRows {
 		err = errors.New("a range asks for too many rows")
 	}
 	return &kvstore.RowRange{Collection: c, From: bytesOrNil(in.From), To: bytesOrNil(in.To), Reverse: in.Reverse}, cmp.Or(err, checkBounds(in.From, in.To))
@@ -121,7 +122,7 @@ func follow(in *dynamov1.Follow) (core.Message, error) {
 		err = fmt.Errorf("the survey %d is unknown", in.Survey)
 	}
 	return &core.Follow{
-		Collection: c, Prefix: bytesOrNil(in.Prefix), Continues: in.Continues, After: core.Arrival{Run: in.Run, Number: in.Number},
+		Collection: c, Prefix: bytesOrNil(in.Prefix), Continues: in.Continues, After: clientop.Arrival{Run: in.Run, Number: in.Number},
 		Listed: bytesOrNil(in.Listed), Root: root, NextExpiry: in.NextEnd,
 		Reached: in.Reached, Keys: keys, Repairs: repairs, Survey: core.Survey(in.Survey), ByPrefix: in.ByPrefix,
 	}, cmp.Or(err, rootErr, keysErr, repairsErr, checkBounds(in.Prefix, in.Listed))
@@ -132,7 +133,7 @@ func followed(in *dynamov1.Followed) (core.Message, error) {
 	root, rootErr := rootOf(in.Root)
 	marks, marksErr := each(in.Marks, markOf)
 	return &core.Followed{
-		Items: all, Reset: in.Anew, Listing: in.Listing, Through: core.Arrival{Run: in.Run, Number: in.Number}, Listed: bytesOrNil(in.Listed),
+		Items: all, Reset: in.Anew, Listing: in.Listing, Through: clientop.Arrival{Run: in.Run, Number: in.Number}, Listed: bytesOrNil(in.Listed),
 		Current: in.Current, Root: root, NextExpiry: in.NextEnd, Owners: int(min(in.Owners, maxReplicas)), Full: in.Full,
 		Marks: marks, Latest: in.Latest,
 	}, cmp.Or(err, rootErr, marksErr, checkBounds(in.Listed))

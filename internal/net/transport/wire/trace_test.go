@@ -3,12 +3,12 @@ package wire
 import (
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 // A malformed trace is ignored, and the request is accepted.
 func TestMalformedTrace(t *testing.T) {
-	sound := appendTrace(nil, &core.Trace{ID: [16]byte{15: 1}, Span: core.SpanID{7: 1}})
+	sound := appendTrace(nil, &clientop.Trace{ID: [16]byte{15: 1}, Span: clientop.SpanID{7: 1}})
 	if got := decodeTrace(sound); got == nil || got.ID[15] != 1 || got.Span[7] != 1 {
 		t.Fatalf("%x is decoded as %+v", sound, got)
 	}

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -117,7 +118,7 @@ func requireNoZero(t *testing.T, v reflect.Value, path string, except ...string)
 	}
 }
 
-// The enum values of the protocol must not change. Those of package core may.
+// The enum values of the protocol must not change. Those of the model may.
 func TestEnumsAgreeWithCore(t *testing.T) {
 	pairs := map[fmt.Stringer]int{
 		dynamov1.Phase_PHASE_UNSPECIFIED:      int(core.PhaseNone),
@@ -128,12 +129,12 @@ func TestEnumsAgreeWithCore(t *testing.T) {
 		dynamov1.State_STATE_ACTIVE:           int(core.Active),
 		dynamov1.State_STATE_LEAVING:          int(core.Leaving),
 		dynamov1.State_STATE_LEFT:             int(core.Left),
-		dynamov1.Op_OP_GET:                    int(core.OpGet),
-		dynamov1.Op_OP_PUT:                    int(core.OpPut),
-		dynamov1.Op_OP_DELETE:                 int(core.OpDelete),
-		dynamov1.Quorum_QUORUM_UNSPECIFIED:    int(core.QuorumDefault),
-		dynamov1.Quorum_QUORUM_SLOPPY:         int(core.QuorumSloppy),
-		dynamov1.Quorum_QUORUM_STRICT:         int(core.QuorumStrict),
+		dynamov1.Op_OP_GET:                    int(clientop.OpGet),
+		dynamov1.Op_OP_PUT:                    int(clientop.OpPut),
+		dynamov1.Op_OP_DELETE:                 int(clientop.OpDelete),
+		dynamov1.Quorum_QUORUM_UNSPECIFIED:    int(clientop.QuorumDefault),
+		dynamov1.Quorum_QUORUM_SLOPPY:         int(clientop.QuorumSloppy),
+		dynamov1.Quorum_QUORUM_STRICT:         int(clientop.QuorumStrict),
 		dynamov1.Code_CODE_OK:                 int(contract.CodeOK),
 		dynamov1.Code_CODE_NOT_FOUND:          int(contract.CodeNotFound),
 		dynamov1.Code_CODE_QUORUM:             int(contract.CodeQuorum),
@@ -148,13 +149,13 @@ func TestEnumsAgreeWithCore(t *testing.T) {
 		dynamov1.Code_CODE_STORAGE_FULL:       int(contract.CodeStorageFull),
 		dynamov1.Code_CODE_CONDITION_FAILED:   int(contract.CodeConditionFailed),
 		dynamov1.Code_CODE_NO_MAJORITY:        int(contract.CodeNoMajority),
-		dynamov1.WriteIf_WRITE_IF_UNSPECIFIED: int(core.Always),
-		dynamov1.WriteIf_WRITE_IF_MISSING:     int(core.IfMissing),
-		dynamov1.WriteIf_WRITE_IF_EXISTS:      int(core.IfExists),
-		dynamov1.WriteIf_WRITE_IF_VERSION:     int(core.IfVersion),
-		dynamov1.Outcome_OUTCOME_NOT_WRITTEN:  int(core.NotWritten),
-		dynamov1.Outcome_OUTCOME_WRITTEN:      int(core.Written),
-		dynamov1.Outcome_OUTCOME_UNKNOWN:      int(core.Unknown),
+		dynamov1.WriteIf_WRITE_IF_UNSPECIFIED: int(clientop.Always),
+		dynamov1.WriteIf_WRITE_IF_MISSING:     int(clientop.IfMissing),
+		dynamov1.WriteIf_WRITE_IF_EXISTS:      int(clientop.IfExists),
+		dynamov1.WriteIf_WRITE_IF_VERSION:     int(clientop.IfVersion),
+		dynamov1.Outcome_OUTCOME_NOT_WRITTEN:  int(clientop.NotWritten),
+		dynamov1.Outcome_OUTCOME_WRITTEN:      int(clientop.Written),
+		dynamov1.Outcome_OUTCOME_UNKNOWN:      int(clientop.Unknown),
 		dynamov1.Refusal_REFUSAL_STALE:        int(core.RefusedStale),
 		dynamov1.Refusal_REFUSAL_BEHIND:       int(core.RefusedBehind),
 		dynamov1.Refusal_REFUSAL_START:        int(core.RefusedStart),
@@ -165,12 +166,12 @@ func TestEnumsAgreeWithCore(t *testing.T) {
 		dynamov1.Refusal_REFUSAL_HINTS_FULL:   int(core.RefusedHintsFull),
 		dynamov1.Refusal_REFUSAL_STORAGE_FULL: int(core.RefusedStorageFull),
 		dynamov1.Refusal_REFUSAL_LATE:         int(core.RefusedLate),
-		dynamov1.Repeat_REPEAT_UNANSWERED:     int(core.RepeatUnanswered),
-		dynamov1.Repeat_REPEAT_NAMED:          int(core.RepeatNamed),
+		dynamov1.Repeat_REPEAT_UNANSWERED:     int(clientop.RepeatUnanswered),
+		dynamov1.Repeat_REPEAT_NAMED:          int(clientop.RepeatNamed),
 	}
 	for wire, want := range pairs {
 		if got := int(reflect.ValueOf(wire).Int()); got != want {
-			t.Errorf("%s is %d on the wire and %d in core", wire, got, want)
+			t.Errorf("%s is %d on the wire and %d in the model", wire, got, want)
 		}
 	}
 }
@@ -246,13 +247,13 @@ func TestDecodeKeepsNothing(t *testing.T) {
 // Updates and restored siblings travel in the value of a forward, and arrive decoded.
 func TestForwardedArguments(t *testing.T) {
 	write := version.Write{ID: version.WriteID{1}, Data: []byte("v")}
-	set, _ := version.Siblings{}.Put(version.Clock{}, core.NotMinted(), write)
-	restore, err := core.NewRestore(set)
+	set, _ := version.Siblings{}.Put(version.Clock{}, clientop.NotMinted(), write)
+	restore, err := clientop.NewRestore(set)
 	if err != nil {
 		t.Fatal(err)
 	}
 	update := &types.Update{Type: types.Map, Changes: []types.Change{{Action: types.Put, Field: []byte("f"), Value: []byte("v")}}}
-	for _, m := range []*core.Forward{{Op: core.OpUpdate, Update: update}, {Op: core.OpRestore, Restore: restore}} {
+	for _, m := range []*core.Forward{{Op: clientop.OpUpdate, Update: update}, {Op: clientop.OpRestore, Restore: restore}} {
 		m.Key, m.Options.WriteID = kvstore.NewKey("k"), write.ID
 		e, _, err := decodeAll(0, encode(0, sampleEnvelope(t, m)))
 		if err != nil {
@@ -268,8 +269,8 @@ func TestForwardedArguments(t *testing.T) {
 func TestRows(t *testing.T) {
 	c := kvstore.NewCollection(16, "inbox")
 	for first := range 2 {
-		ranged := &core.List{ListOptions: core.ListOptions{Rows: &kvstore.RowRange{Collection: c, From: []byte("a"), To: []byte("b"), Reverse: true}, Limit: kvstore.Limit{Keys: 5, Bytes: 6}}}
-		collections := &core.List{After: kvstore.NewKey("key"), ListOptions: core.ListOptions{Collections: true, Limit: ranged.Limit}}
+		ranged := &core.List{ListOptions: clientop.ListOptions{Rows: &kvstore.RowRange{Collection: c, From: []byte("a"), To: []byte("b"), Reverse: true}, Limit: kvstore.Limit{Keys: 5, Bytes: 6}}}
+		collections := &core.List{After: kvstore.NewKey("key"), ListOptions: clientop.ListOptions{Collections: true, Limit: ranged.Limit}}
 		for _, m := range append(samples(t), ranged, collections) {
 			n := first
 			var replace func(v reflect.Value)

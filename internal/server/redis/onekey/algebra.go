@@ -3,7 +3,7 @@ package onekey
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -63,7 +63,7 @@ func storeResult(name string, op setOperation) atomicHandler {
 		if line != "" {
 			return Error(line)
 		}
-		store := Command{Key: keys[0], Apply: func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) {
+		store := Command{Key: keys[0], Apply: func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply) {
 			k := key{Env: env, command: name}
 			reply := collection{key: &k, typ: types.Set}.save(members, count(len(members)))
 			return k.result(v, reply)

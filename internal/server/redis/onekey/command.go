@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
@@ -36,7 +36,7 @@ type Work struct {
 
 // Apply returns the new value and the reply. It does not judge whether v has expired: the owners of the key do that. A value
 // that it has written has no version; see Same.
-type Apply func(v core.GuardedValue, env Env) (core.GuardedValue, Reply)
+type Apply func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply)
 
 // Command is a command with its arguments, a script or a transaction.
 type Command struct {
@@ -51,8 +51,8 @@ type Command struct {
 	// ShowsTTL says that the reply may depend on the time until the value expires.
 	ShowsTTL bool
 	// If says when the command can be written without a read: if this condition holds and the command writes, its effect
-	// and its reply do not depend on the value. With core.IfVersion it needs the value.
-	If core.Condition
+	// and its reply do not depend on the value. With clientop.IfVersion it needs the value.
+	If clientop.Condition
 	// Versioned says that the command shows the version. So it must get a value that is stored.
 	Versioned bool
 	// Branches says that the value decides which commands run, as in a script.
@@ -73,30 +73,30 @@ func (c *Command) Keys() [][]byte {
 // something only if it aborts, as for a message that cannot be published.
 func (c *Command) Record(env Env) Reply {
 	env.onlyRecord = true
-	_, reply := c.Apply(core.GuardedValue{}, env)
+	_, reply := c.Apply(clientop.GuardedValue{}, env)
 	return reply
 }
 
 // Same reports whether v still is the stored value, which has a version unless it is missing.
-func Same(stored, v core.GuardedValue) bool {
+func Same(stored, v clientop.GuardedValue) bool {
 	return stored.Exists() == v.Exists() && stored.Version == v.Version
 }
 
 // Visible returns what a key has after a command has written v. That is nothing if the command has set an expiry in the past.
-func Visible(v core.GuardedValue) core.GuardedValue {
+func Visible(v clientop.GuardedValue) clientop.GuardedValue {
 	if v.Expires == syntax.Past {
-		return core.GuardedValue{}
+		return clientop.GuardedValue{}
 	}
 	return v
 }
 
 // Watch returns the command WATCH, which sets watched to what Transaction needs to know about the value.
-func Watch(key []byte, watched *core.GuardedValue) Command {
-	read := func(v core.GuardedValue, _ Env) (core.GuardedValue, Reply) {
-		*watched = core.GuardedValue{Type: v.Type, Version: v.Version}
+func Watch(key []byte, watched *clientop.GuardedValue) Command {
+	read := func(v clientop.GuardedValue, _ Env) (clientop.GuardedValue, Reply) {
+		*watched = clientop.GuardedValue{Type: v.Type, Version: v.Version}
 		return v, ok()
 	}
-	return Command{Key: key, Apply: read, ReadOnly: true, If: core.IfVersion, Versioned: true}
+	return Command{Key: key, Apply: read, ReadOnly: true, If: clientop.IfVersion, Versioned: true}
 }
 
 // Transaction returns a command that applies several commands in one step. If a watched key has another value, or if a reply
@@ -137,7 +137,7 @@ func (vs Values) runAll(commands []Command, env Env) Reply {
 		// The transaction goes on after a discarded script, so that one run finds the unread keys of all scripts.
 		reply := vs.Run(&commands[i], env)
 		for _, key := range reply.UnreadKeys() {
-			if len(unread) < core.MaxTransactionKeys && !Contains(unread, key) {
+			if len(unread) < clientop.MaxTransactionKeys && !Contains(unread, key) {
 				unread = append(unread, key)
 			}
 		}

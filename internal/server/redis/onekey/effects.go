@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
@@ -39,7 +40,7 @@ type Effects struct {
 // Collect returns a command whose runs each replace the effects by their own.
 func (e *Effects) Collect(c Command) Command {
 	apply := c.Apply
-	c.Apply = func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) {
+	c.Apply = func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply) {
 		*e = Effects{Client: e.Client}
 		env.Effects = e
 		return apply(v, env)
@@ -92,8 +93,10 @@ func (e *Effects) Publish(m core.Publication) Reply {
 
 // Publish returns the command PUBLISH for a transaction.
 func Publish(m core.Publication) Command {
-	apply := func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) { return v, env.Effects.Publish(m) }
-	return Command{Apply: apply, ReadOnly: true, If: core.IfVersion}
+	apply := func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply) {
+		return v, env.Effects.Publish(m)
+	}
+	return Command{Apply: apply, ReadOnly: true, If: clientop.IfVersion}
 }
 
 // IsTooLarge reports whether the channel or the data of a message exceeds its limit.

@@ -8,13 +8,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // The files in ../testdata compare the replies with those of Redis.
 
-func apply(t *testing.T, v core.GuardedValue, command string) (core.GuardedValue, Reply) {
+func apply(t *testing.T, v clientop.GuardedValue, command string) (clientop.GuardedValue, Reply) {
 	t.Helper()
 	var args [][]byte
 	for word := range strings.FieldsSeq(command) {
@@ -24,17 +24,17 @@ func apply(t *testing.T, v core.GuardedValue, command string) (core.GuardedValue
 	if line != "" {
 		t.Fatal(line)
 	}
-	return c.Apply(v, Env{Now: 1e18, MaxBytes: core.MaxGuardedBytes, Random: rand.New(rand.NewPCG(1, 2))})
+	return c.Apply(v, Env{Now: 1e18, MaxBytes: clientop.MaxGuardedBytes, Random: rand.New(rand.NewPCG(1, 2))})
 }
 
 // Disks and backups have this format.
 func TestStoredFormat(t *testing.T) {
 	for command, want := range map[string]string{"hset k b 22 a 1": "\x01\x01a\x011\x01b\x0222", "sadd k b a": "\x01\x01a\x00\x01b\x00"} {
-		if v, _ := apply(t, core.GuardedValue{}, command); string(v.Data) != want {
+		if v, _ := apply(t, clientop.GuardedValue{}, command); string(v.Data) != want {
 			t.Errorf("%s stores %q; want %q", command, v.Data, want)
 		}
 	}
-	if _, r := apply(t, core.GuardedValue{Type: types.Set, Data: []byte{2}}, "sadd k a"); string(r.Data) != errUnreadable {
+	if _, r := apply(t, clientop.GuardedValue{Type: types.Set, Data: []byte{2}}, "sadd k a"); string(r.Data) != errUnreadable {
 		t.Errorf("another format: %+v", r)
 	}
 }
@@ -53,19 +53,19 @@ func FuzzDecodeFields(f *testing.F) {
 
 // A command needs a write if and only if it changes the key, or stores a value again.
 func TestWhichCommandsWrite(t *testing.T) {
-	text := core.GuardedValue{Type: types.Value, Data: []byte("1"), Version: 7}
-	set, _ := apply(t, core.GuardedValue{}, "sadd k a")
+	text := clientop.GuardedValue{Type: types.Value, Data: []byte("1"), Version: 7}
+	set, _ := apply(t, clientop.GuardedValue{}, "sadd k a")
 	set.Version = 7
 	for _, tt := range []struct {
-		before   core.GuardedValue
+		before   clientop.GuardedValue
 		commands string
 		writes   bool
 	}{
 		{text, "set k 1,incrby k 0,expire k 5,del k,getex k ex 5", true},
 		{text, "set k 2 nx,persist k,expire k 5 xx,getex k persist,incrby k x,sadd k a,get k", false},
 		{set, "sadd k a,srem k b,spop k 0,incr k", false},
-		{core.GuardedValue{}, "del k,set k 1 xx,expire k 5,hdel k a,spop k", false},
-		{core.GuardedValue{}, "set k 1 nx exat 5", true}, // so that the clock is checked
+		{clientop.GuardedValue{}, "del k,set k 1 xx,expire k 5,hdel k a,spop k", false},
+		{clientop.GuardedValue{}, "set k 1 nx exat 5", true}, // so that the clock is checked
 	} {
 		for command := range strings.SplitSeq(tt.commands, ",") {
 			if v, _ := apply(t, tt.before, command); Same(tt.before, v) == tt.writes {
@@ -80,7 +80,7 @@ func TestNumberOfFieldsIsLimited(t *testing.T) {
 	for i := range types.MaxFields {
 		members.WriteString(" " + strconv.Itoa(i))
 	}
-	full, r := apply(t, core.GuardedValue{}, "sadd k"+members.String())
+	full, r := apply(t, clientop.GuardedValue{}, "sadd k"+members.String())
 	if r.Number != types.MaxFields {
 		t.Fatalf("%+v", r)
 	}

@@ -3,7 +3,7 @@ package onekey
 import (
 	"fmt"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -11,7 +11,7 @@ import (
 
 // key is the key of a command that runs. Handlers change it only through its methods, and never change its data in place.
 type key struct {
-	core.GuardedValue
+	clientop.GuardedValue
 	Env
 	command string  // its name
 	out     builder // for a Reader; it is here to save an allocation
@@ -22,7 +22,7 @@ func (k *key) put(typ types.Type, data []byte) {
 	k.Type, k.Data, k.Version = typ, data, 0
 }
 
-func (k *key) remove() { k.GuardedValue = core.GuardedValue{} }
+func (k *key) remove() { k.GuardedValue = clientop.GuardedValue{} }
 
 // setExpiry changes when a key that exists expires. If only this node's clock says that the end is past, the key gets a value that
 // has expired, and is not deleted: a node with a wrong clock refuses to write that.
@@ -31,7 +31,7 @@ func (k *key) setExpiry(e syntax.Expiry) {
 	case e.At == syntax.Past:
 		k.remove()
 	case e.IsPast(k.Now):
-		k.GuardedValue = core.GuardedValue{Type: types.Value, Expires: syntax.Past}
+		k.GuardedValue = clientop.GuardedValue{Type: types.Value, Expires: syntax.Past}
 	default:
 		k.Expires, k.TTL, k.Left, k.Version = e.At, e.TTL, e.TTL, 0
 	}
@@ -49,7 +49,7 @@ func (k *key) value() Reply {
 }
 
 // result returns the value and the reply of a command that has run on the value before.
-func (k *key) result(before core.GuardedValue, r Reply) (core.GuardedValue, Reply) {
+func (k *key) result(before clientop.GuardedValue, r Reply) (clientop.GuardedValue, Reply) {
 	if r.Kind != KindError && len(k.Data) > max(k.MaxBytes, len(before.Data)) { // a value above a lowered limit may shrink
 		r = k.tooLarge()
 	}

@@ -75,7 +75,7 @@ type View struct {
 	Expires int64         // Unix nanoseconds; 0: never
 	Now     int64         // Unix nanoseconds
 
-	left       time.Duration // see core.GuardedValue.Left
+	left       time.Duration // see clientop.GuardedValue.Left
 	maxPattern int           // length of the longest pattern of a scan; 0: no limit
 }
 

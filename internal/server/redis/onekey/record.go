@@ -3,7 +3,7 @@ package onekey
 import (
 	"fmt"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
@@ -23,8 +23,8 @@ type Recording struct {
 }
 
 // ValueOf returns a key of database 0 in the form that commands work on.
-func ValueOf(s *types.Snapshot) core.GuardedValue {
-	v := core.GuardedValue{Type: s.Type, Expires: s.Expires}
+func ValueOf(s *types.Snapshot) clientop.GuardedValue {
+	v := clientop.GuardedValue{Type: s.Type, Expires: s.Expires}
 	switch s.Type {
 	case types.Value:
 		v.Data = s.Fields[0].Value

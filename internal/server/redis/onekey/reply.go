@@ -6,7 +6,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua/number"
 )
@@ -48,7 +48,7 @@ type Reply struct {
 
 const (
 	// MaxReplyBytes limits the Size of a reply that can repeat parts of a value. It has space for the largest value as an item.
-	MaxReplyBytes = core.MaxGuardedBytes + 1<<10
+	MaxReplyBytes = clientop.MaxGuardedBytes + 1<<10
 	// ItemBytes is the memory of a Reply beside its data.
 	ItemBytes = 64
 )

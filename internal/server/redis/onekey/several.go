@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -89,7 +89,7 @@ func rename(from, to *Value, onlyIfMissing bool) Reply {
 	case onlyIfMissing && to.isVisible():
 		return truth(false)
 	case from != to:
-		to.GuardedValue, from.GuardedValue = from.GuardedValue, core.GuardedValue{}
+		to.GuardedValue, from.GuardedValue = from.GuardedValue, clientop.GuardedValue{}
 		to.Version = 0
 		if to.TTL == 0 && to.Left != 0 { // no earlier command of this run has set a TTL
 			to.TTL = from.LeftWhenRead

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
@@ -46,7 +46,7 @@ func sortedSetHandlers() map[string]handler {
 const sortedType = types.MaxType + 1
 
 // typeOf returns the type that commands see.
-func typeOf(v *core.GuardedValue) types.Type {
+func typeOf(v *clientop.GuardedValue) types.Type {
 	if sortedset.Is(v.Type, v.Data) {
 		return sortedType
 	}
@@ -54,7 +54,7 @@ func typeOf(v *core.GuardedValue) types.Type {
 }
 
 // TypeName returns the reply of TYPE for a guarded value.
-func TypeName(v *core.GuardedValue) string { return nameOfType(typeOf(v)) }
+func TypeName(v *clientop.GuardedValue) string { return nameOfType(typeOf(v)) }
 
 func nameOfType(typ types.Type) string {
 	if typ == sortedType {

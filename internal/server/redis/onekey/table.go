@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
@@ -80,7 +80,7 @@ func (s *Spec) Parse(args [][]byte) (Command, string) {
 	if s.writer != nil {
 		return commandFor(args[1], s.writer.Parse(args[2:])), ""
 	}
-	apply := func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) {
+	apply := func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply) {
 		if why := s.RefusalInDatabase0(); env.Recording != nil && why != refusal.None {
 			env.Effects.Refuse(s.Name, why)
 			return v, Error("ERR " + strings.ToUpper(s.Name) + " is not supported in database 0, because its writes would not merge; " + refusal.UseGuarded)
@@ -93,7 +93,7 @@ func (s *Spec) Parse(args [][]byte) (Command, string) {
 		return k.result(v, reply)
 	}
 	return Command{
-		Key: args[1], Apply: apply, ReadOnly: !s.Has(commands.Writes), If: core.IfVersion, Versioned: s.Name == versionCommand,
+		Key: args[1], Apply: apply, ReadOnly: !s.Has(commands.Writes), If: clientop.IfVersion, Versioned: s.Name == versionCommand,
 		Names: namesOf(s.Name, args[2:]), Peeks: peeks(s.Name), ShowsTTL: s.Name == "ttl" || s.Name == "pttl",
 	}, ""
 }

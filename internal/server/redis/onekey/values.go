@@ -6,19 +6,19 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 )
 
 // MaxValuesBytes limits the values of all keys of a transaction or script together.
-const MaxValuesBytes = core.MaxTransactionBytes
+const MaxValuesBytes = clientop.MaxTransactionBytes
 
 // Values has the keys of a transaction or script while it runs.
 type Values []Value
 
 // Value is one of these keys, with the changes so far.
 type Value struct {
-	core.GuardedValue
+	clientop.GuardedValue
 	Key      []byte
 	Used     bool // a command has read or written it
 	ReadOnly bool // it is a further key of a script in database 0
@@ -28,11 +28,11 @@ type Value struct {
 
 // Across returns a command that runs on some keys, which may repeat. With one key or none, it is a command like any other.
 func Across(keys [][]byte, run func(Values, Env) Reply) Command {
-	c := Command{If: core.IfVersion}
+	c := Command{If: clientop.IfVersion}
 	if keys = Distinct(keys); len(keys) > 0 {
 		c.Key, c.Others = keys[0], keys[1:]
 	}
-	c.Apply = func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) {
+	c.Apply = func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply) {
 		if len(keys) != 1 || env.Values != nil {
 			return v, run(env.Values, env)
 		}
@@ -49,7 +49,7 @@ func Distinct(keys [][]byte) (distinct [][]byte) {
 		return keys
 	}
 	for _, key := range keys {
-		if len(distinct) <= core.MaxTransactionKeys && len(key) > 0 && !Contains(distinct, key) {
+		if len(distinct) <= clientop.MaxTransactionKeys && len(key) > 0 && !Contains(distinct, key) {
 			distinct = append(distinct, key)
 		}
 	}
@@ -81,7 +81,7 @@ func (vs Values) use(key []byte) *Value {
 func (vs Values) Run(c *Command, env Env) Reply {
 	if c.Key == nil || len(c.Others) > 0 || c.Branches { // a script may use any of the keys
 		env.Values = vs
-		_, reply := c.Apply(core.GuardedValue{}, env)
+		_, reply := c.Apply(clientop.GuardedValue{}, env)
 		return reply
 	}
 	v := vs.use(c.Key)
@@ -123,16 +123,16 @@ func TooLargeValues() Reply {
 	return Abort(fmt.Sprintf("ERR the keys of a transaction or script can have at most %d MiB together; nothing was written", MaxValuesBytes>>20))
 }
 
-// TooManyKeys returns the error line for more keys than core.MaxTransactionKeys.
+// TooManyKeys returns the error line for more keys than clientop.MaxTransactionKeys.
 func TooManyKeys() string {
-	return fmt.Sprintf("ERR a transaction or script can use at most %d keys; send fewer keys at a time", core.MaxTransactionKeys)
+	return fmt.Sprintf("ERR a transaction or script can use at most %d keys; send fewer keys at a time", clientop.MaxTransactionKeys)
 }
 
 // WithOthers returns c as a command for its first key alone. It finds these values in its other keys, and cannot write them.
-func (c *Command) WithOthers(others []core.GuardedValue) Command {
+func (c *Command) WithOthers(others []clientop.GuardedValue) Command {
 	single := *c
 	single.Others = nil
-	single.Apply = func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) {
+	single.Apply = func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply) {
 		vs := Values{{GuardedValue: v, Key: c.Key}}
 		for i, key := range c.Others {
 			vs = append(vs, Value{GuardedValue: others[i], Key: key, ReadOnly: true})

@@ -1,7 +1,7 @@
 package onekey
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -9,7 +9,7 @@ import (
 
 // commandFor returns the command that executes a write on a key, and in database 0 records its step.
 func commandFor(name []byte, w syntax.Write) Command {
-	apply := func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) {
+	apply := func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply) {
 		e, line := w.Resolve(env.Now)
 		if env.Recording != nil && line == "" {
 			if refused := env.Recording.add(w, e, env.Now); refused.Kind == KindError {
@@ -37,18 +37,18 @@ func changesCollection(w syntax.Write) bool {
 }
 
 // conditionOf returns Command.If.
-func conditionOf(w syntax.Write) core.Condition {
+func conditionOf(w syntax.Write) clientop.Condition {
 	switch {
 	case w.NX:
-		return core.IfMissing
+		return clientop.IfMissing
 	case w.Get, w.KeepTTL:
-		return core.IfVersion
+		return clientop.IfVersion
 	case w.XX:
-		return core.IfExists
+		return clientop.IfExists
 	case w.Kind == syntax.Store, w.Kind == syntax.StoreEach:
-		return core.Always
+		return clientop.Always
 	}
-	return core.IfVersion
+	return clientop.IfVersion
 }
 
 // write executes a write. e and line are the results of its Resolve.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -17,12 +17,12 @@ import (
 // The files in ../testdata and the generated scripts of test/redis compare what scripts compute with Redis.
 
 // evaluate runs a script on a missing key, and returns the new value and the text of the reply.
-func evaluate(e *Engine, source string) (core.GuardedValue, string) {
+func evaluate(e *Engine, source string) (clientop.GuardedValue, string) {
 	s, line := e.Load([]byte(source))
 	if line != "" {
-		return core.GuardedValue{}, line
+		return clientop.GuardedValue{}, line
 	}
-	v, reply := s.Command(Call{Keys: [][]byte{[]byte("k")}}).Apply(core.GuardedValue{}, onekey.Env{MaxBytes: 1 << 20, Random: rand.New(rand.NewPCG(1, 2))})
+	v, reply := s.Command(Call{Keys: [][]byte{[]byte("k")}}).Apply(clientop.GuardedValue{}, onekey.Env{MaxBytes: 1 << 20, Random: rand.New(rand.NewPCG(1, 2))})
 	return v, string(reply.Data)
 }
 
@@ -172,7 +172,7 @@ func TestTransactionWithoutATurnChangesNothing(t *testing.T) {
 			e.takeTurn()
 		}
 		both := onekey.Transaction([]onekey.Command{incr, s.Command(Call{Keys: [][]byte{key}}), incr}, nil)
-		if v, reply := both.Apply(core.GuardedValue{}, onekey.Env{MaxBytes: 100}); v.Exists() || string(reply.Data) != errBusy {
+		if v, reply := both.Apply(clientop.GuardedValue{}, onekey.Env{MaxBytes: 100}); v.Exists() || string(reply.Data) != errBusy {
 			t.Errorf("the value is %q, and the reply %+v", v.Data, reply)
 		}
 	})

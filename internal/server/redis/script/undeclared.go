@@ -1,7 +1,7 @@
 package script
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
@@ -39,7 +39,7 @@ func (r *run) addUnread(l *lua.State, key []byte) {
 	}
 	r.unread = append(r.unread, key)
 	r.values = append(r.values, onekey.Value{Key: key})
-	if len(r.values) > core.MaxTransactionKeys {
+	if len(r.values) > clientop.MaxTransactionKeys {
 		l.Stop("the script has too many keys") // the client does not see this text, because the run is discarded
 	}
 }

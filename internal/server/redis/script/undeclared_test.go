@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
@@ -24,7 +24,7 @@ func TestOneRunFindsAllUnreadKeys(t *testing.T) {
 	for i := range 5 {
 		scripts = append(scripts, commandOf(t, e, fmt.Sprintf("redis.call('incr', KEYS[1]) for i = 1, 100 do redis.call('del', %d .. '/' .. i) end error('x')", i)))
 	}
-	v, reply := onekey.Transaction(scripts, nil).Apply(core.GuardedValue{}, onekey.Env{MaxBytes: 100})
+	v, reply := onekey.Transaction(scripts, nil).Apply(clientop.GuardedValue{}, onekey.Env{MaxBytes: 100})
 	if unread := reply.UnreadKeys(); len(unread) != 500 || v.Exists() {
 		t.Errorf("the run has found %d keys, and left the value %q", len(unread), v.Data)
 	}
@@ -37,7 +37,7 @@ func TestScriptsOfATransactionShareTheirWork(t *testing.T) {
 	var scripts []onekey.Command
 	for count := 1; count <= transactionRuns+1; count++ {
 		scripts = append(scripts, busy)
-		v, reply := onekey.Transaction(scripts, nil).Apply(core.GuardedValue{}, onekey.Env{MaxBytes: 100})
+		v, reply := onekey.Transaction(scripts, nil).Apply(clientop.GuardedValue{}, onekey.Env{MaxBytes: 100})
 		refused := strings.Contains(string(reply.Data), "need more than 4000 steps")
 		if tooMany := count > transactionRuns; refused != tooMany || v.Exists() == tooMany {
 			t.Errorf("%d scripts leave the value %q, and reply %q", count, v.Data, reply.Data)

@@ -154,7 +154,7 @@
   mistake: The coordinator of a repeated write does not ask the other owners for it.
   edits:
     - in: machine/coordinator.request.route
-      condition: r.repeat() != core.NoRepeat
+      condition: r.repeat() != clientop.NoRepeat
       code: 'false'
 
 - name: overwrite-own-copy

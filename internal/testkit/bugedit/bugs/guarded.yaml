@@ -90,7 +90,7 @@
   edits:
     - in: machine/guarded.request.writeAgain
       after: w :=
-      code: if v.Version != 0 { w.If = core.IfExists }
+      code: if v.Version != 0 { w.If = clientop.IfExists }
 
 - name: guarded-age-anew
   mistake: The age of a value begins again when an owner accepts it again.
@@ -173,7 +173,7 @@
   edits:
     - in: machine/guarded.rounds.endRead
       replace: if r.agreesOnExpiry
-      code: if r.agreesOnExpiry(now) { r.succeed(now, new(core.GuardedValue), out); return }
+      code: if r.agreesOnExpiry(now) { r.succeed(now, new(clientop.GuardedValue), out); return }
 
 - name: missing-without-stamp
   mistake: Each missing guarded key has the stamp 0.
@@ -187,7 +187,7 @@
     - in: server/batch.attempt.step
       start: if a.phase == holding && !a.writes(i) { return s }
     - in: server/batch.attempt.noteHolds
-      condition: results[n].Outcome != core.NotWritten
+      condition: results[n].Outcome != clientop.NotWritten
       code: 'true'
 
 - name: abort-keeps-stamp

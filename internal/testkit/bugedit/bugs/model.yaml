@@ -186,13 +186,13 @@
   mistake: A write begins after the time that its sender has named.
   search: {seeds: 20, checkers: [late], first: [3]}
   edits:
-    - in: model/core.Request.IsLate
+    - in: model/clientop.Request.IsLate
       start: if q.BeginBy != 0 { return false }
 
 - name: ignore-standstill
   mistake: A node that stood still executes the writes that were waiting.
   edits:
-    - in: model/core.Request.IsLate
+    - in: model/clientop.Request.IsLate
       after: waited :=
       code: waited = false
 
@@ -253,14 +253,14 @@
 - name: collections-earlier-row
   mistake: Of the last rows that two owners have of a collection, a list takes the earlier one.
   edits:
-    - in: model/core.laterRow
+    - in: model/clientop.laterRow
       after: aIsLater :=
       code: aIsLater = !aIsLater
 
 - name: collections-without-index
   mistake: A node lists collections while it builds the index of its rows.
   edits:
-    - in: model/core.ListOptions.UsesRowIndex
+    - in: model/clientop.ListOptions.UsesRowIndex
       condition: o.Collections
       code: 'false'
 

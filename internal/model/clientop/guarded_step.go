@@ -1,4 +1,4 @@
-package core
+package clientop
 
 import (
 	"time"
@@ -16,7 +16,7 @@ const (
 	// MaxTransactionBytes limits the values of all keys of a transaction together.
 	MaxTransactionBytes = 4 << 20
 
-	// MaxReceiptBytes limits the receipts that a key stores, so that its state fits into MaxGuardedStateBytes.
+	// MaxReceiptBytes limits the receipts that a key stores, so that its state fits into core.MaxGuardedStateBytes.
 	MaxReceiptBytes = 512 << 10
 
 	// ReceiptOverhead is more than a receipt, or one of its keys, needs beside the bytes of the keys.

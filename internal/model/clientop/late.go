@@ -1,4 +1,4 @@
-package core
+package clientop
 
 import "time"
 
@@ -11,18 +11,18 @@ import "time"
 const BacklogTime = 250 * time.Millisecond
 
 // IsLate reports whether the sender of a write may have given up on it. Then no version is minted for it, and it is
-// not forwarded.
-func (q *Request) IsLate(now Now) bool {
+// not forwarded. The arguments are the Mono and the Resumed of a core.Now.
+func (q *Request) IsLate(now, resumed time.Duration) bool {
 	if q.BeginBy != 0 {
 		// After the time that it has named, the sender may repeat the write at another node, and then write a newer
 		// value. A late execution here would replace that value with the older one.
-		return now.Mono > q.Limit()
+		return now > q.Limit()
 	}
 
 	// The sender has named no time. If this node stood still, the write may have waited in a socket for all that time,
 	// and could replace a newer value in the same way.
-	waited := now.Resumed != 0 && q.Arrived < now.Resumed+BacklogTime
-	return waited || now.Mono > q.Limit()
+	waited := resumed != 0 && q.Arrived < resumed+BacklogTime
+	return waited || now > q.Limit()
 }
 
 // Limit returns the Mono after which the write must not begin.

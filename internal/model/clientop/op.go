@@ -1,4 +1,4 @@
-package core
+package clientop
 
 import "cmp"
 
@@ -44,9 +44,9 @@ const (
 	// OpRange reads the next rows of a collection from a quorum. The request has a List with Rows, and the result has a Page.
 	OpRange
 	// OpWatch reads the next changes of a collection from one owner, and does not wait for any. The request has a Watch, and
-	// the result has Events. Out.Changed then gets a topic of the watch when there may be more.
+	// the result has Events. core.Out.Changed then gets a topic of the watch when there may be more.
 	OpWatch
-	// OpLease asks the owners of a key to say when it changes, which Out.Changed then shows. Nothing is stored.
+	// OpLease asks the owners of a key to say when it changes, which core.Out.Changed then shows. Nothing is stored.
 	OpLease
 
 	// Ops is the largest operation plus one.

@@ -1,4 +1,4 @@
-package core
+package clientop
 
 import (
 	"slices"
@@ -37,9 +37,9 @@ type HintOwner struct {
 	Since int64
 }
 
-// Expired reports whether the owner has a marker whose time is at least age away from now. A
-// marker from the future was written while this node's clock was ahead.
-func (o *HintOwner) Expired(now Now, age time.Duration) bool {
+// Expired reports whether the owner has a marker whose time is at least age away from the wall clock.
+// A marker from the future was written while this node's clock was ahead.
+func (o *HintOwner) Expired(wall, age time.Duration) bool {
 	since := time.Duration(o.Since)
-	return !o.Data && o.Since != 0 && (since <= now.Wall-age || since >= now.Wall+age)
+	return !o.Data && o.Since != 0 && (since <= wall-age || since >= wall+age)
 }

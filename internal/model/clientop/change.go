@@ -1,4 +1,4 @@
-package core
+package clientop
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"

@@ -1,14 +1,14 @@
-package core_test
+package clientop_test
 
 import (
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 func TestChildrenOfATrace(t *testing.T) {
-	root := &core.Trace{ID: [16]byte{1}, Span: core.SpanID{2}}
-	seen := map[core.SpanID]bool{root.Span: true, {}: true}
+	root := &clientop.Trace{ID: [16]byte{1}, Span: clientop.SpanID{2}}
+	seen := map[clientop.SpanID]bool{root.Span: true, {}: true}
 	for n := range uint64(1000) {
 		child := root.Child(n)
 		if child.ID != root.ID || seen[child.Span] {
