@@ -28,10 +28,10 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/space"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
@@ -178,9 +178,9 @@ func (n *Node) Join(seeds []string) error {
 func (n *Node) Ready(ctx context.Context) error { return n.await(ctx, "ready", notReady) }
 
 // await waits until missing, which says what the status of the node lacks, returns nothing.
-func (n *Node) await(ctx context.Context, op string, missing func(core.ClusterStatus) string) error {
+func (n *Node) await(ctx context.Context, op string, missing func(telemetry.ClusterStatus) string) error {
 	detail := ""
-	err := n.service.Await(ctx, func(st core.ClusterStatus) bool {
+	err := n.service.Await(ctx, func(st telemetry.ClusterStatus) bool {
 		detail = missing(st)
 		return detail == ""
 	})

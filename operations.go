@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -252,7 +253,7 @@ type LayoutWait struct {
 // before, the error says what is missing.
 func (n *Node) AwaitLayout(ctx context.Context, progress func(LayoutProgress)) error {
 	var last LayoutProgress
-	return n.await(ctx, "await layout", func(st core.ClusterStatus) string {
+	return n.await(ctx, "await layout", func(st telemetry.ClusterStatus) string {
 		p := progressOf(&st)
 		if progress != nil && (p.Version != last.Version || p.Phase != last.Phase || !slices.Equal(p.WaitsFor, last.WaitsFor)) {
 			progress(p)
@@ -271,7 +272,7 @@ func (n *Node) AwaitLayout(ctx context.Context, progress func(LayoutProgress)) e
 }
 
 // unstableDatacentre names a datacentre whose own copies are not complete, or returns "".
-func unstableDatacentre(st *core.ClusterStatus) string {
+func unstableDatacentre(st *telemetry.ClusterStatus) string {
 	if st.Decisions.Home == "" {
 		return ""
 	}
@@ -283,7 +284,7 @@ func unstableDatacentre(st *core.ClusterStatus) string {
 	return ""
 }
 
-func progressOf(st *core.ClusterStatus) LayoutProgress {
+func progressOf(st *telemetry.ClusterStatus) LayoutProgress {
 	p := LayoutProgress{Phase: st.ShownPhase().String()}
 	if newest := st.Layouts.Newest(); newest != nil {
 		p.Version = newest.Name().Number
@@ -342,7 +343,7 @@ func (n *Node) LeaveDatacentre(ctx context.Context, datacentre string, options .
 func (n *Node) AwaitDrained(ctx context.Context, progress func(Drain)) error {
 	const op = "await drained"
 	var last Drain
-	err := n.await(ctx, op, func(st core.ClusterStatus) string {
+	err := n.await(ctx, op, func(st telemetry.ClusterStatus) string {
 		d := drainOf(nodestatus.DrainOf(&st))
 		if progress != nil && d != last {
 			progress(d)

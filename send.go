@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -326,7 +327,7 @@ func (backend) Refuses(clientop.Connection, clientop.Op, kvstore.Key, time.Durat
 }
 
 // Status implements rules.Backend.
-func (b backend) Status() core.ClusterStatus {
+func (b backend) Status() telemetry.ClusterStatus {
 	st, _ := b.Service.Status() // empty if the node does not run
 	return st
 }

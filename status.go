@@ -10,10 +10,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/layouts"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // statusOf converts a status to the public types, which are in status_gen.go.
-func statusOf(s nodestatus.Status, _ *core.ClusterStatus) Status { return convertStatus(&s) }
+func statusOf(s nodestatus.Status, _ *telemetry.ClusterStatus) Status { return convertStatus(&s) }
 
 func convertDrain(d *nodestatus.Drain) Drain { return drainOf(d) }
 
@@ -30,7 +31,7 @@ func convertEach[From, To any](all []From, convert func(*From) To) (out []To) {
 }
 
 // notReady returns what Ready waits for, or nothing if the node is ready.
-func notReady(st core.ClusterStatus) string {
+func notReady(st telemetry.ClusterStatus) string {
 	if !st.Serving {
 		return st.WaitsFor
 	}
@@ -51,7 +52,7 @@ func notReady(st core.ClusterStatus) string {
 
 // guardedKeysAdvance reports whether guarded keys move, and need no operator for it. A program that starts during a cut or
 // after a loss must get ready for its ordinary keys.
-func guardedKeysAdvance(st *core.ClusterStatus) bool {
+func guardedKeysAdvance(st *telemetry.ClusterStatus) bool {
 	waits := layouts.GuardedWaits(st)
 	return len(waits) > 0 && st.Guarded().Lost == 0 &&
 		!slices.ContainsFunc(waits, func(w core.Wait) bool { return st.Member(w.Node).Status != core.Alive })

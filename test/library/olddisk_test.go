@@ -16,8 +16,8 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
@@ -57,7 +57,7 @@ func until(t *testing.T, n *dynamo.Node, what string, ok func(dynamo.Status) boo
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	if err := testaccess.Service(n).Await(ctx, func(core.ClusterStatus) bool { return ok(n.Status()) }); err != nil {
+	if err := testaccess.Service(n).Await(ctx, func(telemetry.ClusterStatus) bool { return ok(n.Status()) }); err != nil {
 		t.Fatalf("the node does not %s: %v, %v: %+v", what, err, n.Err(), n.Status())
 	}
 }

@@ -1,9 +1,12 @@
 package metrics
 
-import "github.com/dynamo-kv/dynamo/internal/model/core"
+import (
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
+)
 
 // forEachPeer calls f for each peer that has not left.
-func forEachPeer(r *Reading, f func(m *core.MemberStatus)) {
+func forEachPeer(r *Reading, f func(m *telemetry.MemberStatus)) {
 	for i := range r.Status.Members {
 		if m := &r.Status.Members[i]; m.ID != r.Status.Self && m.State != core.Left {
 			f(m)
@@ -15,7 +18,7 @@ func callFamilies(r *Reading) []family {
 	return []family{
 		gauges("circuit_breaker_state", "1 for the current state of the breaker for this peer, otherwise 0.",
 			[]string{"peer", "state"}, func(emit emitValue) {
-				forEachPeer(r, func(m *core.MemberStatus) {
+				forEachPeer(r, func(m *telemetry.MemberStatus) {
 					for _, s := range []core.CircuitState{core.CircuitClosed, core.CircuitOpen, core.CircuitHalfOpen} {
 						emit(boolValue(m.Circuit.State == s), string(m.ID), s.String())
 					}
@@ -23,7 +26,7 @@ func callFamilies(r *Reading) []family {
 			}),
 		counters("circuit_breaker_transitions_total", "Circuit breaker state changes.",
 			[]string{"peer", "to"}, func(emit emitValue) {
-				forEachPeer(r, func(m *core.MemberStatus) {
+				forEachPeer(r, func(m *telemetry.MemberStatus) {
 					emit(float64(m.Changes.Closed), string(m.ID), core.CircuitClosed.String())
 					emit(float64(m.Changes.Opened), string(m.ID), core.CircuitOpen.String())
 					emit(float64(m.Changes.HalfOpened), string(m.ID), core.CircuitHalfOpen.String())
@@ -31,7 +34,7 @@ func callFamilies(r *Reading) []family {
 			}),
 		gauges("peer_latency_percentile_seconds", "Latency of the latest calls to this peer; 0 means unknown. Reads and forwards go to the fastest owners by this value.",
 			[]string{"peer", "percentile"}, func(emit emitValue) {
-				forEachPeer(r, func(m *core.MemberStatus) {
+				forEachPeer(r, func(m *telemetry.MemberStatus) {
 					emit(m.P95.Seconds(), string(m.ID), "95")
 					emit(m.P99.Seconds(), string(m.ID), "99")
 				})
@@ -40,7 +43,7 @@ func callFamilies(r *Reading) []family {
 		// summaries.
 		gauges("peer_latency_seconds", "Deprecated: the same as dynamo_peer_latency_percentile_seconds.",
 			[]string{"peer", "quantile"}, func(emit emitValue) {
-				forEachPeer(r, func(m *core.MemberStatus) {
+				forEachPeer(r, func(m *telemetry.MemberStatus) {
 					emit(m.P95.Seconds(), string(m.ID), "0.95")
 					emit(m.P99.Seconds(), string(m.ID), "0.99")
 				})

@@ -6,22 +6,23 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/metrics"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // TestMetricsByPeer checks the metrics that have a label for the peer.
 func TestMetricsByPeer(t *testing.T) {
-	r := metrics.Reading{Status: core.ClusterStatus{
+	r := metrics.Reading{Status: telemetry.ClusterStatus{
 		Self: "n1",
-		Members: []core.MemberStatus{
+		Members: []telemetry.MemberStatus{
 			{Member: core.Member{ID: "n1", State: core.Active}},
 			{Member: core.Member{ID: "n2", State: core.Active}},
 			{
 				Member: core.Member{ID: "n3", State: core.Active}, Circuit: core.Circuit{State: core.CircuitOpen},
-				Changes: core.CircuitChanges{Opened: 3, HalfOpened: 2, Closed: 1}, P95: time.Millisecond, P99: 2 * time.Millisecond,
+				Changes: telemetry.CircuitChanges{Opened: 3, HalfOpened: 2, Closed: 1}, P95: time.Millisecond, P99: 2 * time.Millisecond,
 			},
 		},
 	}}
-	r.Counters.Calls = core.CallCounters{Retries: 4, Probes: 5}
+	r.Counters.Calls = telemetry.CallCounters{Retries: 4, Probes: 5}
 	wantLines(t, &r,
 		`dynamo_circuit_breaker_state{peer="n2",state="closed"} 1`,
 		`dynamo_circuit_breaker_state{peer="n2",state="open"} 0`,

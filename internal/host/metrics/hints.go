@@ -1,8 +1,8 @@
 package metrics
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 func hintFamilies(r *Reading) []family {
@@ -27,7 +27,7 @@ func hintFamilies(r *Reading) []family {
 // and datacentres that have hints.
 func pending(r *Reading) map[id.Node]uint64 {
 	keys := make(map[id.Node]uint64)
-	forEachPeer(r, func(m *core.MemberStatus) { keys[m.ID] = 0 })
+	forEachPeer(r, func(m *telemetry.MemberStatus) { keys[m.ID] = 0 })
 	for _, p := range r.Status.Hints.Pending {
 		keys[p.Target] = p.Keys
 	}

@@ -1,6 +1,6 @@
 package metrics
 
-import "github.com/dynamo-kv/dynamo/internal/model/core"
+import "github.com/dynamo-kv/dynamo/internal/model/telemetry"
 
 // limitFamilies returns the metrics of limits and queues. make docs copies this list of the values of
 // the label limit:
@@ -32,7 +32,7 @@ func limitFamilies(r *Reading) []family {
 		counters("limits_hit_total", "Number of times a limit was reached, by name.",
 			[]string{"limit"}, func(emit emitValue) {
 				for l, n := range r.Counters.Limits {
-					emit(float64(n), core.LimitName(l).String())
+					emit(float64(n), telemetry.LimitName(l).String())
 				}
 				emit(float64(r.Status.Hints.Refused), "hint_bytes")
 				emit(float64(r.Transport.Refused), "outbox")

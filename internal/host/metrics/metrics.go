@@ -17,9 +17,9 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -29,8 +29,8 @@ import (
 // Reading has all figures of a scrape.
 type Reading struct {
 	Now       time.Time
-	Status    core.ClusterStatus
-	Counters  core.Counters
+	Status    telemetry.ClusterStatus
+	Counters  telemetry.Counters
 	Queued    runtime.Queued
 	Storage   storage.Stats
 	Transport transport.Stats

@@ -24,15 +24,16 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
 func TestMembersByStatus(t *testing.T) {
-	member := func(state core.State, status core.Status) core.MemberStatus {
-		return core.MemberStatus{Member: core.Member{State: state}, Status: status}
+	member := func(state core.State, status core.Status) telemetry.MemberStatus {
+		return telemetry.MemberStatus{Member: core.Member{State: state}, Status: status}
 	}
-	r := metrics.Reading{Status: core.ClusterStatus{Members: []core.MemberStatus{
+	r := metrics.Reading{Status: telemetry.ClusterStatus{Members: []telemetry.MemberStatus{
 		member(core.Active, core.Alive), member(core.Joining, core.Alive), member(core.Active, core.Dead), member(core.Left, core.Dead),
 	}}}
 	wantLines(t, &r,
@@ -60,9 +61,9 @@ func TestFailuresOfAllOperations(t *testing.T) {
 // TestPendingHints checks that there is a series for each peer, and for each node that left but
 // has hints.
 func TestPendingHints(t *testing.T) {
-	r := metrics.Reading{Status: core.ClusterStatus{
+	r := metrics.Reading{Status: telemetry.ClusterStatus{
 		Self: "n1",
-		Members: []core.MemberStatus{
+		Members: []telemetry.MemberStatus{
 			{Member: core.Member{ID: "n1", State: core.Active}},
 			{Member: core.Member{ID: "n2", State: core.Active}},
 			{Member: core.Member{ID: "n3", State: core.Active}},
@@ -85,7 +86,7 @@ func TestPendingHints(t *testing.T) {
 
 // TestStatus checks the metrics that come from the cluster's status.
 func TestStatus(t *testing.T) {
-	wantLines(t, &metrics.Reading{Status: core.ClusterStatus{
+	wantLines(t, &metrics.Reading{Status: telemetry.ClusterStatus{
 		Serving: true, UnderReplicated: true, Reachable: 2, Isolated: true,
 		Hints:             core.HintReport{Bytes: 70, Limit: 100, Stored: 9, Delivered: 6, Refused: 1, Expired: 2, Lost: 3},
 		Trees:             core.TreeReport{Building: 4, Repaired: 5, Exchanges: 20, Differing: 21, Pairs: 22, Compared: 23, Built: 24, Loaded: 25, Wrong: 26},
@@ -163,17 +164,17 @@ func TestCounters(t *testing.T) {
 	}
 	c := &r.Counters
 	c.Requests[clientop.OpPut][contract.CodeQuorum] = 30
-	c.Quorums[core.QuorumWrite][core.QuorumLost] = 31
-	c.Fallbacks[core.QuorumRead] = 32
-	c.Reduced[core.QuorumRead], c.Reduced[core.QuorumWrite] = 71, 72
+	c.Quorums[telemetry.QuorumWrite][telemetry.QuorumLost] = 31
+	c.Fallbacks[telemetry.QuorumRead] = 32
+	c.Reduced[telemetry.QuorumRead], c.Reduced[telemetry.QuorumWrite] = 71, 72
 	c.Divergent, c.Hedges, c.Forwarded, c.Executed = 33, 34, 35, 36
-	c.Limits[core.LimitSiblings] = 37
+	c.Limits[telemetry.LimitSiblings] = 37
 	c.Gossip.Rounds, c.Gossip.Foreign, c.Gossip.Invalid, c.Gossip.Expired, c.Gossip.Taken = 38, 39, 40, 41, 42
 	c.Gossip.Plans, c.Gossip.Failed, c.Gossip.Stalls = 43, 44, 45
 	c.AntiEntropy.Failed = 46
-	c.Records = core.CacheCounters{Hits: 60, Misses: 61, Bytes: 62}
-	c.Limits[core.LimitStorage] = 64
-	r.Status.Space = core.SpaceStatus{Measured: true, State: core.SpaceFull, Left: 60, Total: 61, Low: 62, Full: 63}
+	c.Records = telemetry.CacheCounters{Hits: 60, Misses: 61, Bytes: 62}
+	c.Limits[telemetry.LimitStorage] = 64
+	r.Status.Space = telemetry.SpaceStatus{Measured: true, State: core.SpaceFull, Left: 60, Total: 61, Low: 62, Full: 63}
 	wantLines(t, &r,
 		`dynamo_queue_depth{queue="client"} 1`,
 		`dynamo_queue_depth{queue="peer"} 2`,
@@ -265,12 +266,12 @@ func TestCounters(t *testing.T) {
 
 func TestBackgroundWork(t *testing.T) {
 	var r metrics.Reading
-	r.Status.Background = core.Background{
+	r.Status.Background = telemetry.Background{
 		Limited: true, Slots: 3, MaxSlots: 10, Held: 2, Wanted: 5, BytesPerSecond: 7, Target: 100 * time.Millisecond,
 		P99: 150 * time.Millisecond, Shrunk: 8, Waits: 9,
 	}
 	r.Counters.ExpiredRequests, r.Counters.ExpiredMessages = 11, 12
-	r.Counters.Limits[core.LimitUnderWay] = 13
+	r.Counters.Limits[telemetry.LimitUnderWay] = 13
 	wantLines(t, &r,
 		`dynamo_background_throttled 1`,
 		`dynamo_background_slots 3`,
@@ -444,7 +445,7 @@ func TestScrapeErrors(t *testing.T) {
 func TestDatacentres(t *testing.T) {
 	dc := core.NewDatacentre("us", core.LayoutState{})
 	dc.Decisions.Home = "us"
-	wantLines(t, &metrics.Reading{Status: core.ClusterStatus{
+	wantLines(t, &metrics.Reading{Status: telemetry.ClusterStatus{
 		Self: "n1", Decisions: decision.State{Home: "eu"}, OtherDatacentres: []core.Datacentre{dc},
 		Hints: core.HintReport{Pending: []core.HintsPending{{Target: core.DatacentreOwner("us"), Keys: 4}}},
 	}},

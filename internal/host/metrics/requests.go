@@ -3,7 +3,7 @@ package metrics
 import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 func requestFamilies(r *Reading) []family {
@@ -21,21 +21,21 @@ func requestFamilies(r *Reading) []family {
 			[]string{"op", "status"}, statusesOf(r, clientop.AsStep.Ops())),
 		counters("quorum_total", "Quorums that this node coordinated. The type repair is the second quorum of a blocking read. A quorum is lost if too many replicas fail, and expired if the deadline comes first.",
 			[]string{"type", "result"}, func(emit emitValue) {
-				for _, kind := range []core.QuorumKind{core.QuorumRead, core.QuorumWrite, core.QuorumRepair} {
-					for _, result := range []core.QuorumResult{core.QuorumMet, core.QuorumLost, core.QuorumExpired} {
+				for _, kind := range []telemetry.QuorumKind{telemetry.QuorumRead, telemetry.QuorumWrite, telemetry.QuorumRepair} {
+					for _, result := range []telemetry.QuorumResult{telemetry.QuorumMet, telemetry.QuorumLost, telemetry.QuorumExpired} {
 						emit(float64(r.Counters.Quorums[kind][result]), kind.String(), result.String())
 					}
 				}
 			}),
 		counters("quorum_fallbacks_total", "Fallbacks that voted in place of owners in quorums that were met.",
 			[]string{"type"}, func(emit emitValue) {
-				for _, kind := range []core.QuorumKind{core.QuorumRead, core.QuorumWrite} {
+				for _, kind := range []telemetry.QuorumKind{telemetry.QuorumRead, telemetry.QuorumWrite} {
 					emit(float64(r.Counters.Fallbacks[kind]), kind.String())
 				}
 			}),
 		counters("reduced_quorums_total", "Requests that succeeded with fewer replicas than R or W, because no more could be reached.",
 			[]string{"op"}, func(emit emitValue) {
-				for _, kind := range []core.QuorumKind{core.QuorumRead, core.QuorumWrite} {
+				for _, kind := range []telemetry.QuorumKind{telemetry.QuorumRead, telemetry.QuorumWrite} {
 					emit(float64(r.Counters.Reduced[kind]), kind.String())
 				}
 			}),

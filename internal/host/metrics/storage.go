@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -27,7 +28,7 @@ func storageFamilies(r *Reading) []family {
 				}
 			}),
 		gauge("storage_disk_hangs", boolValue(r.Status.DiskHangs), "1 while this node is not serving because a read, write or sync has hung for 15 s, otherwise 0."),
-		counter("storage_refused_writes_total", r.Counters.Limits[core.LimitStorage], "Writes, hints and peer messages that were refused because the node was full."),
+		counter("storage_refused_writes_total", r.Counters.Limits[telemetry.LimitStorage], "Writes, hints and peer messages that were refused because the node was full."),
 		gauge("storage_memory_bytes", r.Storage.MemoryBytes, "Memory that the engine uses for data and caches."),
 		counter("storage_commits_total", r.Storage.Commits, "Batches that the storage engine has written."),
 		counter("storage_fsyncs_total", r.Storage.Fsyncs, "Fsyncs of files and directories by the storage engine."),

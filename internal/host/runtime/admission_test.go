@@ -8,8 +8,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -87,7 +87,7 @@ func repair(t *testing.T, admit bool, target time.Duration) (alone, beside time.
 		}
 		// Without client requests all slots become available again, and anti-entropy
 		// finishes.
-		await(t, lost.Runtime, func(s core.ClusterStatus) bool { return held() >= keys && !s.Background.Throttled() })
+		await(t, lost.Runtime, func(s telemetry.ClusterStatus) bool { return held() >= keys && !s.Background.Throttled() })
 	})
 	return alone, beside
 }

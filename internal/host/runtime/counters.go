@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // countWait is the maximum time that Counters waits for the loops. A loop that waits for its
@@ -25,23 +26,23 @@ type refused struct {
 func (r *refused) count(op clientop.Op, code contract.Code) { r.requests[op][code].Add(1) }
 
 // add adds the counts to those of the loops.
-func (r *refused) add(to *core.Counters) {
+func (r *refused) add(to *telemetry.Counters) {
 	for op := range r.requests {
 		for code := range r.requests[op] {
 			n := r.requests[op][code].Load()
 			to.Requests[op][code] += n
 			if contract.Code(code) == contract.CodeOverloaded {
-				to.Limits[core.LimitClients] += n
+				to.Limits[telemetry.LimitClients] += n
 			}
 		}
 	}
-	to.Limits[core.LimitPeers] += r.peers.Load()
+	to.Limits[telemetry.LimitPeers] += r.peers.Load()
 	to.ExpiredRequests += r.expired.Load()
 }
 
 // Counters returns the counters of the node's machines and queues since the start. Each loop
 // copies its own counters between two steps.
-func (r *Runtime) Counters() core.Counters {
+func (r *Runtime) Counters() telemetry.Counters {
 	r.counts.Lock()
 	defer r.counts.Unlock()
 	loops := r.allLoops()
@@ -66,7 +67,7 @@ func (r *Runtime) Counters() core.Counters {
 			waits = 1
 		}
 	}
-	var sum core.Counters
+	var sum telemetry.Counters
 	for _, l := range loops {
 		if c := l.counters.Load(); c != nil {
 			sum.Add(c)
@@ -79,10 +80,10 @@ func (r *Runtime) Counters() core.Counters {
 
 // ShardCounters returns the counters of the shards and of refused requests, or nil if the node stops. Unlike Counters it
 // does not read the disk, and it waits for all shards, so no number is old.
-func (r *Runtime) ShardCounters() *core.Counters {
-	sum := new(core.Counters)
+func (r *Runtime) ShardCounters() *telemetry.Counters {
+	sum := new(telemetry.Counters)
 	for _, l := range r.shards {
-		copied := make(chan *core.Counters, 1)
+		copied := make(chan *telemetry.Counters, 1)
 		if !l.do(func(core.Now, *core.Out) { copied <- l.count() }) {
 			return nil
 		}
@@ -98,8 +99,8 @@ func (r *Runtime) ShardCounters() *core.Counters {
 }
 
 // count returns a copy of the loop's counters.
-func (l *loop) count() *core.Counters {
-	c := &core.Counters{Durations: l.durations, Drains: l.drains}
+func (l *loop) count() *telemetry.Counters {
+	c := &telemetry.Counters{Durations: l.durations, Drains: l.drains}
 	l.machine.Count(c)
 	return c
 }

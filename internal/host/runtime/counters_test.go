@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
@@ -41,7 +42,7 @@ func (h blockedEngine) alone(t *testing.T, buckets []time.Duration) *cluster {
 		h.Engine = e
 		return h
 	})
-	await(t, c.nodes[0], func(s core.ClusterStatus) bool { return s.Serving })
+	await(t, c.nodes[0], func(s telemetry.ClusterStatus) bool { return s.Serving })
 	return c
 }
 
@@ -96,9 +97,9 @@ func TestRefusedRequestsAreCounted(t *testing.T) {
 			t.Error("a put above the limit would be accepted")
 		}
 		got := n.Counters()
-		if got.Limits[core.LimitClients] != more || got.Requests[clientop.OpPut][contract.CodeOverloaded] != more {
+		if got.Limits[telemetry.LimitClients] != more || got.Requests[clientop.OpPut][contract.CodeOverloaded] != more {
 			t.Errorf("the limit was hit %d times, %d puts were overloaded; want %d",
-				got.Limits[core.LimitClients], got.Requests[clientop.OpPut][contract.CodeOverloaded], more)
+				got.Limits[telemetry.LimitClients], got.Requests[clientop.OpPut][contract.CodeOverloaded], more)
 		}
 		st := n.Status()
 		at := st.Layouts.Live[0].Partition([]byte("k"))
@@ -112,7 +113,7 @@ func TestRefusedRequestsAreCounted(t *testing.T) {
 		if got := n.Queued(); got.Peers != got.PeersLimit || got.MostPeers != got.PeersLimit {
 			t.Errorf("queued: %+v", got)
 		}
-		if got := n.Counters().Limits[core.LimitPeers]; got != more {
+		if got := n.Counters().Limits[telemetry.LimitPeers]; got != more {
 			t.Errorf("the limit of peers was hit %d times; want %d", got, more)
 		}
 		close(h.release)

@@ -15,7 +15,7 @@ const (
 	hangChecks        = 15
 	diskCheckInterval = time.Second
 
-	// waitsForDisk is core.ClusterStatus.WaitsFor while the disk hangs.
+	// waitsForDisk is telemetry.ClusterStatus.WaitsFor while the disk hangs.
 	waitsForDisk = "its disk, which hangs"
 )
 

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -103,8 +104,8 @@ func TestDiskHangs(t *testing.T) {
 					t.Errorf("metrics wait for the disk for %v", took)
 				}
 				close(disk.repaired)
-				await(t, n, func(s core.ClusterStatus) bool { return s.Serving })
-				await(t, c.nodes[0], func(s core.ClusterStatus) bool { return s.Member("n3").Status == core.Alive })
+				await(t, n, func(s telemetry.ClusterStatus) bool { return s.Serving })
+				await(t, c.nodes[0], func(s telemetry.ClusterStatus) bool { return s.Member("n3").Status == core.Alive })
 			})
 		})
 	}

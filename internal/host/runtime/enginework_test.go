@@ -13,8 +13,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -56,8 +56,8 @@ func engineWork(t *testing.T, w *runtime.EngineWork, admit bool) *runtime.Runtim
 	return r
 }
 
-func engineHolds(n int) func(core.ClusterStatus) bool {
-	return func(s core.ClusterStatus) bool { return s.Background.Held == n }
+func engineHolds(n int) func(telemetry.ClusterStatus) bool {
+	return func(s telemetry.ClusterStatus) bool { return s.Background.Held == n }
 }
 
 // TestEngineWorkIsPaced checks that the engine's work waits for the node, takes a background

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
@@ -56,7 +57,7 @@ func stoppedNode(t *testing.T, format core.Format) *takeoverEngine {
 	return e
 }
 
-func isServing(s core.ClusterStatus) bool { return s.Serving }
+func isServing(s telemetry.ClusterStatus) bool { return s.Serving }
 
 // restartWithFence starts a node on the engine of stoppedNode.
 func restartWithFence(t *testing.T, e *takeoverEngine, fence func() error) *runtime.Runtime {

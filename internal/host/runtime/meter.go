@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 const (
@@ -89,7 +90,7 @@ func (r *Runtime) watchSpace() {
 }
 
 // logSpace logs a change of the space state.
-func (r *Runtime) logSpace(before, now core.SpaceStatus) {
+func (r *Runtime) logSpace(before, now telemetry.SpaceStatus) {
 	if before.State == now.State {
 		return
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
@@ -106,7 +107,7 @@ func newWatched(t *testing.T, nodes int) *watched {
 		w.look()
 	}
 	for _, n := range w.nodes {
-		await(t, n.Runtime, func(s core.ClusterStatus) bool {
+		await(t, n.Runtime, func(s telemetry.ClusterStatus) bool {
 			return len(s.Members) == nodes && !s.UnderReplicated && s.Layouts.Phase == core.PhaseDone && allActive(s)
 		})
 	}
@@ -307,8 +308,8 @@ func (w *watched) healed() {
 	w.t.Helper()
 	w.network.Heal()
 	for _, n := range w.nodes {
-		await(w.t, n.Runtime, func(s core.ClusterStatus) bool {
-			return len(s.Hints.Pending) == 0 && !slices.ContainsFunc(s.Members, func(m core.MemberStatus) bool { return m.Status != core.Alive })
+		await(w.t, n.Runtime, func(s telemetry.ClusterStatus) bool {
+			return len(s.Hints.Pending) == 0 && !slices.ContainsFunc(s.Members, func(m telemetry.MemberStatus) bool { return m.Status != core.Alive })
 		})
 	}
 	synctest.Wait()
@@ -595,7 +596,7 @@ func (w *watched) join() {
 		w.lose(nil)
 	})
 	for _, n := range w.nodes {
-		await(w.t, n.Runtime, func(s core.ClusterStatus) bool {
+		await(w.t, n.Runtime, func(s telemetry.ClusterStatus) bool {
 			return len(s.Members) == len(w.nodes) && s.Layouts.Phase == core.PhaseDone && s.UnownedPartitions == 0
 		})
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
@@ -42,8 +43,8 @@ func (c *cluster) rejoined() {
 	c.t.Helper()
 	c.network.Heal()
 	for _, n := range c.nodes {
-		await(c.t, n, func(s core.ClusterStatus) bool {
-			return len(s.Hints.Pending) == 0 && !slices.ContainsFunc(s.Members, func(m core.MemberStatus) bool { return m.Status != core.Alive })
+		await(c.t, n, func(s telemetry.ClusterStatus) bool {
+			return len(s.Hints.Pending) == 0 && !slices.ContainsFunc(s.Members, func(m telemetry.MemberStatus) bool { return m.Status != core.Alive })
 		})
 	}
 	synctest.Wait()

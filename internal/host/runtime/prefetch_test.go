@@ -11,8 +11,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
@@ -107,7 +107,7 @@ func coldRows(t *testing.T, delay time.Duration) (c *cluster, collection func(in
 		disk.Engine = e
 		return disk
 	})
-	await(t, c.nodes[0], func(s core.ClusterStatus) bool { return s.Serving })
+	await(t, c.nodes[0], func(s telemetry.ClusterStatus) bool { return s.Serving })
 	collection = func(i int) kvstore.Collection {
 		return kvstore.NewCollection(c.nodes[0].Partitions(), fmt.Sprint("inbox/", i))
 	}
@@ -197,6 +197,6 @@ func addNodeWithSlowDisk(t *testing.T, c *cluster) *coldDisk {
 		disk.Engine = e
 		return disk
 	})
-	await(t, c.nodes[0], func(s core.ClusterStatus) bool { return s.Serving })
+	await(t, c.nodes[0], func(s telemetry.ClusterStatus) bool { return s.Serving })
 	return disk
 }

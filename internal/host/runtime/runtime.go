@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -108,7 +109,7 @@ type Runtime struct {
 	machine   *node.Control // only the control loop uses it
 	compares  bool          // anti-entropy is on
 	view      atomic.Pointer[core.View]
-	status    atomic.Pointer[core.ClusterStatus]
+	status    atomic.Pointer[telemetry.ClusterStatus]
 	draining  atomic.Bool   // client requests are refused, because the node is shutting down
 	stop      chan struct{} // closed to stop the loops
 	stopOnce  sync.Once
@@ -212,7 +213,7 @@ func (r *Runtime) publish() {
 	}
 	before := r.status.Swap(&status)
 	if before == nil {
-		before = &core.ClusterStatus{Alarms: status.Alarms}
+		before = &telemetry.ClusterStatus{Alarms: status.Alarms}
 	}
 	if !before.Draining && status.Draining {
 		r.logger.Warn("this node refuses clients, because its datacentre is leaving")
@@ -243,7 +244,7 @@ func (r *Runtime) publish() {
 }
 
 // logVoters logs when this node has lost its voters, or has found a second cluster.
-func (r *Runtime) logVoters(before, after *core.ClusterStatus) {
+func (r *Runtime) logVoters(before, after *telemetry.ClusterStatus) {
 	if after.VotersLost && !before.VotersLost {
 		r.logger.Warn("all voters that this node knows have lost their disks; it waits for further members, or for dynamo layout accept-loss")
 	}
@@ -304,7 +305,7 @@ func (r *Runtime) Mono() time.Duration { return r.clock.mono() }
 
 // Status returns the status that Control had after its latest drain, with the present state of the disk. The caller must not
 // modify it.
-func (r *Runtime) Status() core.ClusterStatus {
+func (r *Runtime) Status() telemetry.ClusterStatus {
 	st := *r.status.Load()
 	st.Mono = r.clock.mono()
 	if r.engine.hangs.Load() {
@@ -375,11 +376,11 @@ func (r *Runtime) Drain(ctx context.Context) {
 // no peer waits for this node any more, or after node.ShutdownTimeout. Call it between Drain and Stop.
 func (r *Runtime) Shutdown() {
 	r.control.do(r.machine.BeginShutdown)
-	r.Await(node.ShutdownTimeout, func(st *core.ClusterStatus) bool { return st.Shutdown == core.ShutdownDone })
+	r.Await(node.ShutdownTimeout, func(st *telemetry.ClusterStatus) bool { return st.Shutdown == core.ShutdownDone })
 }
 
 // Await waits until ready accepts the status, the node stops, or the timeout is over.
-func (r *Runtime) Await(timeout time.Duration, ready func(*core.ClusterStatus) bool) {
+func (r *Runtime) Await(timeout time.Duration, ready func(*telemetry.ClusterStatus) bool) {
 	limit := time.NewTimer(timeout)
 	defer limit.Stop()
 	for changed := r.Changed(); !ready(r.status.Load()); changed = r.Changed() {

@@ -22,6 +22,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
@@ -64,13 +65,13 @@ func (c *cluster) form(nodes int, engine func(runtime.Engine) runtime.Engine) {
 		c.add(i, engine)
 	}
 	for _, n := range c.nodes {
-		await(t, n, func(s core.ClusterStatus) bool {
+		await(t, n, func(s telemetry.ClusterStatus) bool {
 			return len(s.Members) == nodes && !s.UnderReplicated && s.Layouts.Phase == core.PhaseDone && allActive(s)
 		})
 	}
 }
 
-func allActive(s core.ClusterStatus) bool {
+func allActive(s telemetry.ClusterStatus) bool {
 	for _, m := range s.Members {
 		if m.State != core.Active {
 			return false
@@ -79,7 +80,7 @@ func allActive(s core.ClusterStatus) bool {
 	return true
 }
 
-func await(t *testing.T, n *runtime.Runtime, ok func(core.ClusterStatus) bool) {
+func await(t *testing.T, n *runtime.Runtime, ok func(telemetry.ClusterStatus) bool) {
 	t.Helper()
 	limit := time.After(time.Minute)
 	for {
@@ -373,7 +374,7 @@ func TestWatchReportsDeadPeers(t *testing.T) {
 		}
 		want(next(20*time.Second), core.StatusChange{Peer: "n3", From: core.Alive, To: core.Suspected})
 		want(next(20*time.Second), core.StatusChange{Peer: "n3", From: core.Suspected, To: core.Dead})
-		await(t, c.nodes[0], func(s core.ClusterStatus) bool {
+		await(t, c.nodes[0], func(s telemetry.ClusterStatus) bool {
 			return s.Members[1].Status == core.Alive && s.Members[2].Status == core.Dead && s.Members[2].State == core.Active
 		})
 	})

@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -39,7 +40,7 @@ func members(t *testing.T, network *testNetwork, change func(*runtime.Options)) 
 		m.start(t, network, i)
 	}
 	for _, m := range all {
-		await(t, m.Runtime, func(s core.ClusterStatus) bool {
+		await(t, m.Runtime, func(s telemetry.ClusterStatus) bool {
 			return len(s.Members) == 3 && !s.UnderReplicated && s.Layouts.Phase == core.PhaseDone && allActive(s)
 		})
 	}
@@ -147,7 +148,7 @@ func awaitRound(t *testing.T, all []*member) {
 	t.Helper()
 	began := time.Duration(time.Now().UnixNano())
 	for _, m := range all {
-		await(t, m.Runtime, func(s core.ClusterStatus) bool { return s.Serving && s.Trees.Since > began })
+		await(t, m.Runtime, func(s telemetry.ClusterStatus) bool { return s.Serving && s.Trees.Since > began })
 	}
 	synctest.Wait()
 }
@@ -174,7 +175,7 @@ func TestAntiEntropyRestoresLostKeys(t *testing.T) {
 			t.Errorf("the status says %+v", s)
 		}
 		// The status follows within a second. Any of the nodes may have sent the keys.
-		await(t, wiped.Runtime, func(core.ClusterStatus) bool {
+		await(t, wiped.Runtime, func(telemetry.ClusterStatus) bool {
 			return all[0].Status().Trees.Repaired+all[1].Status().Trees.Repaired+wiped.Status().Trees.Repaired > 0
 		})
 	})
@@ -202,7 +203,7 @@ func TestTreesSurviveACleanShutdown(t *testing.T) {
 			t.Errorf("%d trees were saved of 32", saved)
 		}
 		m.start(t, network, 1)
-		await(t, m.Runtime, func(s core.ClusterStatus) bool { return s.Trees.Loaded+s.Trees.Built >= 32 })
+		await(t, m.Runtime, func(s telemetry.ClusterStatus) bool { return s.Trees.Loaded+s.Trees.Built >= 32 })
 		if s := m.Status().Trees; int(s.Loaded) != saved || s.Built != 0 || s.Wrong != 0 {
 			t.Errorf("after the next start: %+v", s)
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -33,17 +33,17 @@ func (s *Service) Do(ctx context.Context, q *clientop.Request, timeout time.Dura
 }
 
 // Status returns what the node knows of its cluster.
-func (s *Service) Status() (core.ClusterStatus, error) {
+func (s *Service) Status() (telemetry.ClusterStatus, error) {
 	p, err := s.running()
 	if err != nil {
-		return core.ClusterStatus{}, err
+		return telemetry.ClusterStatus{}, err
 	}
 	return p.Runtime.Status(), nil
 }
 
 // Await waits until ready accepts the status of the node. It returns the error of ctx if that ends
 // before.
-func (s *Service) Await(ctx context.Context, ready func(core.ClusterStatus) bool) error {
+func (s *Service) Await(ctx context.Context, ready func(telemetry.ClusterStatus) bool) error {
 	p, err := s.running()
 	for err == nil {
 		changed := p.Runtime.Changed()

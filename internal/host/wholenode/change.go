@@ -10,8 +10,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
@@ -85,7 +85,7 @@ func auditDetails(c *clientop.Change) []any {
 }
 
 // preview returns what a change would move, and the reply that it would get.
-func (p *Parts) preview(st *core.ClusterStatus, c *clientop.Change) (nodestatus.Plan, clientop.Reply) {
+func (p *Parts) preview(st *telemetry.ClusterStatus, c *clientop.Change) (nodestatus.Plan, clientop.Reply) {
 	next, notes, refusal := operator.Preview(st, time.Duration(time.Now().UnixNano()), c)
 	if refusal != "" {
 		return nodestatus.Plan{}, clientop.Reply{Result: clientop.Result{Code: contract.CodeRefused}, Detail: refusal}
@@ -106,7 +106,7 @@ func (p *Parts) preview(st *core.ClusterStatus, c *clientop.Change) (nodestatus.
 
 // partitionBytes returns the average size of this node's partitions. It is negative if the node
 // has none.
-func (p *Parts) partitionBytes(st *core.ClusterStatus) int64 {
+func (p *Parts) partitionBytes(st *telemetry.ClusterStatus) int64 {
 	load := st.Layouts.Reading().Load(st.Self)
 	if load == 0 {
 		return -1

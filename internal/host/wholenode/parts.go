@@ -21,6 +21,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/mux"
@@ -257,7 +258,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 			return certs.WithState(p.Peers.HTTP.ConnContext(ctx, c), c)
 		},
 		Origins: o.Origins, Hosts: s.hosts(), Console: p.console, IdleTimeout: o.IdleTimeout, ConnState: p.Mux.ConnState,
-		Describe: func(st *core.ClusterStatus) nodestatus.Status { return s.describe(p, st, time.UTC) },
+		Describe: func(st *telemetry.ClusterStatus) nodestatus.Status { return s.describe(p, st, time.UTC) },
 	})
 	p.grpc = grpcapi.New(grpcapi.Options{
 		Backend: p.backend, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,

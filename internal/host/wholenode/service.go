@@ -19,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -109,9 +110,9 @@ func (s *Service) Start() error {
 	s.parts.Store(p)
 	go s.supervise(p)
 	if len(s.options.Seeds) == 0 {
-		p.Runtime.Await(formTimeout, (*core.ClusterStatus).HasStarted)
+		p.Runtime.Await(formTimeout, (*telemetry.ClusterStatus).HasStarted)
 	} else if p.Runtime.Status().Cluster != 0 {
-		p.Runtime.Await(returnTimeout, (*core.ClusterStatus).HasStarted)
+		p.Runtime.Await(returnTimeout, (*telemetry.ClusterStatus).HasStarted)
 	}
 	return nil
 }

@@ -6,17 +6,17 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Describe returns the whole status of a started node, for the HTTP API and for the library. st is a result of Status, and the
 // times are in the location at.
-func (s *Service) Describe(st *core.ClusterStatus, at *time.Location) nodestatus.Status {
+func (s *Service) Describe(st *telemetry.ClusterStatus, at *time.Location) nodestatus.Status {
 	return s.describe(s.parts.Load(), st, at)
 }
 
-func (s *Service) describe(p *Parts, st *core.ClusterStatus, at *time.Location) nodestatus.Status {
+func (s *Service) describe(p *Parts, st *telemetry.ClusterStatus, at *time.Location) nodestatus.Status {
 	out := operator.StatusOf(st, s.Policy(), at)
 	out.NotJoined = cmp.Or(out.NotJoined, s.SeedFault())
 	out.SetAside = slices.Clone(s.SetAside())

@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -108,7 +109,7 @@ type AntiEntropy struct {
 	scrub     scrubPlan
 	disks     uint64 // the View.Disks for which the partitions are being compared, or were
 
-	counters core.AntiEntropyCounters
+	counters telemetry.AntiEntropyCounters
 	totals   core.TreeReport // only Exchanges, Differing and Repaired
 
 	changed    bool            // the progress has changed since lastReport
@@ -130,13 +131,13 @@ func New(c Config, local Local, pool *admission.SlotPool) *AntiEntropy {
 		due:    core.Never,
 		scrub:  scrubPlan{due: core.Never},
 
-		counters: core.AntiEntropyCounters{Durations: histogram.New(c.Buckets)},
+		counters: telemetry.AntiEntropyCounters{Durations: histogram.New(c.Buckets)},
 	}
 }
 
 // Count adds the counters since the start. Progress returns the other ones.
-func (a *AntiEntropy) Count(to *core.Counters) {
-	to.Add(&core.Counters{AntiEntropy: a.counters})
+func (a *AntiEntropy) Count(to *telemetry.Counters) {
+	to.Add(&telemetry.Counters{AntiEntropy: a.counters})
 	a.sender.Count(to)
 }
 

@@ -7,10 +7,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Count adds what this coordinator has counted since the start.
-func (c *Coordinator) Count(to *core.Counters) {
+func (c *Coordinator) Count(to *telemetry.Counters) {
 	to.Add(&c.counters)
 	c.caller.Count(to)
 }
@@ -20,29 +21,29 @@ func (c *Coordinator) countAnswer(op clientop.Op, code contract.Code) {
 	c.counters.Requests[op][code]++
 	switch code {
 	case contract.CodeTooManySiblings:
-		c.counters.Limits[core.LimitSiblings]++
+		c.counters.Limits[telemetry.LimitSiblings]++
 	case contract.CodeSetTooLarge:
-		c.counters.Limits[core.LimitSetBytes]++
+		c.counters.Limits[telemetry.LimitSetBytes]++
 	case contract.CodeClockTooLong:
-		c.counters.Limits[core.LimitClock]++
+		c.counters.Limits[telemetry.LimitClock]++
 	default:
 	}
 }
 
 // countQuorum counts how a quorum has ended, undecided at its deadline. Of one that was met it also counts the
 // votes of fallbacks, and whether votes were missing.
-func (c *Coordinator) countQuorum(kind core.QuorumKind, v quorum.Verdict, t quorum.Tally) {
+func (c *Coordinator) countQuorum(kind telemetry.QuorumKind, v quorum.Verdict, t quorum.Tally) {
 	switch v {
 	case quorum.Won:
-		c.counters.Quorums[kind][core.QuorumMet]++
+		c.counters.Quorums[kind][telemetry.QuorumMet]++
 		c.counters.Fallbacks[kind] += uint64(t.Fallbacks)
 		if t.Missing() > 0 {
 			c.counters.Reduced[kind]++
 		}
 	case quorum.Lost:
-		c.counters.Quorums[kind][core.QuorumLost]++
+		c.counters.Quorums[kind][telemetry.QuorumLost]++
 	case quorum.Undecided:
-		c.counters.Quorums[kind][core.QuorumExpired]++
+		c.counters.Quorums[kind][telemetry.QuorumExpired]++
 	}
 }
 

@@ -11,17 +11,18 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
-func (b *bench) counters() (c core.Counters) {
+func (b *bench) counters() (c telemetry.Counters) {
 	b.Count(&c)
 	return c
 }
 
 // wantCounts checks the numbers of all requests and quorums.
-func (b *bench) wantCounts(requests map[clientop.Op]map[contract.Code]uint64, quorums map[core.QuorumKind]map[core.QuorumResult]uint64) {
+func (b *bench) wantCounts(requests map[clientop.Op]map[contract.Code]uint64, quorums map[telemetry.QuorumKind]map[telemetry.QuorumResult]uint64) {
 	b.t.Helper()
 	c := b.counters()
 	for op := range clientop.Op(clientop.Ops) {
@@ -31,8 +32,8 @@ func (b *bench) wantCounts(requests map[clientop.Op]map[contract.Code]uint64, qu
 			}
 		}
 	}
-	for kind := range core.QuorumKind(core.QuorumKinds) {
-		for result := range core.QuorumResult(core.QuorumResults) {
+	for kind := range telemetry.QuorumKind(telemetry.QuorumKinds) {
+		for result := range telemetry.QuorumResult(telemetry.QuorumResults) {
 			if got, want := c.Quorums[kind][result], quorums[kind][result]; got != want {
 				b.t.Errorf("%d %v quorums were %v; want %d", got, kind, result, want)
 			}
@@ -42,7 +43,7 @@ func (b *bench) wantCounts(requests map[clientop.Op]map[contract.Code]uint64, qu
 
 type (
 	codes   = map[contract.Code]uint64
-	results = map[core.QuorumResult]uint64
+	results = map[telemetry.QuorumResult]uint64
 )
 
 // A request and its quorum are counted once, when the request is answered. Later answers of
@@ -62,9 +63,9 @@ func TestRequestsAndQuorumsAreCountedOnce(t *testing.T) {
 		clientop.OpPut:    codes{contract.CodeOK: 1},
 		clientop.OpGet:    codes{contract.CodeOK: 1, contract.CodeNotFound: 1},
 		clientop.OpDelete: codes{contract.CodeQuorum: 1},
-	}, map[core.QuorumKind]map[core.QuorumResult]uint64{
-		core.QuorumWrite: {core.QuorumMet: 1},
-		core.QuorumRead:  {core.QuorumMet: 2},
+	}, map[telemetry.QuorumKind]map[telemetry.QuorumResult]uint64{
+		telemetry.QuorumWrite: {telemetry.QuorumMet: 1},
+		telemetry.QuorumRead:  {telemetry.QuorumMet: 2},
 	})
 }
 
@@ -88,9 +89,9 @@ func TestQuorumsThatAreNotMet(t *testing.T) {
 	b.wantCounts(map[clientop.Op]map[contract.Code]uint64{
 		clientop.OpGet: codes{contract.CodeQuorum: 1, contract.CodeTimeout: 1},
 		clientop.OpPut: codes{contract.CodeTimeout: 1},
-	}, map[core.QuorumKind]map[core.QuorumResult]uint64{
-		core.QuorumRead:  {core.QuorumLost: 1, core.QuorumExpired: 1},
-		core.QuorumWrite: results{core.QuorumExpired: 1},
+	}, map[telemetry.QuorumKind]map[telemetry.QuorumResult]uint64{
+		telemetry.QuorumRead:  {telemetry.QuorumLost: 1, telemetry.QuorumExpired: 1},
+		telemetry.QuorumWrite: results{telemetry.QuorumExpired: 1},
 	})
 }
 
@@ -109,7 +110,7 @@ func TestForwardsAreCountedOnBothSides(t *testing.T) {
 	other.forward(other.forwardOf(), 1) // a copy
 	other.commit()
 	other.answer(other.take("b"), &core.Applied{})
-	other.wantCounts(nil, map[core.QuorumKind]map[core.QuorumResult]uint64{core.QuorumWrite: {core.QuorumMet: 1}})
+	other.wantCounts(nil, map[telemetry.QuorumKind]map[telemetry.QuorumResult]uint64{telemetry.QuorumWrite: {telemetry.QuorumMet: 1}})
 	if c := other.counters(); c.Forwarded != 0 || c.Executed != 1 {
 		t.Errorf("%d forwarded, %d executed", c.Forwarded, c.Executed)
 	}
@@ -147,7 +148,7 @@ func TestFallbacksInAQuorumAreCounted(t *testing.T) {
 	b.answer(b.take(fallbacks[0]), &core.Hinted{})
 	b.commit()
 	b.result()
-	if c := b.counters(); c.Fallbacks[core.QuorumWrite] != 1 || c.Quorums[core.QuorumWrite][core.QuorumMet] != 1 {
+	if c := b.counters(); c.Fallbacks[telemetry.QuorumWrite] != 1 || c.Quorums[telemetry.QuorumWrite][telemetry.QuorumMet] != 1 {
 		t.Errorf("fallbacks %v, quorums %v", c.Fallbacks, c.Quorums)
 	}
 }
@@ -177,7 +178,7 @@ func TestFailedRepairsAreCounted(t *testing.T) {
 func TestLimitsAreCounted(t *testing.T) {
 	long.Only(t)
 	b := newBench(t, "a", 3)
-	want := func(l core.LimitName, n uint64) {
+	want := func(l telemetry.LimitName, n uint64) {
 		t.Helper()
 		if got := b.counters().Limits[l]; got != n {
 			t.Errorf("limit %v was hit %d times; want %d", l, got, n)
@@ -189,16 +190,16 @@ func TestLimitsAreCounted(t *testing.T) {
 		b.submit(put)
 		b.commit()
 	}
-	want(core.LimitSiblings, 1)
+	want(telemetry.LimitSiblings, 1)
 	b = newBench(t, "a", 3)
 	for range maxRequests + 2 {
 		b.admit(b.now, &clientop.Request{Op: clientop.OpGet, Key: newKey(b.key(true)), Arrived: b.now.Mono, Deadline: b.now.Mono + time.Second}, &b.out)
 	}
-	want(core.LimitRequests, 2)
+	want(telemetry.LimitRequests, 2)
 	for range admission.MaxWaiting + 3 {
 		b.Submit(b.now, &clientop.Request{Op: clientop.OpGet, Key: newKey("k"), Arrived: b.now.Mono, Deadline: b.now.Mono + time.Second}, &b.out)
 	}
-	want(core.LimitUnderWay, 3)
+	want(telemetry.LimitUnderWay, 3)
 	b = newBench(t, "d", 6).repairing(1)
 	for range 2 {
 		b.get(b.key(false), clientop.Options{})
@@ -206,7 +207,7 @@ func TestLimitsAreCounted(t *testing.T) {
 		b.answer(b.read(), &core.ReadReply{})
 		b.sent = nil // the repair stays open
 	}
-	want(core.LimitRepairs, 1) // the first repair is allowed at any size
+	want(telemetry.LimitRepairs, 1) // the first repair is allowed at any size
 	b = newBench(t, "a", 3)
 	large := b.put(true)
 	large.Value = make([]byte, id.MaxSetBytes*2/3)
@@ -214,7 +215,7 @@ func TestLimitsAreCounted(t *testing.T) {
 		large.Options.WriteID = version.WriteID{1, byte(i)}
 		b.submit(large)
 	}
-	want(core.LimitSetBytes, 1)
+	want(telemetry.LimitSetBytes, 1)
 	b = newBench(t, "a", 3)
 	many := b.put(true)
 	for i := range maxBackground + 1 { // two owners acknowledge, and the third one stays open
@@ -225,7 +226,7 @@ func TestLimitsAreCounted(t *testing.T) {
 		b.answer(b.take("c"), &core.Refused{Why: core.RefusedStale})
 		b.commit()
 	}
-	want(core.LimitStragglers, 1)
+	want(telemetry.LimitStragglers, 1)
 	b = newBench(t, "a", 3)
 	f := b.forwardOf()
 	for i := range maxExecutions {
@@ -233,12 +234,12 @@ func TestLimitsAreCounted(t *testing.T) {
 	}
 	f.Options.WriteID = version.WriteID{4}
 	b.forward(f, 1)
-	want(core.LimitForwards, 1)
+	want(telemetry.LimitForwards, 1)
 }
 
 // countOne does the counting of one request.
 func countOne(c *Coordinator) {
-	c.countQuorum(core.QuorumWrite, quorum.Won, quorum.Tally{})
+	c.countQuorum(telemetry.QuorumWrite, quorum.Won, quorum.Tally{})
 	c.countAnswer(clientop.OpPut, contract.CodeOK)
 }
 

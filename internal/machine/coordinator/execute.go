@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -177,7 +178,7 @@ func (c *Coordinator) Forward(now core.Now, e *core.Envelope, stale bool, out *c
 		x = c.executed.remember(key, until)
 	}
 	if x == nil {
-		c.counters.Limits[core.LimitForwards]++
+		c.counters.Limits[telemetry.LimitForwards]++
 		return // a refusal must be remembered
 	}
 

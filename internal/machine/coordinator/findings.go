@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -160,7 +161,7 @@ func (r *request) conclude(now core.Now, t quorum.Tally, out *core.Out) outcome 
 	if r.mustReadWhole(out) {
 		return r.readWhole()
 	}
-	r.c.countQuorum(core.QuorumRead, quorum.Won, t)
+	r.c.countQuorum(telemetry.QuorumRead, quorum.Won, t)
 	if r.c.view.Clock.At(now) == core.ClockRight { // owners that have dropped this data need no repair
 		r.found.merged = expiry.Drop(r.found.merged, int64(now.Wall-core.MaxClockError))
 	}

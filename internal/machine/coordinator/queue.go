@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // newLimiter returns the limiter for the requests of this node's clients. Forwarded writes neither wait nor count, because the
@@ -61,7 +62,7 @@ func (c *Coordinator) submit(now core.Now, q *clientop.Request, out *core.Out) {
 		c.admit(now, q, out)
 	case c.checkReady(now, q, out):
 		if code := c.limiter.Add(now.Mono, q); code != contract.CodeOK {
-			c.counters.Limits[core.LimitUnderWay]++
+			c.counters.Limits[telemetry.LimitUnderWay]++
 			c.refuseRequest(q, code, out)
 		}
 	}

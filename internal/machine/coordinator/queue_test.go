@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -134,7 +135,7 @@ func TestLongWaitsAreRefused(t *testing.T) {
 	b.wantReplies(map[clientop.ID]contract.Code{4: contract.CodeOverloaded})
 	b.pass(720 * ms)
 	b.wantReplies(map[clientop.ID]contract.Code{3: contract.CodeOverloaded})
-	var c core.Counters
+	var c telemetry.Counters
 	if b.Count(&c); c.ExpiredRequests != 2 || b.Waiting() != 0 {
 		t.Errorf("%d late requests are counted, %d wait", c.ExpiredRequests, b.Waiting())
 	}

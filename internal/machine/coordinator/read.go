@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -115,7 +116,7 @@ func (t *reading) settle(now core.Now, out *core.Out) outcome {
 	case verdict == quorum.Undecided:
 		return t.askFurther(now, out)
 	case verdict == quorum.Lost:
-		r.c.countQuorum(core.QuorumRead, quorum.Lost, votes)
+		r.c.countQuorum(telemetry.QuorumRead, quorum.Lost, votes)
 		return finishWith(votes.Result(contract.CodeQuorum, clientop.NotWritten))
 	case t.mayAskOtherDatacentre() && t.otherDatacentre.awaits(now, r, votes, out):
 		return then(wait)
@@ -174,7 +175,7 @@ func (t *reading) expire(core.Now, *core.Out) outcome {
 	if r.lacksSeen() && (r.found.searches > 0 || verdict == quorum.Won) {
 		code = contract.CodeStale
 	}
-	r.c.countQuorum(core.QuorumRead, quorum.Undecided, votes)
+	r.c.countQuorum(telemetry.QuorumRead, quorum.Undecided, votes)
 	return finishWith(votes.Result(code, clientop.NotWritten))
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -41,7 +42,7 @@ func TestReducedWriteAsksNoDeadNode(t *testing.T) {
 	if len(b.sent) != 0 || b.Active() != 0 {
 		t.Errorf("asked %v, %d requests are under way", b.targets(), b.Active())
 	}
-	if c := b.counters(); c.Reduced != [core.QuorumKinds]uint64{core.QuorumWrite: 1} {
+	if c := b.counters(); c.Reduced != [telemetry.QuorumKinds]uint64{telemetry.QuorumWrite: 1} {
 		t.Errorf("counted %v", c.Reduced)
 	}
 }
@@ -166,7 +167,7 @@ func TestReducedReads(t *testing.T) {
 	b.silent()
 	b.answer(b.take("c"), &core.ReadReply{})
 	b.wantReduced(2, 0)
-	if c := b.counters(); c.Reduced != [core.QuorumKinds]uint64{core.QuorumRead: 2} {
+	if c := b.counters(); c.Reduced != [telemetry.QuorumKinds]uint64{telemetry.QuorumRead: 2} {
 		t.Errorf("counted %v", c.Reduced)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -134,7 +135,7 @@ func (t *repairing) fits() bool {
 	need := uint64(len(r.calls.peers)+1) * uint64(r.Key.Len()+r.found.merged.Size())
 	if c.repairs.open >= maxRepairs || c.background > maxBackground ||
 		c.repairs.held > 0 && c.repairs.held+need > limit {
-		c.counters.Limits[core.LimitRepairs]++
+		c.counters.Limits[telemetry.LimitRepairs]++
 		return false
 	}
 	t.held = need
@@ -294,10 +295,10 @@ func (t *repairing) settleBlocking(now core.Now, out *core.Out) outcome {
 	r, votes := t.r, t.votes()
 	switch verdict := votes.Verdict(); verdict {
 	case quorum.Won:
-		r.c.countQuorum(core.QuorumRepair, verdict, votes)
+		r.c.countQuorum(telemetry.QuorumRepair, verdict, votes)
 		return t.end(now, r.resultOfGet(now, votes))
 	case quorum.Lost:
-		r.c.countQuorum(core.QuorumRepair, verdict, votes)
+		r.c.countQuorum(telemetry.QuorumRepair, verdict, votes)
 		return t.end(now, votes.Result(contract.CodeQuorum, clientop.NotWritten))
 	case quorum.Undecided:
 	}
@@ -314,7 +315,7 @@ func (t *repairing) expire(now core.Now, _ *core.Out) outcome {
 		return t.end(now, clientop.Result{})
 	}
 	votes := t.votes()
-	t.r.c.countQuorum(core.QuorumRepair, quorum.Undecided, votes)
+	t.r.c.countQuorum(telemetry.QuorumRepair, quorum.Undecided, votes)
 	return t.end(now, votes.Result(contract.CodeTimeout, clientop.NotWritten))
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -240,7 +241,7 @@ func (w *writing) settle(now core.Now, out *core.Out) outcome {
 		return then(wait)
 	}
 	invariant.Require(verdict == quorum.Lost || r.hasEnough(votes), "a write is acknowledged only with enough votes")
-	r.c.countQuorum(core.QuorumWrite, verdict, votes)
+	r.c.countQuorum(telemetry.QuorumWrite, verdict, votes)
 	r.answer(now, w.result(verdict, votes), out)
 	if verdict == quorum.Lost || votes.Missing() > 0 { // a reduced quorum: the markers must not wait for unreachable nodes
 		return w.end(now, out)
@@ -255,7 +256,7 @@ func (w *writing) awaitRest(now core.Now, out *core.Out) outcome {
 		if c.background <= maxBackground {
 			return then(wait)
 		}
-		c.counters.Limits[core.LimitStragglers]++
+		c.counters.Limits[telemetry.LimitStragglers]++
 	}
 	return w.end(now, out)
 }
@@ -279,7 +280,7 @@ func (w *writing) expire(now core.Now, out *core.Out) outcome {
 	if r := w.r; !r.replied {
 		result := w.result(w.votes())
 		result.Code, result.Outcome = contract.CodeTimeout, clientop.Unknown
-		r.c.countQuorum(core.QuorumWrite, quorum.Undecided, quorum.Tally{})
+		r.c.countQuorum(telemetry.QuorumWrite, quorum.Undecided, quorum.Tally{})
 		r.answer(now, result, out)
 	}
 	return w.end(now, out)

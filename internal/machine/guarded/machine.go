@@ -19,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // needFor is for how long a shard asks for a guard after the latest request that needed it.
@@ -117,7 +118,7 @@ type Machine struct {
 	caches
 
 	requests [clientop.Ops][contract.Codes]uint64
-	counters core.GuardedCounters
+	counters telemetry.GuardedCounters
 	refused  uint64 // requests that the limiter has not let wait
 	expired  uint64 // requests that have waited for too long
 }
@@ -331,9 +332,9 @@ func (m *Machine) Report(now core.Now) core.GuardedReport {
 }
 
 // Count adds the counters since the start.
-func (m *Machine) Count(to *core.Counters) {
-	to.Add(&core.Counters{Requests: m.requests, Guarded: m.counters, ExpiredRequests: m.expired})
-	to.Limits[core.LimitUnderWay] += m.refused
+func (m *Machine) Count(to *telemetry.Counters) {
+	to.Add(&telemetry.Counters{Requests: m.requests, Guarded: m.counters, ExpiredRequests: m.expired})
+	to.Limits[telemetry.LimitUnderWay] += m.refused
 }
 
 // Abandon answers all waiting clients, because the node stops.

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Change handles an operator's request to change the cluster. The reply comes when the change
@@ -33,7 +34,7 @@ func (m *Machine) Change(now core.Now, q *clientop.Request, out *core.Out) {
 }
 
 // votingChange returns a change as the voters decide on it.
-func (m *Machine) votingChange(now core.Now, st *core.ClusterStatus, change *clientop.Change) voting.Change {
+func (m *Machine) votingChange(now core.Now, st *telemetry.ClusterStatus, change *clientop.Change) voting.Change {
 	c := voting.Change{AcceptsLoss: change.Kind == clientop.AcceptLoss && st.VotersLost}
 	for _, n := range change.Nodes {
 		if rec, ok := m.roster.Record(n); ok && (change.Kind == clientop.RemoveNodes || change.Kind == clientop.ReplaceNode) && m.roster.IsDead(n) && change.Force {

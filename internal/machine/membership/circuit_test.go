@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // breakerTest is the first node of a cluster of two. A test reports the results of its
@@ -72,7 +73,7 @@ func TestOpenBreakerIsProbedAndCloses(t *testing.T) {
 	if c.probes != 3 {
 		t.Errorf("%d probes were sent; want 3", c.probes)
 	}
-	if got, want := c.machine.Status().Members[1].Changes, (core.CircuitChanges{Opened: 1, HalfOpened: 1, Closed: 1}); got != want {
+	if got, want := c.machine.Status().Members[1].Changes, (telemetry.CircuitChanges{Opened: 1, HalfOpened: 1, Closed: 1}); got != want {
 		t.Errorf("changes %+v; want %+v", got, want)
 	}
 }

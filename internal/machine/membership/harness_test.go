@@ -19,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // world simulates a few nodes with one clock, a network, and a disk for each node.
@@ -76,11 +77,11 @@ type node struct {
 	older     []id.Node     // peers that were logged because of their programs
 	ahead     time.Duration // error of the wall clock
 	sent      int
-	mayRefuse bool                // the process may stop because of the releases of the others
-	stalled   time.Duration       // the process is stalled until this time
-	watched   bool                // log status changes of this node's peers
-	onDisk    *core.ClusterStatus // status that a restart would have; nil: not computed yet
-	shardDone []time.Duration     // when each shard has adopted all views that it got
+	mayRefuse bool                     // the process may stop because of the releases of the others
+	stalled   time.Duration            // the process is stalled until this time
+	watched   bool                     // log status changes of this node's peers
+	onDisk    *telemetry.ClusterStatus // status that a restart would have; nil: not computed yet
+	shardDone []time.Duration          // when each shard has adopted all views that it got
 
 	cluster uint64
 	highest core.Stamp // newest stamp in that cluster, over all starts
@@ -255,10 +256,10 @@ func (n *node) restart(t *testing.T) {
 type counters struct{ Foreign, Invalid, Expired, Taken, Full, Plans, Failed, Stalls uint64 }
 
 func (n *node) counters() counters {
-	var all core.Counters
+	var all telemetry.Counters
 	n.machine.Count(&all)
 	g := &all.Gossip
-	return counters{g.Foreign, g.Invalid, g.Expired, g.Taken, all.Limits[core.LimitMembers], g.Plans, g.Failed, g.Stalls}
+	return counters{g.Foreign, g.Invalid, g.Expired, g.Taken, all.Limits[telemetry.LimitMembers], g.Plans, g.Failed, g.Stalls}
 }
 
 func (n *node) now() core.Now {
@@ -514,7 +515,7 @@ func staysInPlace(old, next *ring.Layout, p ring.Partition) bool {
 // knowsRemoved reports whether a node knows that another one was removed from the cluster.
 func (n *node) knowsRemoved(member id.Node) bool {
 	s := n.machine.Status()
-	return s.Decisions.HasRemoved(member) && !slices.ContainsFunc(s.Members, func(m core.MemberStatus) bool { return m.ID == member })
+	return s.Decisions.HasRemoved(member) && !slices.ContainsFunc(s.Members, func(m telemetry.MemberStatus) bool { return m.ID == member })
 }
 
 func (w *world) checkRetired(n *node, l *ring.Layout) {

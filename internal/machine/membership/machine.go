@@ -22,14 +22,15 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Machine is the membership state machine of one node. One event loop owns it.
 type Machine struct {
 	cfg      Config
 	store    kvstore.Store
-	rng      *rand.Rand          // shared by all parts
-	counters core.GossipCounters // likewise
+	rng      *rand.Rand               // shared by all parts
+	counters telemetry.GossipCounters // likewise
 
 	topology *topology.Topology
 	health   *health.Monitor
@@ -53,9 +54,9 @@ type Machine struct {
 	written written
 	batches batches
 
-	viewInputs   revision.Seen       // of the latest View
-	statuses     []core.MemberStatus // the members as Status returns them
-	statusInputs revision.Seen       // of statuses
+	viewInputs   revision.Seen            // of the latest View
+	statuses     []telemetry.MemberStatus // the members as Status returns them
+	statusInputs revision.Seen            // of statuses
 }
 
 // New returns a Machine with the state that the store has from earlier starts. It returns
@@ -305,8 +306,8 @@ func (m *Machine) OfferRedis(now core.Now, offer core.RedisOffer, out *core.Out)
 }
 
 // Count adds this machine's counters to the given ones.
-func (m *Machine) Count(to *core.Counters) {
-	own := core.Counters{Gossip: m.counters}
-	own.Limits[core.LimitMembers] = m.roster.Full
+func (m *Machine) Count(to *telemetry.Counters) {
+	own := telemetry.Counters{Gossip: m.counters}
+	own.Limits[telemetry.LimitMembers] = m.roster.Full
 	to.Add(&own)
 }

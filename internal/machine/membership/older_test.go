@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -76,7 +77,7 @@ func TestOlderProgramPassesRecordsOn(t *testing.T) {
 		}
 	}
 	knowsDelivered := func() bool {
-		return slices.ContainsFunc(nodes[1].machine.Status().Members, func(m core.MemberStatus) bool { return m.ID == "n1" && m.Delivered })
+		return slices.ContainsFunc(nodes[1].machine.Status().Members, func(m telemetry.MemberStatus) bool { return m.ID == "n1" && m.Delivered })
 	}
 	w.setCut("n1:1", "n2:1", true)
 	upgrade(t, nodes)

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -33,7 +34,7 @@ func (n *node) latestCode() contract.Code {
 
 // lists reports whether a node has another one among its members.
 func (n *node) lists(member id.Node) bool {
-	return slices.ContainsFunc(n.machine.Status().Members, func(m core.MemberStatus) bool { return m.ID == member })
+	return slices.ContainsFunc(n.machine.Status().Members, func(m telemetry.MemberStatus) bool { return m.ID == member })
 }
 
 // removedReturns plays the scenario removed-returns: a node is removed while it is cut off. It
@@ -199,9 +200,9 @@ func cancelAfterReads(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	st := &core.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{old, next}, Phase: core.PhaseCopy}}
+	st := &telemetry.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{old, next}, Phase: core.PhaseCopy}}
 	for _, m := range next.Members() {
-		st.Members = append(st.Members, core.MemberStatus{Member: record(string(m.ID)), Status: core.Alive})
+		st.Members = append(st.Members, telemetry.MemberStatus{Member: record(string(m.ID)), Status: core.Alive})
 	}
 	cancel := &clientop.Change{Kind: clientop.CancelChange}
 	if after, _, refusal := operator.Apply(st, 0, cancel, decision.State{Number: 1}); after.Cancelled != next.Name() {

@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // TestScenarios runs the files in testdata/scenarios. They have these commands:
@@ -382,7 +383,7 @@ func (p *player) showStatus(d *datadriven.TestData) {
 }
 
 func (p *player) showAgreement() {
-	var running []core.ClusterStatus
+	var running []telemetry.ClusterStatus
 	for _, n := range p.nodes {
 		if n.machine != nil {
 			running = append(running, n.machine.Status())

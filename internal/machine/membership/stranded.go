@@ -15,7 +15,7 @@ func (m *Machine) noteOtherCluster(sender *core.Member) {
 	}
 }
 
-// whyStranded returns core.ClusterStatus.Stranded. reachable is the number of other members that answer.
+// whyStranded returns telemetry.ClusterStatus.Stranded. reachable is the number of other members that answer.
 func (m *Machine) whyStranded(reachable int) string {
 	members := 1
 	var taken *core.Member

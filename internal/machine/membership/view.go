@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // View returns a new view if something has changed since the last one, otherwise nil. A
@@ -98,8 +99,8 @@ func (m *Machine) peerView(p *roster.Peer) core.Peer {
 // Status returns the state for people and health checks. Do not modify the result: it
 // shares unchanged parts with later ones. The heartbeats may be old, because a new
 // heartbeat alone does not update the list of members.
-func (m *Machine) Status() core.ClusterStatus {
-	s := core.ClusterStatus{
+func (m *Machine) Status() telemetry.ClusterStatus {
+	s := telemetry.ClusterStatus{
 		Self:             m.roster.Self.ID,
 		Cluster:          m.roster.DurableCluster,
 		Layouts:          m.topology.Published,
@@ -140,12 +141,12 @@ func (m *Machine) Status() core.ClusterStatus {
 }
 
 // memberStatuses returns all members with their status. The slice is never changed later.
-func (m *Machine) memberStatuses() []core.MemberStatus {
+func (m *Machine) memberStatuses() []telemetry.MemberStatus {
 	r := m.roster
 	if !m.statusInputs.Update(r.Revision.Records, m.health.Revision, m.health.Contacts) && m.statuses != nil {
 		return m.statuses
 	}
-	all, self, at := make([]core.MemberStatus, 0, len(r.Peers)+1), core.MemberStatus{Member: r.Self, Status: core.Alive}, 0
+	all, self, at := make([]telemetry.MemberStatus, 0, len(r.Peers)+1), telemetry.MemberStatus{Member: r.Self, Status: core.Alive}, 0
 	for _, p := range r.Peers {
 		all = append(all, p.Health.MemberStatus())
 		self.Reached = self.Reached || p.Health.LastAnswer > 0

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 const (
@@ -33,8 +34,8 @@ const (
 // cacheLimiter adds up the caches of a node's shards, and decides how far each shard shrinks them. With a fixed share of the limit,
 // a shard with a few large values would evict while the cache is nearly empty.
 type cacheLimiter struct {
-	reports []core.CacheReport // the latest of each shard
-	caches  []core.CacheStatus // immutable
+	reports []core.CacheReport      // the latest of each shard
+	caches  []telemetry.CacheStatus // immutable
 	trends  [kvstore.MaxDatabase + 1]cacheTrend
 	targets []core.CacheTarget // immutable
 
@@ -53,7 +54,7 @@ type cacheTrend struct {
 
 // cacheSum describes a cache at all shards.
 type cacheSum struct {
-	core.CacheStatus
+	telemetry.CacheStatus
 	// size is the part of Bytes that counts for the limit. It omits the partitions in which the node may have missed deletes.
 	size            uint64
 	keepsTombstones bool
@@ -63,7 +64,7 @@ func newCacheLimiter(o *Options) cacheLimiter {
 	l := cacheLimiter{reports: slices.Repeat([]core.CacheReport{{State: core.CacheCounting}}, o.Shards)}
 	for database := range o.CacheLimits.Databases().All() {
 		limit := o.CacheLimits[database]
-		l.caches = append(l.caches, core.CacheStatus{Database: database, Limit: limit, Allowed: limit, State: core.CacheCounting})
+		l.caches = append(l.caches, telemetry.CacheStatus{Database: database, Limit: limit, Allowed: limit, State: core.CacheCounting})
 	}
 	return l
 }
@@ -91,7 +92,7 @@ func (l *cacheLimiter) next() time.Duration {
 }
 
 // tick computes the status and the targets.
-func (l *cacheLimiter) tick(now core.Now, disk core.SpaceStatus) {
+func (l *cacheLimiter) tick(now core.Now, disk telemetry.SpaceStatus) {
 	if now.Mono < l.next() {
 		return
 	}
@@ -119,8 +120,8 @@ func (l *cacheLimiter) tick(now core.Now, disk core.SpaceStatus) {
 }
 
 // sum adds up the reports about a cache. Its Obstacle is the highest one of the shards.
-func (l *cacheLimiter) sum(of *core.CacheStatus, disk core.SpaceStatus) cacheSum {
-	c := cacheSum{CacheStatus: core.CacheStatus{Database: of.Database, Limit: of.Limit, Allowed: allowedSize(of.Limit, disk)}}
+func (l *cacheLimiter) sum(of *telemetry.CacheStatus, disk telemetry.SpaceStatus) cacheSum {
+	c := cacheSum{CacheStatus: telemetry.CacheStatus{Database: of.Database, Limit: of.Limit, Allowed: allowedSize(of.Limit, disk)}}
 	for shard := range l.reports {
 		r := &l.reports[shard]
 		part := &r.Caches[c.Database]
@@ -135,7 +136,7 @@ func (l *cacheLimiter) sum(of *core.CacheStatus, disk core.SpaceStatus) cacheSum
 
 // allowedSize returns the limit that applies with so much free space. From the low threshold on it falls, and it is 0 halfway to the
 // full threshold. The other half gives the engine time to reclaim the space.
-func allowedSize(limit uint64, disk core.SpaceStatus) uint64 {
+func allowedSize(limit uint64, disk telemetry.SpaceStatus) uint64 {
 	if !disk.Measured || disk.Left >= disk.Low {
 		return limit
 	}
@@ -150,7 +151,7 @@ func (c *cacheSum) lacksSpace() bool { return c.Allowed < c.Limit }
 
 // delayForExcess returns by how much writers are slowed down because they outrun eviction. They have added some bytes since the
 // latest decision.
-func (t *cacheTrend) delayForExcess(c *cacheSum, added uint64, disk core.SpaceStatus) time.Duration {
+func (t *cacheTrend) delayForExcess(c *cacheSum, added uint64, disk telemetry.SpaceStatus) time.Duration {
 	// After a limit was set or lowered, the cache may be far too large for hours. That is not the writers' fault, so
 	// they are slowed down only if it shrinks by less than they add.
 	found := c.size - min(c.size, t.size+added) // by counting and comparing
@@ -167,7 +168,7 @@ func (t *cacheTrend) delayForExcess(c *cacheSum, added uint64, disk core.SpaceSt
 }
 
 // limitTombstones returns a target that keeps the tombstones of a cache within their budget, which is as large as the limit.
-func (t *cacheTrend) limitTombstones(c *cacheSum, disk core.SpaceStatus) core.CacheTarget {
+func (t *cacheTrend) limitTombstones(c *cacheSum, disk telemetry.SpaceStatus) core.CacheTarget {
 	bytes, budget := c.Tombstones*core.TombstoneBytes, c.Limit
 	if c.lacksSpace() {
 		budget = min(budget, (disk.Low-disk.Full)/lowSpaceShare)
@@ -187,7 +188,7 @@ func (t *cacheTrend) limitTombstones(c *cacheSum, disk core.SpaceStatus) core.Ca
 }
 
 // obstacle returns what the status shows as the reason why a cache does not keep its limit.
-func (t *cacheTrend) obstacle(now core.Now, before *core.CacheStatus, c *cacheSum, refusesKeys bool) core.CacheObstacle {
+func (t *cacheTrend) obstacle(now core.Now, before *telemetry.CacheStatus, c *cacheSum, refusesKeys bool) core.CacheObstacle {
 	hasLostBytes := c.Bytes < before.Bytes+c.Added-before.Added
 	if hasLostBytes || c.Bytes <= c.Allowed || before.Bytes <= before.Allowed {
 		t.shrunkAt = now.Mono

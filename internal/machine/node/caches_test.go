@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // limitedNode has a cache with a limit of 1,000 bytes.
 type limitedNode struct {
 	cacheLimiter
-	disk        core.SpaceStatus
+	disk        telemetry.SpaceStatus
 	ownerIsDown bool
 }
 
@@ -20,20 +21,20 @@ func newLimitedNode(shards int) *limitedNode {
 }
 
 // set reports the cache of a shard whose victims are a minute old, and returns the status after the next decision.
-func (n *limitedNode) set(shard int, size core.CacheSize, added uint64) core.CacheStatus {
+func (n *limitedNode) set(shard int, size core.CacheSize, added uint64) telemetry.CacheStatus {
 	usage := core.CacheUsage{CacheSize: size, Added: n.reports[shard].Caches[2].Added + added}
 	return n.setAll(shard, core.ShardCache{CacheUsage: usage, Evictable: size.Bytes, Idle: time.Minute})
 }
 
 // setAll is set with all details.
-func (n *limitedNode) setAll(shard int, c core.ShardCache) core.CacheStatus {
+func (n *limitedNode) setAll(shard int, c core.ShardCache) telemetry.CacheStatus {
 	r := &core.CacheReport{KeepsTombstones: n.ownerIsDown}
 	r.Caches[2] = c
 	n.report(shard, r)
 	return n.decide()
 }
 
-func (n *limitedNode) decide() core.CacheStatus {
+func (n *limitedNode) decide() telemetry.CacheStatus {
 	n.tick(core.Now{Mono: n.next()}, n.disk)
 	return n.caches[0]
 }
@@ -131,7 +132,7 @@ func TestTombstonesDoNotFillTheNode(t *testing.T) {
 	n := newLimitedNode(1)
 	n.ownerIsDown = true
 	for left, want := range map[uint64]bool{9000: false, 2900: true} {
-		n.disk = core.SpaceStatus{Measured: true, Left: left, Total: 20_000, Low: 3000, Full: 1000}
+		n.disk = telemetry.SpaceStatus{Measured: true, Left: left, Total: 20_000, Low: 3000, Full: 1000}
 		c := n.set(0, core.CacheSize{Bytes: 500, Keys: 1, Tombstones: 20}, 0)
 		if refuses := len(n.targets) > 0 && n.targets[0].RefusesKeys; refuses != want || (c.Obstacle == core.ObstacleTombstones) != want {
 			t.Errorf("with %d bytes left, the targets are %+v and the obstacle is %q", left, n.targets, c.Obstacle)
@@ -141,7 +142,7 @@ func TestTombstonesDoNotFillTheNode(t *testing.T) {
 
 func TestLowSpaceDelaysWritersByTheirBacklog(t *testing.T) {
 	n := newLimitedNode(1)
-	n.disk = core.SpaceStatus{Measured: true, Left: 1500, Total: 20_000, Low: 3000, Full: 1000}
+	n.disk = telemetry.SpaceStatus{Measured: true, Left: 1500, Total: 20_000, Low: 3000, Full: 1000}
 	for bytes, want := range map[uint64]time.Duration{10: 0, 500: core.MaxCacheDelay} {
 		if c := n.set(0, tinyValues(bytes), bytes); c.Delay != want {
 			t.Errorf("with %d bytes to evict, the delay is %v; want %v", bytes, c.Delay, want)
@@ -175,7 +176,7 @@ func TestWritersAreSlowedDownOnlyIfTheyOutrunEviction(t *testing.T) {
 func TestCachesAreEmptyBeforeTheDiskIsFull(t *testing.T) {
 	n := newLimitedNode(1)
 	for left, want := range map[uint64]uint64{9000: 1000, 3000: 1000, 2500: 500, 2000: 0, 500: 0} {
-		n.disk = core.SpaceStatus{Measured: true, Left: left, Total: 20_000, Low: 3000, Full: 1000}
+		n.disk = telemetry.SpaceStatus{Measured: true, Left: left, Total: 20_000, Low: 3000, Full: 1000}
 		if c := n.set(0, tinyValues(1001), 0); c.Allowed != want || n.targets[0].Bytes[0] != want {
 			t.Errorf("with %d bytes left, %d are allowed and the targets are %v; want %d", left, c.Allowed, n.targets, want)
 		}

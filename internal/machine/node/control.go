@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Control has the state that a node has only once: the members, the layouts, the background slots and
@@ -151,7 +152,7 @@ func (c *Control) View() *core.View {
 
 // Status returns the state for people, health checks and metrics. Do not modify the result: it shares
 // unchanged parts with later ones.
-func (c *Control) Status() core.ClusterStatus {
+func (c *Control) Status() telemetry.ClusterStatus {
 	s := c.Machine.Status()
 	s.Background = c.background.status()
 	s.Space = c.space.status()

@@ -8,16 +8,17 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // MayCompareKept reports whether a node has copied all that the other owners can give it.
-func MayCompareKept(st *core.ClusterStatus) bool {
+func MayCompareKept(st *telemetry.ClusterStatus) bool {
 	return st.HasStarted() && st.Copying == 0 && st.Member(st.Self).Stamp == st.Layouts.Stamp()
 }
 
 // CompareKept compares the records that a running node has discarded with its store. It calls missing with each key of which the
 // store lacks a version. If the result is zero, the kept records may be removed as soon as the store is durable.
-func CompareKept(store kvstore.Store, d kvstore.Discarded, st *core.ClusterStatus, wall time.Duration, missing func(kvstore.Key)) (core.Kept, error) {
+func CompareKept(store kvstore.Store, d kvstore.Discarded, st *telemetry.ClusterStatus, wall time.Duration, missing func(kvstore.Key)) (core.Kept, error) {
 	result := core.Kept{Lost: d.Lost, Compared: true}
 	l := st.Layouts.Reading()
 	filled := !st.Member(st.Self).Fill.IsFilling()
@@ -59,7 +60,7 @@ func CompareKept(store kvstore.Store, d kvstore.Discarded, st *core.ClusterStatu
 
 // lacksVote reports whether guarded keys still count on a disk that this node had before. Afterwards their owners have copied
 // all that was decided.
-func lacksVote(st *core.ClusterStatus) bool {
+func lacksVote(st *telemetry.ClusterStatus) bool {
 	if st.Guard == nil {
 		return false
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // loadInterval is the minimum time between two load reports of a shard. Control adjusts the slots a few
@@ -198,8 +199,8 @@ func (b *background) divide(now time.Duration) {
 }
 
 // status returns the state for people and metrics.
-func (b *background) status() core.Background {
-	s := core.Background{Limited: b.budget != nil, Slots: b.limiter.Slots(), MaxSlots: b.limits.MaxSlots, Target: b.limits.Target, Shrunk: b.shrunk}
+func (b *background) status() telemetry.Background {
+	s := telemetry.Background{Limited: b.budget != nil, Slots: b.limiter.Slots(), MaxSlots: b.limits.MaxSlots, Target: b.limits.Target, Shrunk: b.shrunk}
 	if p99, ok := b.limiter.P99(); ok {
 		s.P99 = p99
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -212,7 +213,7 @@ func TestExpiredMessagesAreDropped(t *testing.T) {
 	e := s.request("a", []byte("k"), &core.Read{Key: newKey("k")})
 	e.Deadline = s.now.Mono
 	s.Deliver(s.now, e, &s.out)
-	var c core.Counters
+	var c telemetry.Counters
 	s.Count(&c)
 	if len(s.out.Sends) > 0 || c.ExpiredMessages != 1 {
 		t.Errorf("%d answers, and %d expired messages are counted; want 0 and 1", len(s.out.Sends), c.ExpiredMessages)
@@ -238,7 +239,7 @@ func TestExpiredRequestsAreRefused(t *testing.T) {
 			t.Errorf("request %d: %+v", i, out.Replies[0].Result)
 		}
 	}
-	var c core.Counters
+	var c telemetry.Counters
 	if s.Count(&c); c.ExpiredRequests != 2 {
 		t.Errorf("%d expired requests are counted; want 2", c.ExpiredRequests)
 	}

@@ -5,6 +5,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/space"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // ampleSpace is the allowance from which each of two shards may store without a limit. No node stores as much
@@ -59,13 +60,13 @@ func stateOf(s space.State) core.SpaceState {
 }
 
 // status returns the state for people and metrics.
-func (g *gauge) status() core.SpaceStatus {
+func (g *gauge) status() telemetry.SpaceStatus {
 	if g.current == nil {
-		return core.SpaceStatus{}
+		return telemetry.SpaceStatus{}
 	}
 	low, full := g.space.Thresholds()
 	last := g.space.Last()
-	return core.SpaceStatus{
+	return telemetry.SpaceStatus{
 		Measured: true, State: g.current.State, Left: last.Left, Total: last.Total, Low: low, Full: full,
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/space"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 const mib = 1 << 20
@@ -113,9 +114,9 @@ func TestFullNode(t *testing.T) {
 	if m, ok := ask(&core.Read{Key: newKey(key), Hints: true}).(*core.ReadReply); !ok || len(m.Set.Versions) != 1 {
 		t.Errorf("a read is answered with %+v", m)
 	}
-	var counted core.Counters
+	var counted telemetry.Counters
 	s.Count(&counted)
-	if got := counted.Limits[core.LimitStorage]; got != 2 {
+	if got := counted.Limits[telemetry.LimitStorage]; got != 2 {
 		t.Errorf("%d refusals are counted; want 2", got)
 	}
 	if s.Stop(&core.Out{}) {

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // reportInterval is the time between two reports of a peer's answers to Control: short enough
@@ -77,7 +78,7 @@ func WithoutRetries() *Caller { return New(backoff.Policy{}, nil) }
 func (c *Caller) SetView(v *core.View) { c.view = v }
 
 // Count adds the number of retries since the start to the counters.
-func (c *Caller) Count(to *core.Counters) { to.Calls.Retries += c.retries }
+func (c *Caller) Count(to *telemetry.Counters) { to.Calls.Retries += c.retries }
 
 // Open reports whether the breaker of a peer is not closed, so that it should not be called.
 // Ask before each try.

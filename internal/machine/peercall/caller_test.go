@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 const (
@@ -77,7 +78,7 @@ func TestOneOutcomeAfterAllRetries(t *testing.T) {
 		t.Error("the call is repeated a fourth time")
 	}
 	b.want(0, 1, core.Calls{Generation: 7, Failed: 1})
-	var counted core.Counters
+	var counted telemetry.Counters
 	if b.Count(&counted); counted.Calls.Retries != 3 {
 		t.Errorf("%d retries; want 3", counted.Calls.Retries)
 	}

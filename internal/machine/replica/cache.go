@@ -3,8 +3,8 @@ package replica
 import (
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // cache keeps records in memory, so that a key in use is neither read from the engine
@@ -242,8 +242,8 @@ func (c *cache) fitPacked() {
 }
 
 // counters returns the hits and misses since the start, and the size.
-func (c *cache) counters() core.CacheCounters {
-	return core.CacheCounters{Hits: c.hits, Misses: c.misses, Bytes: uint64(c.size + c.packed.size())}
+func (c *cache) counters() telemetry.CacheCounters {
+	return telemetry.CacheCounters{Hits: c.hits, Misses: c.misses, Bytes: uint64(c.size + c.packed.size())}
 }
 
 // CachedRecord implements guarded.Cache.

@@ -5,6 +5,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -14,11 +15,11 @@ import (
 type eviction struct {
 	ranges    int            // of the due index that this pass has finished; each partition has two
 	from      map[int][]byte // where each range goes on
-	evictions core.Evictions
+	evictions telemetry.Evictions
 }
 
 // Evictions returns how often this shard has destroyed hidden content without a removal round.
-func (r *Replica) Evictions() core.Evictions { return r.eviction.evictions }
+func (r *Replica) Evictions() telemetry.Evictions { return r.eviction.evictions }
 
 // hidingTimes returns when content of a row becomes hidden. Each time has an entry of the kind DueDrop, so that watchers hear of it.
 func hidingTimes(storeKey []byte, set version.Siblings) []int64 {

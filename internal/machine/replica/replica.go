@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -93,7 +94,7 @@ func New(c Config, base kvstore.Store) *Replica {
 func (r *Replica) Alarms() core.Alarms { return r.alarms }
 
 // Cache returns the counters of the record cache.
-func (r *Replica) Cache() core.CacheCounters {
+func (r *Replica) Cache() telemetry.CacheCounters {
 	c := r.store.cache.counters()
 	c.Bytes += uint64(r.store.large.size)
 	return c

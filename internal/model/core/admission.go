@@ -41,23 +41,3 @@ type LoadReport struct {
 	// Caches is nil unless the shard's caches have changed since the previous report. It is immutable.
 	Caches *CacheReport
 }
-
-// Background is the state of a node's background work, for status and metrics.
-type Background struct {
-	Limited bool // false: background work has no limit
-	// Yielding is set while clients are present, so that background work gets only a share of the time.
-	Yielding bool
-	// Slots is the current number of slots, and MaxSlots its upper limit. Held and Wanted are
-	// the sums of the latest reports of the shards.
-	Slots, MaxSlots, Held, Wanted int
-	BytesPerSecond                int64         // limit of all current slots together; 0: none
-	Target                        time.Duration // the highest P99 at which the number of slots does not shrink
-	// P99 is that of the latest requests; 0: there are too few.
-	P99    time.Duration
-	Shrunk uint64 // times that the number of slots was reduced, since the start of the process
-	Waits  uint64 // times that work had to wait for a slot, since the start of the process
-}
-
-// Throttled reports whether background work has fewer slots than the maximum, because requests
-// are slow.
-func (b *Background) Throttled() bool { return b.Limited && b.Slots < b.MaxSlots }

@@ -1,12 +1,9 @@
 package core
 
 import (
-	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // BarrierStep is a step of a barrier, which package barrier describes. The numbers are part of the protocol.
@@ -64,35 +61,4 @@ type Link struct {
 	// Drained is the source's decision.State.Drain if the target has all of its writes, otherwise 0.
 	Drained  uint64
 	Progress BarrierProgress // of the next barrier
-}
-
-// DecisionsOf returns the decisions of this or another datacentre, or nil if the datacentre is not known.
-func (s *ClusterStatus) DecisionsOf(datacentreID string) *decision.State {
-	if self := s.Member(s.Self); self != nil && self.HomeID == datacentreID {
-		return &s.Decisions
-	}
-	for i := range s.OtherDatacentres {
-		if s.OtherDatacentres[i].ID == datacentreID {
-			return &s.OtherDatacentres[i].Decisions
-		}
-	}
-	return nil
-}
-
-// HasStarted reports whether the node serves, or would if its datacentre were not draining.
-func (s *ClusterStatus) HasStarted() bool { return s.Serving || s.Draining }
-
-// GuardedLostWithDatacentre counts the partitions whose guarded keys would keep too few disks without this node's datacentre.
-func (s *ClusterStatus) GuardedLostWithDatacentre() (lost int) {
-	if s.Guard == nil {
-		return 0
-	}
-	homeID := s.Member(s.Self).HomeID
-	stays := func(d decision.Disk) bool { return s.HasDisk(d) && s.Member(d.Node).HomeID != homeID }
-	for p := range ring.Partition(s.Guard.Partitions()) {
-		if slices.ContainsFunc(s.Guard.Live, func(g *decision.Group) bool { return countDisks(g, p, stays) < g.Sources(p) }) {
-			lost++
-		}
-	}
-	return lost
 }

@@ -154,14 +154,3 @@ type CacheTarget struct {
 	// RefusesKeys says that the shards store no further record, because each would end as a tombstone.
 	RefusesKeys bool
 }
-
-// CacheStatus describes a cache at one node.
-type CacheStatus struct {
-	CacheUsage
-	Database uint8
-	State    CacheState
-	Obstacle CacheObstacle
-	Limit    uint64        // the configured one
-	Allowed  uint64        // Limit, or less while the disk is low on space
-	Delay    time.Duration // as in CacheTarget
-}

@@ -38,18 +38,3 @@ type Calls struct {
 	Generation uint32
 	OK, Failed uint32
 }
-
-// CallCounters count retries of calls to peers, and latency probes.
-type CallCounters struct {
-	Retries uint64 // repeated tries of a call
-	Probes  uint64 // reads whose only purpose was to measure the latency of an owner
-}
-
-// CircuitChanges counts the changes to each state since the start of the process, for one
-// breaker or for all.
-type CircuitChanges struct{ Opened, HalfOpened, Closed uint64 }
-
-// Plus returns the sum of c and o.
-func (c CircuitChanges) Plus(o CircuitChanges) CircuitChanges {
-	return CircuitChanges{c.Opened + o.Opened, c.HalfOpened + o.HalfOpened, c.Closed + o.Closed}
-}

@@ -31,34 +31,8 @@ func DatacentreOwner(datacentreID string) id.Node {
 	return id.Node(fmt.Sprintf("_site_%016x", xxhash.Sum64String(datacentreID)))
 }
 
-// DatacentreNamed returns the other datacentre with this name, or nil.
-func (s *ClusterStatus) DatacentreNamed(datacentre string) *Datacentre {
-	for i := range slices.Backward(s.OtherDatacentres) { // the removal of an earlier one may not be known yet
-		if s.OtherDatacentres[i].Name() == datacentre {
-			return &s.OtherDatacentres[i]
-		}
-	}
-	return nil
-}
-
-// IsRemovedDatacentre reports whether any datacentre has removed the one with this ID.
-func (s *ClusterStatus) IsRemovedDatacentre(datacentreID string) bool {
-	return s.Decisions.HasRemovedDatacentre(datacentreID) || slices.ContainsFunc(s.OtherDatacentres, func(o Datacentre) bool { return o.Decisions.HasRemovedDatacentre(datacentreID) })
-}
-
 // Name returns the name of a datacentre, or nothing if its decisions are not known yet.
 func (dc *Datacentre) Name() string { return dc.Decisions.Home }
-
-// HintTarget returns for whom hints are, as users see it: a node, or a whole datacentre. The space tells the two
-// apart, because no node ID has one.
-func (s *ClusterStatus) HintTarget(owner id.Node) string {
-	for i := range s.OtherDatacentres {
-		if s.OtherDatacentres[i].Owner == owner {
-			return "datacentre " + s.OtherDatacentres[i].Name()
-		}
-	}
-	return string(owner)
-}
 
 // FindDatacentre returns another datacentre, or nil if it is not known.
 func (v *View) FindDatacentre(datacentreID string) *Datacentre {

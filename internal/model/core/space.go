@@ -41,11 +41,3 @@ type Space struct {
 	// Measurement is the number of the measurement. A shard takes each Allowance once.
 	Measurement uint64
 }
-
-// SpaceStatus is what Control knows about the disk space, for status.
-type SpaceStatus struct {
-	Measured    bool // false: the disk space is unknown, and nothing is refused
-	State       SpaceState
-	Left, Total uint64
-	Low, Full   uint64 // free bytes at or below which the state is SpaceLow or SpaceFull
-}

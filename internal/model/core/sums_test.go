@@ -2,75 +2,21 @@ package core_test
 
 import (
 	"errors"
-	"fmt"
 	"reflect"
 	"slices"
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
-
-// fill sets each number in v to a different value multiplied by factor, and puts factor
-// durations into each histogram.
-func fill(v reflect.Value, next *uint64, factor int) {
-	if _, ok := reflect.TypeAssert[histogram.Histogram](v); ok {
-		h := histogram.New([]time.Duration{time.Second})
-		for range factor {
-			h.Observe(time.Millisecond)
-		}
-		v.Set(reflect.ValueOf(h))
-		return
-	}
-	*next++
-	switch {
-	case v.CanUint():
-		v.SetUint(*next * uint64(factor))
-	case v.CanInt():
-		v.SetInt(int64(*next) * int64(factor))
-	case v.Kind() == reflect.String:
-		v.SetString(fmt.Sprint("n", *next))
-	case v.Kind() == reflect.Array:
-		for i := range v.Len() {
-			fill(v.Index(i), next, factor)
-		}
-	case v.Kind() == reflect.Struct:
-		for i := range v.NumField() {
-			if v.Type().Field(i).IsExported() {
-				fill(v.Field(i), next, factor)
-			}
-		}
-	}
-}
-
-func filled[T any](factor int) (v T) {
-	var next uint64
-	fill(reflect.ValueOf(&v).Elem(), &next, factor)
-	return v
-}
-
-// TestCountersAdd checks that Counters.Add adds every field, or takes the maximum.
-func TestCountersAdd(t *testing.T) {
-	var sum core.Counters
-	for times := 1; times <= 2; times++ {
-		one := filled[core.Counters](1)
-		sum.Add(&one)
-		want := filled[core.Counters](times)
-		if want.LargestPartition = one.LargestPartition; !reflect.DeepEqual(sum, want) {
-			t.Errorf("added %d times:\n%+v\nwant\n%+v", times, sum, want)
-		}
-	}
-}
 
 // checkPlus checks that plus adds every field of T.
 func checkPlus[T any](t *testing.T, plus func(a, b T) T) {
 	t.Helper()
 	var zero T
-	one, two := filled[T](1), filled[T](2)
+	one, two := coretest.Filled[T](1), coretest.Filled[T](2)
 	if got := plus(zero, one); !reflect.DeepEqual(got, one) {
 		t.Errorf("zero plus %+v is %+v", one, got)
 	}
@@ -81,7 +27,6 @@ func checkPlus[T any](t *testing.T, plus func(a, b T) T) {
 
 func TestReportsAddUp(t *testing.T) {
 	checkPlus(t, core.Alarms.Plus)
-	checkPlus(t, core.CircuitChanges.Plus)
 	checkPlus(t, core.RepairReport.Plus)
 	checkPlus(t, core.HintReport.Plus)
 	checkPlus(t, func(a, b core.Removal) core.Removal {
@@ -140,7 +85,7 @@ func TestResetReleasesMemory(t *testing.T) {
 		if f.Kind() == reflect.Slice {
 			one := reflect.MakeSlice(f.Type(), 1, 1)
 			var next uint64
-			fill(one.Index(0), &next, 1)
+			coretest.FillNumbers(one.Index(0), &next, 1)
 			f.Set(one)
 		}
 	}
@@ -155,42 +100,6 @@ func TestResetReleasesMemory(t *testing.T) {
 			}
 		case f.Len() != 0 || f.Cap() != 1 || !f.Slice(0, 1).Index(0).IsZero():
 			t.Errorf("%s has the length %d and the capacity %d, with %+v", name, f.Len(), f.Cap(), f.Slice(0, f.Cap()))
-		}
-	}
-}
-
-// TestNamesAreUnique checks that the values which metrics and status show have different names.
-func TestNamesAreUnique(t *testing.T) {
-	var all [][]fmt.Stringer
-	named := func(from, to int, of func(i int) fmt.Stringer) {
-		var names []fmt.Stringer
-		for i := from; i < to; i++ {
-			names = append(names, of(i))
-		}
-		all = append(all, names)
-	}
-	named(1, clientop.Ops, func(i int) fmt.Stringer { return clientop.Op(i) })
-	named(1, contract.Codes, func(i int) fmt.Stringer { return contract.Code(i) })
-	named(0, core.QuorumKinds, func(i int) fmt.Stringer { return core.QuorumKind(i) })
-	named(0, core.QuorumResults, func(i int) fmt.Stringer { return core.QuorumResult(i) })
-	named(0, core.Limits, func(i int) fmt.Stringer { return core.LimitName(i) })
-	named(0, int(core.CircuitHalfOpen)+1, func(i int) fmt.Stringer { return core.CircuitState(i) })
-	named(0, int(core.SpaceFull)+1, func(i int) fmt.Stringer { return core.SpaceState(i) })
-	named(0, int(core.Dead)+1, func(i int) fmt.Stringer { return core.Status(i) })
-	named(1, int(core.Left)+1, func(i int) fmt.Stringer { return core.State(i) })
-	named(0, int(core.PhaseDone)+1, func(i int) fmt.Stringer { return core.Phase(i) })
-	named(1, int(core.RefusedStorageFull)+1, func(i int) fmt.Stringer { return core.Refusal(i) })
-	named(1, int(clientop.Unknown)+1, func(i int) fmt.Stringer { return clientop.Outcome(i) })
-	for _, names := range all {
-		seen := map[string]bool{"": true, "unknown op": true, "unknown refusal": true}
-		if _, outcome := names[0].(clientop.Outcome); !outcome {
-			seen["unknown"] = true
-		}
-		for i, n := range names {
-			if seen[n.String()] {
-				t.Errorf("%T number %d has no name of its own: %q", n, i, n)
-			}
-			seen[n.String()] = true
 		}
 	}
 }

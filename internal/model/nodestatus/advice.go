@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Advice has the commands for lost nodes that this node would currently accept.
@@ -24,7 +25,7 @@ type Advice struct {
 }
 
 // AdviceOf returns the advice of a node. allows reports whether operator.Apply allows a change.
-func AdviceOf(st *core.ClusterStatus, allows func(*clientop.Change) bool) (a Advice) {
+func AdviceOf(st *telemetry.ClusterStatus, allows func(*clientop.Change) bool) (a Advice) {
 	self := st.Member(st.Self)
 	if !st.HasStarted() || self == nil || st.ExpelledBy != "" {
 		return a
@@ -55,7 +56,7 @@ func AdviceOf(st *core.ClusterStatus, allows func(*clientop.Change) bool) (a Adv
 }
 
 // canDecide reports whether the voters that are alive are enough for a decision that removes some nodes by force.
-func canDecide(st *core.ClusterStatus, forced []id.Node) bool {
+func canDecide(st *telemetry.ClusterStatus, forced []id.Node) bool {
 	if st.VotersLost && len(forced) == 0 {
 		return false
 	}

@@ -11,10 +11,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // twoDatacentres returns the status of n1 in eu. n2 and n3 in us have been dead for an hour.
-func twoDatacentres(t *testing.T) *core.ClusterStatus {
+func twoDatacentres(t *testing.T) *telemetry.ClusterStatus {
 	t.Helper()
 	layoutOf := func(members ...ring.Member) core.LayoutState {
 		l, err := ring.Form(8, 1, members)
@@ -25,10 +26,10 @@ func twoDatacentres(t *testing.T) *core.ClusterStatus {
 	}
 	us := core.NewDatacentre("us", layoutOf(ring.Member{ID: "n2", Weight: 1}, ring.Member{ID: "n3", Weight: 1}))
 	us.Decisions.Home = "us"
-	return &core.ClusterStatus{
+	return &telemetry.ClusterStatus{
 		Self: "n1", Serving: true, Layouts: layoutOf(ring.Member{ID: "n1", Weight: 1}), Decisions: decision.State{Home: "eu"},
 		OtherDatacentres: []core.Datacentre{us}, Mono: time.Hour, Links: []core.Link{{Source: "us", Measured: true}, {Target: "us", Measured: true}},
-		Members: []core.MemberStatus{
+		Members: []telemetry.MemberStatus{
 			{Member: core.Member{ID: "n1", Datacentre: "eu", State: core.Active}, Status: core.Alive},
 			{Member: core.Member{ID: "n2", Datacentre: "us", HomeID: "us", State: core.Active}, Status: core.Dead},
 			{Member: core.Member{ID: "n3", Datacentre: "us", HomeID: "us", State: core.Active}, Status: core.Dead},

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Availability says whether clients of this node can read and write, and how many more nodes may fail.
@@ -40,7 +41,7 @@ type Policy struct {
 }
 
 // AvailabilityOf returns what the clients of a node can do, as far as the node knows.
-func AvailabilityOf(st *core.ClusterStatus, p Policy) *Availability {
+func AvailabilityOf(st *telemetry.ClusterStatus, p Policy) *Availability {
 	return Judge(st, Question{Policy: p}).Availability
 }
 
@@ -62,7 +63,7 @@ type Verdict struct {
 }
 
 // Judge decides whether requests work. The status, the health checks and the permission to stop all use it, so that they agree.
-func Judge(st *core.ClusterStatus, q Question) Verdict {
+func Judge(st *telemetry.ClusterStatus, q Question) Verdict {
 	aboutClients := q.Stopping == ""
 	if l := st.Layouts.Newest(); l == nil || aboutClients && !st.Serving {
 		none := Margin{}
@@ -92,7 +93,7 @@ func Judge(st *core.ClusterStatus, q Question) Verdict {
 }
 
 // clockSummary returns the end of the summary, which says what a wrong clock makes fail.
-func clockSummary(st *core.ClusterStatus) string {
+func clockSummary(st *telemetry.ClusterStatus) string {
 	off := st.ClockOffset.Abs().Round(time.Second)
 	switch {
 	case st.Clock != core.ClockWrong:

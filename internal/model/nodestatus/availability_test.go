@@ -8,10 +8,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
-func withGuard(st *core.ClusterStatus) *core.ClusterStatus {
+func withGuard(st *telemetry.ClusterStatus) *telemetry.ClusterStatus {
 	layouts := st.Layouts.Live
 	var disks []decision.Disk
 	for _, m := range st.Members {
@@ -25,7 +26,7 @@ func withGuard(st *core.ClusterStatus) *core.ClusterStatus {
 }
 
 // withFullPeers fills the disks of the last n members.
-func withFullPeers(st *core.ClusterStatus, n int) *core.ClusterStatus {
+func withFullPeers(st *telemetry.ClusterStatus, n int) *telemetry.ClusterStatus {
 	for i := range n {
 		st.Members[len(st.Members)-1-i].DiskFull = true
 	}
@@ -38,7 +39,7 @@ func TestAvailability(t *testing.T) {
 	full.Space.State, waiting.Serving = core.SpaceFull, false
 	const can = "clients can read and write; "
 	for _, c := range []struct {
-		st        *core.ClusterStatus
+		st        *telemetry.ClusterStatus
 		policy    nodestatus.Policy
 		available bool
 		want      string

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/space"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Cache describes a database with a size limit at one node.
@@ -36,7 +37,7 @@ func (c *Cache) String() string {
 		c.Database, space.Size(c.Bytes), space.Size(c.LimitBytes), plural(c.Keys, "key"), plural(c.Evictions, "eviction"))
 }
 
-func cachesOf(st *core.ClusterStatus) (caches []Cache) {
+func cachesOf(st *telemetry.ClusterStatus) (caches []Cache) {
 	for _, c := range st.Caches {
 		caches = append(caches, Cache{
 			Database: int(c.Database), State: c.State.String(), Bytes: c.Bytes, LimitBytes: c.Limit, AllowedBytes: c.Allowed, Keys: c.Keys,

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // spare returns how many more nodes a partition has than one condition of a request needs. It is negative if it has too few.
@@ -16,7 +17,7 @@ type spare func(ring.Partition) int
 
 // census knows which members can take part in requests.
 type census struct {
-	st         *core.ClusterStatus
+	st         *telemetry.ClusterStatus
 	partitions int
 	stopping   id.Node          // see Question
 	answers    map[id.Node]bool // it is not dead
@@ -25,7 +26,7 @@ type census struct {
 }
 
 // newCensus counts the members as they are, or as a question about a stopping member needs them.
-func newCensus(st *core.ClusterStatus, q Question) *census {
+func newCensus(st *telemetry.ClusterStatus, q Question) *census {
 	stopping := q.Stopping
 	c := &census{
 		st: st, partitions: st.Layouts.Newest().Partitions(), stopping: stopping,
@@ -45,7 +46,7 @@ func newCensus(st *core.ClusterStatus, q Question) *census {
 }
 
 // isFull reports whether a member is known to refuse new data.
-func isFull(st *core.ClusterStatus, m *core.MemberStatus) bool {
+func isFull(st *telemetry.ClusterStatus, m *telemetry.MemberStatus) bool {
 	if m.ID == st.Self { // its own record follows the measurement only at the next tick
 		return st.Space.State == core.SpaceFull
 	}
@@ -68,7 +69,7 @@ func (c *census) spaceSummary() string {
 
 // Doubt says why a member of this node's datacentre cannot make up for one that stops, apart from being silent. It returns "" if
 // there is no such reason.
-func Doubt(st *core.ClusterStatus, m *core.MemberStatus) string {
+func Doubt(st *telemetry.ClusterStatus, m *telemetry.MemberStatus) string {
 	switch {
 	case m.DiskHangs:
 		return fmt.Sprintf("the disk of %s hangs", m.ID)

@@ -8,10 +8,11 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // differentValues returns a setting of each live member, or nil if they all have the same value.
-func differentValues[T comparable](st *core.ClusterStatus, setting func(*core.Member) T) map[string]T {
+func differentValues[T comparable](st *telemetry.ClusterStatus, setting func(*core.Member) T) map[string]T {
 	values, distinct := map[string]T{}, map[T]bool{}
 	for i := range st.Members {
 		// A record without a stamp comes from this node's disk, which does not store settings.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Event is a change in the cluster that a node has noticed.
@@ -25,7 +26,7 @@ const (
 
 // EventsBetween returns what has happened between two statuses of a node, with the time now. before is empty at the start
 // of the node.
-func EventsBetween(before, after *core.ClusterStatus, now time.Time) []Event {
+func EventsBetween(before, after *telemetry.ClusterStatus, now time.Time) []Event {
 	var events []Event
 	if before.Self == "" {
 		events = append(events, Event{Kind: memberEvent, Node: string(after.Self), Text: "has started"})
@@ -49,7 +50,7 @@ func EventsBetween(before, after *core.ClusterStatus, now time.Time) []Event {
 }
 
 // memberEvents returns the changes of the process, the health and the state of m, which is a member in after.
-func memberEvents(before, after *core.ClusterStatus, m *core.MemberStatus) (events []Event) {
+func memberEvents(before, after *telemetry.ClusterStatus, m *telemetry.MemberStatus) (events []Event) {
 	add := func(text string, warning bool) {
 		events = append(events, Event{Kind: memberEvent, Node: string(m.ID), Text: text, Warning: warning})
 	}
@@ -85,7 +86,7 @@ func memberEvents(before, after *core.ClusterStatus, m *core.MemberStatus) (even
 
 // refillEvents returns the beginning and the end of a member's refill. A short refill has both between two statuses. old is
 // nil if the member was not known.
-func refillEvents(old, m *core.MemberStatus) (events []Event) {
+func refillEvents(old, m *telemetry.MemberStatus) (events []Event) {
 	add := func(text string, warning bool) {
 		events = append(events, Event{Kind: refillEvent, Node: string(m.ID), Text: text, Warning: warning})
 	}
@@ -110,7 +111,7 @@ func refillEvents(old, m *core.MemberStatus) (events []Event) {
 }
 
 // describeLayout says in which phase the newest layout is.
-func describeLayout(st *core.ClusterStatus) string {
+func describeLayout(st *telemetry.ClusterStatus) string {
 	l, phase := st.Layouts.Newest(), st.ShownPhase()
 	detail := fmt.Sprintf("%s, %s of each key", plural(len(l.Members()), "node"), plural(l.OwnerCount(), "replica"))
 	switch {

@@ -9,53 +9,56 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 func TestEvents(t *testing.T) {
 	// with returns the status of three nodes, after a change of n3.
-	with := func(letters string, change func(st *core.ClusterStatus, n3 *core.MemberStatus)) *core.ClusterStatus {
+	with := func(letters string, change func(st *telemetry.ClusterStatus, n3 *telemetry.MemberStatus)) *telemetry.ClusterStatus {
 		st := coretest.Status(t, letters)
 		change(st, &st.Members[2])
 		return st
 	}
 	healthy, dead, refilling := coretest.Status(t, "aaa"), coretest.Status(t, "aad"), coretest.Status(t, "aar")
-	two := with("aaa", func(st *core.ClusterStatus, _ *core.MemberStatus) { st.Members = st.Members[:2] })
-	refilled := with("aar", func(_ *core.ClusterStatus, m *core.MemberStatus) { m.Fill.Left = 0 })
+	two := with("aaa", func(st *telemetry.ClusterStatus, _ *telemetry.MemberStatus) { st.Members = st.Members[:2] })
+	refilled := with("aar", func(_ *telemetry.ClusterStatus, m *telemetry.MemberStatus) { m.Fill.Left = 0 })
 	const stable = "layout 1, stable: 3 nodes, 3 replicas of each key"
 	for name, c := range map[string]struct {
-		before, after *core.ClusterStatus
+		before, after *telemetry.ClusterStatus
 		want          []string // a warning ends with an exclamation mark
 	}{
 		"no change":         {refilling, refilling, nil},
-		"start":             {new(core.ClusterStatus), refilled, []string{"member: n1 has started", "layout: " + stable}},
-		"start in a refill": {new(core.ClusterStatus), refilling, []string{"member: n1 has started", "refill: n3 is refilling its disk with 16 partitions", "layout: " + stable}},
+		"start":             {new(telemetry.ClusterStatus), refilled, []string{"member: n1 has started", "layout: " + stable}},
+		"start in a refill": {new(telemetry.ClusterStatus), refilling, []string{"member: n1 has started", "refill: n3 is refilling its disk with 16 partitions", "layout: " + stable}},
 		"new member":        {two, healthy, []string{"member: n3 is a new member"}},
 		"removed":           {healthy, two, []string{"member: n3 is no longer a member"}},
 		"failures":          {healthy, coretest.Status(t, "asd"), []string{"member: n2 is suspected!", "member: n3 is dead!"}},
 		"back":              {dead, healthy, []string{"member: n3 is alive"}},
 		"stop": {
-			healthy, with("aad", func(_ *core.ClusterStatus, m *core.MemberStatus) { m.Stopped = true }),
+			healthy, with("aad", func(_ *telemetry.ClusterStatus, m *telemetry.MemberStatus) { m.Stopped = true }),
 			[]string{"member: n3 has stopped!"},
 		},
 		"restart": {
-			dead, with("aaa", func(_ *core.ClusterStatus, m *core.MemberStatus) { m.Start++ }),
+			dead, with("aaa", func(_ *telemetry.ClusterStatus, m *telemetry.MemberStatus) { m.Start++ }),
 			[]string{"member: n3 has restarted"},
 		},
 		"left": {
-			healthy, with("aaa", func(_ *core.ClusterStatus, m *core.MemberStatus) { m.State = core.Left }),
+			healthy, with("aaa", func(_ *telemetry.ClusterStatus, m *telemetry.MemberStatus) { m.State = core.Left }),
 			[]string{"member: n3 has left"},
 		},
 		"end of a refill": {
-			refilling, with("aar", func(_ *core.ClusterStatus, m *core.MemberStatus) { m.Fill.Left, m.Fill.Incomplete = 0, 2 }),
+			refilling, with("aar", func(_ *telemetry.ClusterStatus, m *telemetry.MemberStatus) { m.Fill.Left, m.Fill.Incomplete = 0, 2 }),
 			[]string{"refill: n3 has copied partitions from too few filled owners; data may be lost!", "refill: n3 has refilled its disk"},
 		},
 		"a second, short refill": {
-			refilled, with("aar", func(_ *core.ClusterStatus, m *core.MemberStatus) { m.Start, m.Instance, m.Fill.Left = 1, 8, 0 }),
+			refilled, with("aar", func(_ *telemetry.ClusterStatus, m *telemetry.MemberStatus) {
+				m.Start, m.Instance, m.Fill.Left = 1, 8, 0
+			}),
 			[]string{"member: n3 has started with an empty disk", "refill: n3 is refilling its disk with 16 partitions", "refill: n3 has refilled its disk"},
 		},
 		"phase": {
-			healthy, with("aaa", func(st *core.ClusterStatus, _ *core.MemberStatus) { st.Layouts.Phase = core.PhaseMoved }),
+			healthy, with("aaa", func(st *telemetry.ClusterStatus, _ *telemetry.MemberStatus) { st.Layouts.Phase = core.PhaseMoved }),
 			[]string{"layout: layout 1, moved: the new owners answer reads"},
 		},
 	} {

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // GuardedKey says who decides on a guarded key, and what it has. It has no value.
@@ -50,7 +51,7 @@ type GuardedValue struct {
 }
 
 // GuardedKeyOf returns who decides on a guarded key. The cluster must have a layout.
-func GuardedKeyOf(st *core.ClusterStatus, key kvstore.GuardedKey) GuardedKey {
+func GuardedKeyOf(st *telemetry.ClusterStatus, key kvstore.GuardedKey) GuardedKey {
 	p := st.Layouts.Newest().At(key.Position())
 	out := GuardedKey{
 		Database: key.Database(), Node: string(st.Self), Position: fmt.Sprintf("%016x", uint64(key.Position())), Partition: int(p),
@@ -67,7 +68,7 @@ func GuardedKeyOf(st *core.ClusterStatus, key kvstore.GuardedKey) GuardedKey {
 	return out
 }
 
-func groupOf(st *core.ClusterStatus, g *decision.Group, p ring.Partition) Group {
+func groupOf(st *telemetry.ClusterStatus, g *decision.Group, p ring.Partition) Group {
 	out := Group{Majority: g.Majority(p)}
 	for _, d := range g.Owners(p) {
 		status := core.NoStatus

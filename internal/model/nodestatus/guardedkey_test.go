@@ -12,21 +12,22 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // guardedCluster returns the status of three healthy nodes that own all guarded keys.
-func guardedCluster(t *testing.T) *core.ClusterStatus {
+func guardedCluster(t *testing.T) *telemetry.ClusterStatus {
 	t.Helper()
 	nodes := []id.Node{"n1", "n2", "n3"}
 	l, err := ring.Form(4, 3, []ring.Member{{ID: "n1", Weight: 1}, {ID: "n2", Weight: 1}, {ID: "n3", Weight: 1}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	st := &core.ClusterStatus{Self: "n1", Serving: true, Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}}
+	st := &telemetry.ClusterStatus{Self: "n1", Serving: true, Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}}
 	var disks []decision.Disk
 	for _, n := range nodes {
 		m := core.Member{ID: n, Instance: 7, State: core.Active, Stamp: st.Layouts.Stamp()}
-		st.Members, disks = append(st.Members, core.MemberStatus{Member: m, Status: core.Alive}), append(disks, m.Acceptor())
+		st.Members, disks = append(st.Members, telemetry.MemberStatus{Member: m, Status: core.Alive}), append(disks, m.Acceptor())
 	}
 	st.Guard = decision.NewGuard(1, false, decision.NewGroup(st.Layouts.Live, disks))
 	return st
@@ -34,22 +35,22 @@ func guardedCluster(t *testing.T) *core.ClusterStatus {
 
 func TestGuardedKeys(t *testing.T) {
 	for name, c := range map[string]struct {
-		change    func(st *core.ClusterStatus)
+		change    func(st *telemetry.ClusterStatus)
 		reachable int
 		note      string // empty: there is none
 	}{
-		"healthy":        {func(*core.ClusterStatus) {}, 3, ""},
-		"one dead owner": {func(st *core.ClusterStatus) { st.Members[2].Status = core.Dead }, 2, ""},
+		"healthy":        {func(*telemetry.ClusterStatus) {}, 3, ""},
+		"one dead owner": {func(st *telemetry.ClusterStatus) { st.Members[2].Status = core.Dead }, 2, ""},
 		"a dead owner and a lost disk": {
-			func(st *core.ClusterStatus) { st.Members[1].Renewed, st.Members[2].Status = 9, core.Dead },
+			func(st *telemetry.ClusterStatus) { st.Members[1].Renewed, st.Members[2].Status = 9, core.Dead },
 			1, "in 4 of 4 partitions, because this node cannot reach a majority",
 		},
 		"two lost disks": {
-			func(st *core.ClusterStatus) { st.Members[1].Instance, st.Members = 8, st.Members[:2] },
+			func(st *telemetry.ClusterStatus) { st.Members[1].Instance, st.Members = 8, st.Members[:2] },
 			1, "too many disks",
 		},
 		"a change": {
-			func(st *core.ClusterStatus) {
+			func(st *telemetry.ClusterStatus) {
 				old := st.Guard.Newest()
 				st.Members[2].Renewed = 9
 				st.Guard = decision.NewGuard(2, false, old, decision.NewGroup(st.Layouts.Live, append(old.Disks[:2:2], st.Members[2].Acceptor())))

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Progress is the present layout, the next one, and what the change waits for. The server sends
@@ -81,7 +82,7 @@ type Stop struct {
 
 // ProgressOf returns the progress as one node knows it. waits is the result of operator.Waits, and
 // stop that of operator.Stopping.
-func ProgressOf(st *core.ClusterStatus, waits []core.Wait, stop decision.Stop, at *time.Location) Progress {
+func ProgressOf(st *telemetry.ClusterStatus, waits []core.Wait, stop decision.Stop, at *time.Location) Progress {
 	out := Progress{
 		Phase: st.ShownPhase().String(), Replicas: st.Replicas, R: st.Quorums.R, W: st.Quorums.W,
 		Nodes: nodesOf(st), WaitsFor: make([]Wait, len(waits)), Removed: len(st.Decisions.Removed), Guarded: guardedOf(st),
@@ -106,7 +107,7 @@ func ProgressOf(st *core.ClusterStatus, waits []core.Wait, stop decision.Stop, a
 }
 
 // DatacentresOf returns all datacentres of a divided cluster, sorted by name.
-func DatacentresOf(st *core.ClusterStatus) []Datacentre {
+func DatacentresOf(st *telemetry.ClusterStatus) []Datacentre {
 	all := []Datacentre{{Name: st.Decisions.Home, Phase: st.Layouts.Phase.String(), Replicas: st.Replicas, Fallbacks: st.Decisions.Fallbacks.Limit}}
 	for i := range st.OtherDatacentres {
 		s := &st.OtherDatacentres[i]
@@ -134,7 +135,7 @@ func StopOf(s decision.Stop, at *time.Location) Stop {
 	return Stop{string(s.Node), time.Unix(0, s.Until).In(at).Truncate(time.Second)}
 }
 
-func nodesOf(st *core.ClusterStatus) []Node {
+func nodesOf(st *telemetry.ClusterStatus) []Node {
 	var present, next *ring.Layout // next is nil if the layout does not change
 	if live := st.Layouts.Live; len(live) > 0 {
 		present = live[0]

@@ -4,22 +4,23 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // WhyNotFilled says what a node's new disk must still copy before a rolling restart may continue, or returns "". A readiness probe
 // also takes the node away from clients, so the result is "" unless another node has copied more.
-func WhyNotFilled(st *core.ClusterStatus) string {
+func WhyNotFilled(st *telemetry.ClusterStatus) string {
 	self := st.Member(st.Self)
 	if self == nil {
 		return ""
 	}
-	isFilled := func(m core.MemberStatus) bool {
+	isFilled := func(m telemetry.MemberStatus) bool {
 		ownsIn := func(dc core.Datacentre) bool { return dc.Layouts.HasPartitions(m.ID) }
 		owns := st.Layouts.HasPartitions(m.ID) || slices.ContainsFunc(st.OtherDatacentres, ownsIn)
 		return owns && m.Status != core.Dead && !m.Fill.IsFilling()
 	}
 	// Guarded keys can wait for an operator. A datacentre that has all ordinary keys must keep its clients meanwhile.
-	isComplete := func(m core.MemberStatus) bool {
+	isComplete := func(m telemetry.MemberStatus) bool {
 		return isFilled(m) && m.HomeID == self.HomeID && !lacksGuardedKeys(st, &m)
 	}
 	switch {
@@ -33,7 +34,7 @@ func WhyNotFilled(st *core.ClusterStatus) string {
 
 // lacksGuardedKeys reports whether a member owns guarded keys with a disk that it has lost. Having copied them is not enough: its copies
 // count only when the cluster has decided that the change of owners is over.
-func lacksGuardedKeys(st *core.ClusterStatus, m *core.MemberStatus) bool {
+func lacksGuardedKeys(st *telemetry.ClusterStatus, m *telemetry.MemberStatus) bool {
 	if st.Guard == nil {
 		return false
 	}

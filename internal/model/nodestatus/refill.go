@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/space"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Refill is the progress of a node that copies its partitions to an empty disk. The numbers count since the start of its
@@ -21,7 +22,7 @@ type Refill struct {
 }
 
 // RefillOf returns the refill of a member, or nil if its disk is filled or there is no such member.
-func RefillOf(m *core.MemberStatus) *Refill {
+func RefillOf(m *telemetry.MemberStatus) *Refill {
 	if m == nil || !m.Fill.IsFilling() {
 		return nil
 	}
@@ -58,6 +59,6 @@ func (r *Refill) Doing() string {
 }
 
 // DescribeFilling says how far a member's new disk is filled.
-func DescribeFilling(m *core.MemberStatus) string {
+func DescribeFilling(m *telemetry.MemberStatus) string {
 	return fmt.Sprintf("it has a new disk, and must still copy %d of %d partitions", m.Fill.Left, m.Fill.Partitions)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // PausedForLayout is the value of Forgetting.Paused during a layout change.
@@ -35,7 +36,7 @@ func (o Overdue) IsOlder(other Overdue) bool {
 	return !o.Since.IsZero() && (other.Since.IsZero() || o.Since.Before(other.Since))
 }
 
-func removalOf(st *core.ClusterStatus, at *time.Location) Forgetting {
+func removalOf(st *telemetry.ClusterStatus, at *time.Location) Forgetting {
 	f := &st.Removal
 	out := Forgetting{Reaped: f.Keys, Pruned: f.ClockEntries, Waiting: f.Waiting, Cancelled: f.Cancelled}
 	if f.Blocker != "" {

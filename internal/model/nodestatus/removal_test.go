@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 func TestOneNoteAboutRemoval(t *testing.T) {
@@ -25,7 +26,7 @@ func TestOneNoteAboutRemoval(t *testing.T) {
 		{core.Removal{OverdueSince: now + time.Hour}, "by 1m on n1: no member blocks it", false},
 		{core.Removal{OverdueSince: time.Hour, Pause: core.PausedForLayout}, "'dynamo layout'", true},
 	} {
-		st := nodestatus.Of(core.ClusterStatus{Self: "n1", Removal: c.state}, time.UTC)
+		st := nodestatus.Of(telemetry.ClusterStatus{Self: "n1", Removal: c.state}, time.UTC)
 		st.Members = []nodestatus.Member{{ID: "n2", Status: "dead"}, {ID: "n3", Status: "alive"}}
 		got := slices.DeleteFunc(st.Notes(time.Unix(0, int64(now))), func(n nodestatus.Note) bool { return !n.IsAboutRemoval() })
 		right := len(got) == 0

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // longLag is the lag from which an operator must act, as in the alert DynamoReplicationLag.
@@ -36,7 +37,7 @@ type Drain struct {
 }
 
 // ReplicationOf returns the lag to and from each other datacentre.
-func ReplicationOf(st *core.ClusterStatus) (all []Replication) {
+func ReplicationOf(st *telemetry.ClusterStatus) (all []Replication) {
 	for i := range st.Links {
 		l := &st.Links[i]
 		source, target := st.DecisionsOf(l.Source), st.DecisionsOf(l.Target)
@@ -55,7 +56,7 @@ func ReplicationOf(st *core.ClusterStatus) (all []Replication) {
 }
 
 // progressOf says what the next barrier of a link does or waits for, or returns "".
-func progressOf(st *core.ClusterStatus, l *core.Link) string {
+func progressOf(st *telemetry.ClusterStatus, l *core.Link) string {
 	from, to := st.DecisionsOf(l.Source).Home, st.DecisionsOf(l.Target).Home
 	for _, d := range DatacentresOf(st) {
 		if (d.Name == from || d.Name == to) && d.Phase != core.PhaseDone.String() {
@@ -103,7 +104,7 @@ func describeStep(p core.BarrierProgress, from, to string) string {
 }
 
 // DrainObstacle says why the cluster cannot be without this node's datacentre, or returns "".
-func DrainObstacle(st *core.ClusterStatus) string {
+func DrainObstacle(st *telemetry.ClusterStatus) string {
 	home := st.Decisions.Home
 	if len(st.OtherDatacentres) == 0 {
 		return home + " is the only datacentre with its own copies; its data would be lost"
@@ -126,7 +127,7 @@ func DrainObstacle(st *core.ClusterStatus) string {
 }
 
 // DrainOf returns how far this node's datacentre is drained, or nil if it does not leave.
-func DrainOf(st *core.ClusterStatus) *Drain {
+func DrainOf(st *telemetry.ClusterStatus) *Drain {
 	if st.Decisions.Drain == 0 {
 		return nil
 	}
@@ -144,7 +145,7 @@ func DrainOf(st *core.ClusterStatus) *Drain {
 }
 
 // DrainedDatacentres returns Advice.Drained. A restart of a node in either datacentre ends what this node knows of a drain.
-func DrainedDatacentres(st *core.ClusterStatus) (names []string) {
+func DrainedDatacentres(st *telemetry.ClusterStatus) (names []string) {
 	if own := DrainOf(st); own != nil && own.Drained {
 		names = append(names, own.Datacentre)
 	}

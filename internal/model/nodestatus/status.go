@@ -17,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Status is a node's view of its cluster, and the state of its own work.
@@ -274,7 +275,7 @@ type Room struct {
 }
 
 // Of returns the parts of a node's status that need only st; wholenode.Service.Describe adds the others. Its times are in the location at.
-func Of(st core.ClusterStatus, at *time.Location) Status {
+func Of(st telemetry.ClusterStatus, at *time.Location) Status {
 	out := Status{
 		Node:              string(st.Self),
 		Serving:           st.Serving,
@@ -333,7 +334,7 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 }
 
 // guardedOf returns the state of guarded keys, or nil if the cluster has had none.
-func guardedOf(st *core.ClusterStatus) *Guarded {
+func guardedOf(st *telemetry.ClusterStatus) *Guarded {
 	if st.Guard == nil {
 		return nil
 	}
@@ -345,7 +346,7 @@ func guardedOf(st *core.ClusterStatus) *Guarded {
 }
 
 // HighestVersionOf returns the highest version that a guarded key can have at present, or 0 if the cluster has had none.
-func HighestVersionOf(st *core.ClusterStatus) uint64 {
+func HighestVersionOf(st *telemetry.ClusterStatus) uint64 {
 	if st.Guard == nil {
 		return 0
 	}
@@ -353,7 +354,7 @@ func HighestVersionOf(st *core.ClusterStatus) uint64 {
 }
 
 // blockedOf returns the members that do not answer, and that a layout change or the move of guarded keys waits for.
-func blockedOf(st *core.ClusterStatus) []string {
+func blockedOf(st *telemetry.ClusterStatus) []string {
 	if st.Layouts.Phase != core.PhaseDone || !st.Guard.IsChanging() {
 		return namesOf(st.Blocking)
 	}
@@ -370,7 +371,7 @@ func namesOf(nodes []id.Node) (names []string) {
 	return names
 }
 
-func membersOf(st *core.ClusterStatus) []Member {
+func membersOf(st *telemetry.ClusterStatus) []Member {
 	loads := loadsOf(st.Layouts.Newest())
 	for _, s := range st.OtherDatacentres {
 		maps.Copy(loads, loadsOf(s.Layouts.Newest()))
@@ -397,7 +398,7 @@ func membersOf(st *core.ClusterStatus) []Member {
 }
 
 // isUnplaced reports whether the cluster is divided, and a datacentre neither has replicas nor waits for them.
-func isUnplaced(st *core.ClusterStatus, datacentre string) bool {
+func isUnplaced(st *telemetry.ClusterStatus, datacentre string) bool {
 	places := func(d *decision.State) bool {
 		_, planned := d.DatacentreNamed(datacentre)
 		return planned || d.Home == datacentre || d.Home == ""
@@ -407,7 +408,7 @@ func isUnplaced(st *core.ClusterStatus, datacentre string) bool {
 
 // stateOf returns the state of a member for people. Only members that serve are active. One that
 // has left may be stopped, and a spare one has no partitions until it replaces another.
-func stateOf(st *core.ClusterStatus, m *core.Member) string {
+func stateOf(st *telemetry.ClusterStatus, m *core.Member) string {
 	switch {
 	case m.State == core.Left:
 		return m.State.String()
@@ -437,7 +438,7 @@ func loadsOf(l *ring.Layout) map[id.Node]int {
 	return loads
 }
 
-func hintsOf(st *core.ClusterStatus) Hints {
+func hintsOf(st *telemetry.ClusterStatus) Hints {
 	h := &st.Hints
 	out := Hints{
 		Records: h.Records, Bytes: h.Bytes, MaxBytes: h.Limit, Pending: make([]Pending, len(h.Pending)),
@@ -449,7 +450,7 @@ func hintsOf(st *core.ClusterStatus) Hints {
 	return out
 }
 
-func backgroundOf(b *core.Background) Background {
+func backgroundOf(b *telemetry.Background) Background {
 	ms := func(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 	return Background{
 		Throttled: b.Throttled(), Slots: b.Slots, MaxSlots: b.MaxSlots, Held: b.Held, Wanted: b.Wanted,

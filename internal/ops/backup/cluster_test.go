@@ -22,6 +22,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -32,7 +33,7 @@ import (
 // cluster is a store in memory behind the HTTP servers of several nodes.
 type cluster struct {
 	t      testing.TB
-	status core.ClusterStatus
+	status telemetry.ClusterStatus
 	nodes  *backup.Nodes
 	page   int  // most keys of a page
 	slices bool // the cluster accepts them
@@ -61,7 +62,7 @@ func newCluster(t testing.TB, number uint64, partitions int) *cluster {
 		t.Fatal(err)
 	}
 	c := &cluster{t: t, page: 7, sets: map[string]version.Siblings{}, guarded: map[string]clientop.GuardedValue{}, asked: map[clientop.Op]int{}}
-	c.status = core.ClusterStatus{Self: "n1", Cluster: number, Layouts: core.LayoutState{Live: []*ring.Layout{layout}}}
+	c.status = telemetry.ClusterStatus{Self: "n1", Cluster: number, Layouts: core.LayoutState{Live: []*ring.Layout{layout}}}
 	var addrs []string
 	for i := range 2 {
 		s := httpapi.New(httpapi.Options{
@@ -73,7 +74,7 @@ func newCluster(t testing.TB, number uint64, partitions int) *cluster {
 		}))
 		t.Cleanup(h.Close)
 		addrs = append(addrs, h.Listener.Addr().String())
-		c.status.Members = append(c.status.Members, core.MemberStatus{Member: core.Member{ID: id.Node(fmt.Sprint("n", i+1)), Addr: addrs[i]}})
+		c.status.Members = append(c.status.Members, telemetry.MemberStatus{Member: core.Member{ID: id.Node(fmt.Sprint("n", i+1)), Addr: addrs[i]}})
 	}
 	st := c.nodestatus()
 	c.nodes = backup.NewNodes(&st, addrs[0], nodehttp.Options{}, func(line string) {
@@ -127,7 +128,7 @@ func (c *cluster) Refuses(clientop.Connection, clientop.Op, kvstore.Key, time.Du
 	return contract.CodeOK
 }
 
-func (c *cluster) Status() core.ClusterStatus { return c.status }
+func (c *cluster) Status() telemetry.ClusterStatus { return c.status }
 
 func (c *cluster) Do(_ context.Context, q *clientop.Request, _ time.Duration) clientop.Result {
 	if c.fails() {

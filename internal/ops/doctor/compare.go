@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/forest"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // compare compares the records with each other, after all were read.
@@ -131,12 +131,12 @@ func (c *checker) reportHints() {
 		h.Pending = append(h.Pending, *p)
 	}
 	slices.SortFunc(h.Pending, func(a, b Pending) int { return cmp.Compare(a.Target, b.Target) })
-	var st core.ClusterStatus
+	var st telemetry.ClusterStatus
 	for i := range c.stored.Datacentres {
 		st.OtherDatacentres = append(st.OtherDatacentres, c.stored.Datacentres[i].View())
 	}
 	for _, m := range c.stored.Members {
-		st.Members = append(st.Members, core.MemberStatus{Member: m})
+		st.Members = append(st.Members, telemetry.MemberStatus{Member: m})
 	}
 	for i := range h.Pending {
 		p := &h.Pending[i]

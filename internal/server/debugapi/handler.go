@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/httpjson"
 )
@@ -37,7 +38,7 @@ type Backend interface {
 	// is above 0, it also lists about as many keys, in the order of their positions.
 	Sum(ctx context.Context, first, last ring.Position, most int, timeout time.Duration) (clientop.RangeSum, contract.Code)
 	// Status returns the node's view of its cluster. The result must not be changed.
-	Status() core.ClusterStatus
+	Status() telemetry.ClusterStatus
 }
 
 // Handler answers requests of people, scripts and tests to a single node. It is safe for
@@ -312,7 +313,7 @@ func (h *Handler) gossip(ctx context.Context, q gossipUpdate) answer {
 }
 
 // clusterOf returns the ID of the cluster, or nothing if there is none yet.
-func clusterOf(st *core.ClusterStatus) string {
+func clusterOf(st *telemetry.ClusterStatus) string {
 	if st.Cluster == 0 {
 		return ""
 	}

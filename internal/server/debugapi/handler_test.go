@@ -26,6 +26,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -43,7 +44,7 @@ type backend struct {
 	sums   []clientop.RangeSum // one for each call
 	ranges []string            // ranges of all calls
 
-	status core.ClusterStatus
+	status telemetry.ClusterStatus
 }
 
 func (b *backend) Do(_ context.Context, q *clientop.Request, _ time.Duration) clientop.Result {
@@ -70,7 +71,7 @@ func (b *backend) Sum(_ context.Context, first, last ring.Position, most int, _ 
 	return sum, contract.CodeOK
 }
 
-func (b *backend) Status() core.ClusterStatus { return b.status }
+func (b *backend) Status() telemetry.ClusterStatus { return b.status }
 
 // untouched reports whether the backend was not called.
 func (b *backend) untouched() bool { return b.asked == nil && b.message == nil && b.ranges == nil }
@@ -151,7 +152,7 @@ func TestClockWithIsolatedDots(t *testing.T) {
 const oneVersion = `"value":{"data":"bWlsaw==","vector_clock":{"n1~00000000000000ab.1":2},"dot":{"actor":"n1~00000000000000ab.1","counter":2}}`
 
 func TestPutIsAnApply(t *testing.T) {
-	b := &backend{status: core.ClusterStatus{Self: "n1"}, reply: &core.Applied{}, code: contract.CodeOK}
+	b := &backend{status: telemetry.ClusterStatus{Self: "n1"}, reply: &core.Applied{}, code: contract.CodeOK}
 	wantOK(t, post(t, b, PutPath, `{"key":"cart",`+oneVersion+`}`), `{"success":true}`)
 	m, ok := b.message.(*core.Apply)
 	if !ok || b.from != "n1" || m.Key.String() != "cart" || len(m.Set.Versions) != 1 || m.Set.Clock.Len() != 1 {
@@ -165,7 +166,7 @@ func TestPutIsAnApply(t *testing.T) {
 }
 
 func TestHintIsAHint(t *testing.T) {
-	b := &backend{status: core.ClusterStatus{Self: "n1"}, reply: &core.Hinted{}, code: contract.CodeOK}
+	b := &backend{status: telemetry.ClusterStatus{Self: "n1"}, reply: &core.Hinted{}, code: contract.CodeOK}
 	wantOK(t, post(t, b, HintPath, `{"original_node":"n2","key":"cart",`+oneVersion+`}`), `{"success":true}`)
 	if m, ok := b.message.(*core.Hint); !ok || m.Owner != "n2" || m.Key.String() != "cart" || len(m.Set.Versions) != 1 {
 		t.Errorf("a hint asks for %#v", b.message)
@@ -198,15 +199,15 @@ func TestRefusedWrites(t *testing.T) {
 }
 
 // cluster is the status of a node in a cluster of three, where two nodes own each key.
-func cluster(t *testing.T) core.ClusterStatus {
+func cluster(t *testing.T) telemetry.ClusterStatus {
 	t.Helper()
 	l, err := ring.Form(4, 2, []ring.Member{{ID: "n1", Weight: 1}, {ID: "n2", Weight: 1}, {ID: "n3", Weight: 1}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	st := core.ClusterStatus{Self: "n1", Cluster: 0xc, Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}}
+	st := telemetry.ClusterStatus{Self: "n1", Cluster: 0xc, Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}}
 	for i, n := range []id.Node{"n1", "n2", "n3", "n4"} {
-		m := core.MemberStatus{Status: core.Alive}
+		m := telemetry.MemberStatus{Status: core.Alive}
 		m.ID, m.Addr, m.Weight, m.Incarnation, m.Heartbeat, m.State = n, fmt.Sprintf("127.0.0.1:%d", 7171+i), 1, 2, 17, core.Active
 		st.Members = append(st.Members, m)
 	}

@@ -10,11 +10,12 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 )
 
 // membersOf returns the members of a status. at is the time of the answer.
-func membersOf(st *core.ClusterStatus, at time.Time) []Member {
+func membersOf(st *telemetry.ClusterStatus, at time.Time) []Member {
 	tokens := tokensOf(st.Layouts)
 	out := make([]Member, len(st.Members))
 	for i := range st.Members {

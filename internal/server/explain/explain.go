@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // maxFallbacks limits the fallbacks that are asked for their hints. Writes go to the
@@ -20,7 +21,7 @@ type Ask func(node id.Node, addr string) (*Replica, error)
 // Key asks all nodes that may store a key at once, and compares their answers. The status must have a layout.
 // It asks at most maxFallbacks and twice the number of owners, and the owners in other datacentres. It also asks dead
 // nodes, because the failure detector may be wrong.
-func Key(st *core.ClusterStatus, key kvstore.Key, ask Ask) *Report {
+func Key(st *telemetry.ClusterStatus, key kvstore.Key, ask Ask) *Report {
 	out := newReport(st, key)
 	var asked sync.WaitGroup
 	for i := range out.Nodes {
@@ -41,7 +42,7 @@ func Key(st *core.ClusterStatus, key kvstore.Key, ask Ask) *Report {
 }
 
 // newReport returns an answer with the owners of the key and the nodes to ask.
-func newReport(st *core.ClusterStatus, key kvstore.Key) *Report {
+func newReport(st *telemetry.ClusterStatus, key kvstore.Key) *Report {
 	live, newest := st.Layouts.Live, st.Layouts.Newest()
 	p := newest.At(key.Position())
 	out := &Report{
@@ -64,7 +65,7 @@ func newReport(st *core.ClusterStatus, key kvstore.Key) *Report {
 }
 
 // add appends the nodes that are not in the answer yet, with the role and the datacentre of like.
-func (r *Report) add(st *core.ClusterStatus, like Node, nodes []id.Node) {
+func (r *Report) add(st *telemetry.ClusterStatus, like Node, nodes []id.Node) {
 	for _, n := range nodes {
 		if slices.ContainsFunc(r.Nodes, func(h Node) bool { return h.ID == string(n) }) {
 			continue

@@ -7,15 +7,15 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // Guarded says which nodes decide on a guarded key, and what it holds. It reads the key with get, like a client,
 // and also answers if that fails. The status must have a layout.
-func Guarded(ctx context.Context, backend rules.Backend, st *core.ClusterStatus, get *clientop.Request, timeout time.Duration) nodestatus.GuardedKey {
+func Guarded(ctx context.Context, backend rules.Backend, st *telemetry.ClusterStatus, get *clientop.Request, timeout time.Duration) nodestatus.GuardedKey {
 	out := nodestatus.GuardedKeyOf(st, kvstore.NewGuardedKey(get.Guarded.Database, get.Key))
 	found := clientop.Result{Code: contract.CodeNotFound}
 	if st.Guard != nil { // a read would make the cluster decide on a guard

@@ -12,10 +12,10 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -40,7 +40,7 @@ type Reserve func(bytes int64) (release func(), ok bool)
 // Own returns what this node stores. If the code is not CodeOK, it says why there is no
 // result.
 func Own(
-	ctx context.Context, backend rules.Backend, st *core.ClusterStatus, key kvstore.Key, timeout time.Duration, reserve Reserve,
+	ctx context.Context, backend rules.Backend, st *telemetry.ClusterStatus, key kvstore.Key, timeout time.Duration, reserve Reserve,
 ) (*Replica, contract.Code) {
 	own := backend.Do(ctx, &clientop.Request{Op: clientop.OpInspect, Key: key}, timeout)
 	if own.Code != contract.CodeOK && own.Code != contract.CodeNotFound {
@@ -131,7 +131,7 @@ func describe(set version.Siblings, now int64) *Content {
 	return out
 }
 
-func hintOf(st *core.ClusterStatus, h *clientop.HintItem, now int64) *Hint {
+func hintOf(st *telemetry.ClusterStatus, h *clientop.HintItem, now int64) *Hint {
 	out := &Hint{Owners: make([]HintOwner, len(h.Owners)), Kept: setOf(h.Set, now)}
 	for i, o := range h.Owners {
 		out.Owners[i] = HintOwner{ID: st.HintTarget(o.Node), Data: o.Data, Since: optionalTime(o.Since)}

@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 )
 
@@ -31,7 +32,7 @@ func serveFramed(t *testing.T, f *fake, guard *users.Guard) (*Service, func() fr
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.status = core.ClusterStatus{Cluster: 7, Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}}
+	f.status = telemetry.ClusterStatus{Cluster: 7, Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}}
 	s := New(Options{Backend: f, Limits: testLimits, Stopping: f.stopping, Connections: &f.uses, Users: guard, Logger: slog.New(slog.DiscardHandler)})
 	var config net.ListenConfig
 	ln, err := config.Listen(t.Context(), "tcp", "127.0.0.1:0")

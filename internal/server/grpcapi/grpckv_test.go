@@ -25,6 +25,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -39,7 +40,7 @@ var testLimits = rules.Limits{Replicas: func() int { return 3 }, Partitions: fun
 type fake struct {
 	mu       sync.Mutex
 	result   clientop.Result
-	status   core.ClusterStatus
+	status   telemetry.ClusterStatus
 	changed  chan struct{}
 	asked    []*clientop.Request
 	timeout  time.Duration
@@ -95,7 +96,7 @@ func (f *fake) Enqueue(q *clientop.Request, timeout time.Duration, to clientop.R
 	}
 }
 
-func (f *fake) Status() core.ClusterStatus {
+func (f *fake) Status() telemetry.ClusterStatus {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.status
@@ -108,7 +109,7 @@ func (f *fake) Changed() <-chan struct{} {
 }
 
 // change sets the status and notifies the waiting calls.
-func (f *fake) change(st core.ClusterStatus) {
+func (f *fake) change(st telemetry.ClusterStatus) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.status = st
@@ -387,13 +388,13 @@ func TestTopology(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	st := core.ClusterStatus{Self: "a", Cluster: 77, Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
+	st := telemetry.ClusterStatus{Self: "a", Cluster: 77, Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
 	for _, m := range []struct {
 		id     id.Node
 		state  core.State
 		status core.Status
 	}{{"a", core.Active, core.NoStatus}, {"b", core.Active, core.Suspected}, {"gone", core.Left, core.NoStatus}, {"c", core.Active, core.Dead}} {
-		st.Members = append(st.Members, core.MemberStatus{
+		st.Members = append(st.Members, telemetry.MemberStatus{
 			Member: core.Member{ID: m.id, Addr: string(m.id) + ":1", Zone: "z", State: m.state}, Status: m.status,
 		})
 	}
@@ -454,13 +455,13 @@ func TestDatacentresInTopology(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		st := core.ClusterStatus{Self: id.Node(test.self), Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
+		st := telemetry.ClusterStatus{Self: id.Node(test.self), Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
 		st.Decisions.Home = test.home
 		for _, m := range members {
 			if test.home == "" {
 				m.HomeID = ""
 			}
-			st.Members = append(st.Members, core.MemberStatus{Member: m})
+			st.Members = append(st.Members, telemetry.MemberStatus{Member: m})
 		}
 		got := topologyOf(st)
 		if got.Datacentre != test.home {
@@ -486,10 +487,10 @@ func TestSameTopology(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	base := func() core.ClusterStatus {
-		st := core.ClusterStatus{Self: "a", Cluster: 77, Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
+	base := func() telemetry.ClusterStatus {
+		st := telemetry.ClusterStatus{Self: "a", Cluster: 77, Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
 		for _, m := range members {
-			st.Members = append(st.Members, core.MemberStatus{
+			st.Members = append(st.Members, telemetry.MemberStatus{
 				Member: core.Member{ID: m.ID, Addr: string(m.ID) + ":1", Zone: "z", State: core.Active}, Status: core.Alive,
 			})
 		}
@@ -497,25 +498,25 @@ func TestSameTopology(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		same   bool
-		change func(st *core.ClusterStatus)
+		change func(st *telemetry.ClusterStatus)
 	}{
-		"nothing":         {true, func(*core.ClusterStatus) {}},
-		"latencies":       {true, func(st *core.ClusterStatus) { st.Members[1].P99 = time.Second }},
-		"a heartbeat":     {true, func(st *core.ClusterStatus) { st.Members[1].Heartbeat++ }},
-		"copying":         {true, func(st *core.ClusterStatus) { st.Pulls, st.UnownedPartitions = 3, 4 }},
-		"leaving":         {true, func(st *core.ClusterStatus) { st.Members[1].State = core.Leaving }},
-		"an address":      {false, func(st *core.ClusterStatus) { st.Members[1].Addr = "b:2" }},
-		"a zone":          {false, func(st *core.ClusterStatus) { st.Members[1].Zone = "y" }},
-		"a datacentre":    {false, func(st *core.ClusterStatus) { st.Members[1].Datacentre = "eu" }},
-		"a division":      {false, func(st *core.ClusterStatus) { st.Decisions.Home = "eu" }},
-		"a move":          {false, func(st *core.ClusterStatus) { st.Members[1].HomeID = "us" }},
-		"a health":        {false, func(st *core.ClusterStatus) { st.Members[1].Status = core.Suspected }},
-		"left":            {false, func(st *core.ClusterStatus) { st.Members[1].State = core.Left }},
-		"one member less": {false, func(st *core.ClusterStatus) { st.Members = st.Members[:2] }},
-		"another cluster": {false, func(st *core.ClusterStatus) { st.Cluster++ }},
-		"another layout":  {false, func(st *core.ClusterStatus) { st.Layouts.Live = []*ring.Layout{next} }},
-		"a second layout": {false, func(st *core.ClusterStatus) { st.Layouts.Live = []*ring.Layout{next, layout} }},
-		"a phase": {false, func(st *core.ClusterStatus) {
+		"nothing":         {true, func(*telemetry.ClusterStatus) {}},
+		"latencies":       {true, func(st *telemetry.ClusterStatus) { st.Members[1].P99 = time.Second }},
+		"a heartbeat":     {true, func(st *telemetry.ClusterStatus) { st.Members[1].Heartbeat++ }},
+		"copying":         {true, func(st *telemetry.ClusterStatus) { st.Pulls, st.UnownedPartitions = 3, 4 }},
+		"leaving":         {true, func(st *telemetry.ClusterStatus) { st.Members[1].State = core.Leaving }},
+		"an address":      {false, func(st *telemetry.ClusterStatus) { st.Members[1].Addr = "b:2" }},
+		"a zone":          {false, func(st *telemetry.ClusterStatus) { st.Members[1].Zone = "y" }},
+		"a datacentre":    {false, func(st *telemetry.ClusterStatus) { st.Members[1].Datacentre = "eu" }},
+		"a division":      {false, func(st *telemetry.ClusterStatus) { st.Decisions.Home = "eu" }},
+		"a move":          {false, func(st *telemetry.ClusterStatus) { st.Members[1].HomeID = "us" }},
+		"a health":        {false, func(st *telemetry.ClusterStatus) { st.Members[1].Status = core.Suspected }},
+		"left":            {false, func(st *telemetry.ClusterStatus) { st.Members[1].State = core.Left }},
+		"one member less": {false, func(st *telemetry.ClusterStatus) { st.Members = st.Members[:2] }},
+		"another cluster": {false, func(st *telemetry.ClusterStatus) { st.Cluster++ }},
+		"another layout":  {false, func(st *telemetry.ClusterStatus) { st.Layouts.Live = []*ring.Layout{next} }},
+		"a second layout": {false, func(st *telemetry.ClusterStatus) { st.Layouts.Live = []*ring.Layout{next, layout} }},
+		"a phase": {false, func(st *telemetry.ClusterStatus) {
 			st.Layouts.Live, st.Layouts.Phase = []*ring.Layout{layout, next}, core.PhaseMoved
 		}},
 	} {

@@ -21,6 +21,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -35,7 +36,7 @@ func withPipes(t *testing.T, test func(t *testing.T, s *Service, connect func() 
 			t.Fatal(err)
 		}
 		f := &fake{result: found(dotted(strings.Repeat("v", 1<<10)))}
-		f.status = core.ClusterStatus{Cluster: 7, Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}}
+		f.status = telemetry.ClusterStatus{Cluster: 7, Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}}
 		s := New(Options{Backend: f, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
 		test(t, s, func() framedClient {
 			here, there := net.Pipe()

@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 )
 
@@ -32,7 +33,7 @@ func (s *Service) Topology(ctx context.Context, _ *dynamov1.TopologyRequest) (*d
 func (s *Service) Watch(_ *dynamov1.TopologyRequest, stream grpc.ServerStreamingServer[dynamov1.TopologyReply]) error {
 	s.markIdle(s.markBusy(stream.Context())) // marks the connection as one of a client, without a request
 	var sent []byte
-	var sentStatus core.ClusterStatus // the status that sent was made from
+	var sentStatus telemetry.ClusterStatus // the status that sent was made from
 	access := s.sessionOf(stream.Context())
 	for {
 		if err := checkCall(stream.Context(), access, dynamov1.KV_Watch_FullMethodName, usedKeys{}); err != nil {
@@ -70,10 +71,10 @@ func (s *Service) Watch(_ *dynamov1.TopologyRequest, stream grpc.ServerStreaming
 
 // sameTopology reports whether two statuses of a node have the same topology. It may return
 // false for equal topologies.
-func sameTopology(a, b *core.ClusterStatus) bool {
+func sameTopology(a, b *telemetry.ClusterStatus) bool {
 	return a.Cluster == b.Cluster && a.DiskHangs == b.DiskHangs && a.Decisions.Home == b.Decisions.Home && slices.Equal(a.Layouts.Live, b.Layouts.Live) &&
 		a.Layouts.Reading() == b.Layouts.Reading() &&
-		slices.EqualFunc(a.Members, b.Members, func(a, b core.MemberStatus) bool {
+		slices.EqualFunc(a.Members, b.Members, func(a, b telemetry.MemberStatus) bool {
 			return a.ID == b.ID && a.Addr == b.Addr && a.Zone == b.Zone && a.Datacentre == b.Datacentre && a.HomeID == b.HomeID &&
 				(a.State == core.Left) == (b.State == core.Left) && a.Status == b.Status
 		})
@@ -81,7 +82,7 @@ func sameTopology(a, b *core.ClusterStatus) bool {
 
 // topologyOf returns the topology for clients. The status must have a layout. Equal
 // statuses give equal bytes.
-func topologyOf(st core.ClusterStatus) *dynamov1.TopologyReply {
+func topologyOf(st telemetry.ClusterStatus) *dynamov1.TopologyReply {
 	l := st.Layouts.Reading()
 	out := &dynamov1.TopologyReply{
 		Cluster:    st.Cluster,
@@ -122,14 +123,14 @@ func topologyOf(st core.ClusterStatus) *dynamov1.TopologyReply {
 
 // servedBy returns the datacentre whose copies a member serves, or nothing if all datacentres share their
 // copies. own is the datacentre of this node, self.
-func servedBy(m, self *core.MemberStatus, own string) string {
+func servedBy(m, self *telemetry.MemberStatus, own string) string {
 	if self == nil || m.HomeID == self.HomeID {
 		return own
 	}
 	return m.Datacentre
 }
 
-func healthOf(st *core.ClusterStatus, m *core.MemberStatus) dynamov1.NodeHealth {
+func healthOf(st *telemetry.ClusterStatus, m *telemetry.MemberStatus) dynamov1.NodeHealth {
 	s := core.Alive
 	switch {
 	case m.ID != st.Self:

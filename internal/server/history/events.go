@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // maxEvents limits the events that are kept. It is enough for a rolling restart of 50 nodes with their refills, and each
@@ -18,7 +18,7 @@ const maxEvents = 200
 type Node interface {
 	// Changed returns a channel that is closed when the status may have changed.
 	Changed() <-chan struct{}
-	Status() core.ClusterStatus
+	Status() telemetry.ClusterStatus
 }
 
 // Events has the latest events that a node has noticed. The zero value is empty. It is safe for concurrent use.
@@ -29,7 +29,7 @@ type Events struct {
 
 // Record adds the events of each change of a node's status, until ctx ends.
 func (e *Events) Record(ctx context.Context, node Node) {
-	var before core.ClusterStatus
+	var before telemetry.ClusterStatus
 	for {
 		changed, after := node.Changed(), node.Status()
 		e.add(nodestatus.EventsBetween(&before, &after, time.Now().UTC()))

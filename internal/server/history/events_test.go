@@ -7,11 +7,12 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // growing is a node that has one more member each time that it is asked. At the last one it calls done.
 type growing struct {
-	members []core.MemberStatus
+	members []telemetry.MemberStatus
 	last    int
 	done    func()
 }
@@ -26,9 +27,9 @@ func (g *growing) Changed() <-chan struct{} {
 	return changed
 }
 
-func (g *growing) Status() core.ClusterStatus {
-	g.members = append(g.members, core.MemberStatus{Member: core.Member{ID: id.Node(fmt.Sprintf("n%03d", len(g.members)+1))}})
-	return core.ClusterStatus{Self: "n001", Serving: true, Members: g.members}
+func (g *growing) Status() telemetry.ClusterStatus {
+	g.members = append(g.members, telemetry.MemberStatus{Member: core.Member{ID: id.Node(fmt.Sprintf("n%03d", len(g.members)+1))}})
+	return telemetry.ClusterStatus{Self: "n001", Serving: true, Members: g.members}
 }
 
 func TestTheLatestEventsAreKept(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 const (
@@ -30,7 +30,7 @@ type Totals struct {
 }
 
 // TotalsOf returns the totals in the counters and the status of a node.
-func TotalsOf(c *core.Counters, st *core.ClusterStatus) *Totals {
+func TotalsOf(c *telemetry.Counters, st *telemetry.ClusterStatus) *Totals {
 	t := &Totals{Repairs: st.Repairs.Sent + st.Repairs.Own + st.Trees.Repaired + st.Hints.Delivered}
 	for _, op := range clientop.AsRequest.Ops() {
 		t.Durations.Add(&c.Durations[op])

@@ -8,17 +8,17 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // record returns the history of a node after some time. Before each sample, step changes the node's counters.
-func record(t *testing.T, d time.Duration, step func(*core.Counters, *core.ClusterStatus)) *History {
+func record(t *testing.T, d time.Duration, step func(*telemetry.Counters, *telemetry.ClusterStatus)) *History {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), d+time.Second)
 	defer cancel()
-	h, counters, status := new(History), new(core.Counters), new(core.ClusterStatus)
+	h, counters, status := new(History), new(telemetry.Counters), new(telemetry.ClusterStatus)
 	counters.Durations[clientop.OpGet] = histogram.New([]time.Duration{time.Second})
 	h.Record(ctx, func() *Totals {
 		step(counters, status)
@@ -29,7 +29,7 @@ func record(t *testing.T, d time.Duration, step func(*core.Counters, *core.Clust
 
 func TestRates(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		got := record(t, 2*Interval, func(c *core.Counters, st *core.ClusterStatus) {
+		got := record(t, 2*Interval, func(c *telemetry.Counters, st *telemetry.ClusterStatus) {
 			c.Requests[clientop.OpGet][contract.CodeOK] += 80
 			c.Requests[clientop.OpGet][contract.CodeNotFound] += 10
 			c.Requests[clientop.OpUpdate][contract.CodeWrongType] += 5
@@ -50,7 +50,7 @@ func TestRates(t *testing.T) {
 func TestLatencies(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		usual := 100 * time.Millisecond
-		got := record(t, 2*Interval, func(c *core.Counters, _ *core.ClusterStatus) {
+		got := record(t, 2*Interval, func(c *telemetry.Counters, _ *telemetry.ClusterStatus) {
 			for range 98 {
 				c.Durations[clientop.OpGet].Observe(usual)
 			}
@@ -68,7 +68,7 @@ func TestLatencies(t *testing.T) {
 
 func TestKeepsAnHour(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		h := record(t, 2*Length, func(*core.Counters, *core.ClusterStatus) {})
+		h := record(t, 2*Length, func(*telemetry.Counters, *telemetry.ClusterStatus) {})
 		if got := len(h.Since(time.Time{}).Time); got != int(Length/Interval) {
 			t.Errorf("it has %d samples", got)
 		}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // instant is a backend that returns its result at once.
@@ -20,7 +20,7 @@ func (b instant) Do(context.Context, *clientop.Request, time.Duration) clientop.
 	return b.result
 }
 
-func (instant) Status() core.ClusterStatus { return core.ClusterStatus{} }
+func (instant) Status() telemetry.ClusterStatus { return telemetry.ClusterStatus{} }
 
 func (instant) Refuses(clientop.Connection, clientop.Op, kvstore.Key, time.Duration) contract.Code {
 	return contract.CodeOK

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 const (
@@ -62,7 +62,7 @@ func TestBrowsersUseKnownHosts(t *testing.T) {
 }
 
 func TestBrowsersThatUseAnyHost(t *testing.T) {
-	s := newServer(&fake{result: found(siblings("v")), status: core.ClusterStatus{Serving: true}})
+	s := newServer(&fake{result: found(siblings("v")), status: telemetry.ClusterStatus{Serving: true}})
 	s.Origins = []string{shop}
 	wantStatus(t, send(t, s, http.MethodGet, "http://other.example/health", "User-Agent", chrome), http.StatusOK)
 	wantStatus(t, send(t, s, http.MethodPut, "http://other.example/v1/kv/k", "Origin", shop), http.StatusNoContent)

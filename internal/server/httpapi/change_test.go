@@ -13,11 +13,11 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // changer is a Changer that returns a fixed reply and records the latest change.
@@ -35,7 +35,7 @@ func (o *changer) do(_ context.Context, c *clientop.Change, dryRun bool, timeout
 }
 
 // ask sends a request without a body to a server with this operator.
-func (o *changer) ask(t *testing.T, st core.ClusterStatus, method, target string, headers ...string) *httptest.ResponseRecorder {
+func (o *changer) ask(t *testing.T, st telemetry.ClusterStatus, method, target string, headers ...string) *httptest.ResponseRecorder {
 	t.Helper()
 	s := newChecked(Options{Backend: &fake{status: st}, Change: o.do, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
 	r := httptest.NewRequestWithContext(t.Context(), method, target, http.NoBody)
@@ -64,7 +64,7 @@ func TestChangesAreParsed(t *testing.T) {
 		"/v1/may-stop?node=n2":                    {Kind: clientop.StopNode, Nodes: []id.Node{"n2"}},
 	} {
 		o := &changer{reply: clientop.Reply{Result: clientop.Result{Code: contract.CodeOK}}}
-		w := o.ask(t, core.ClusterStatus{}, http.MethodPost, target)
+		w := o.ask(t, telemetry.ClusterStatus{}, http.MethodPost, target)
 		if want.Kind == 0 {
 			wantStatus(t, w, http.StatusBadRequest)
 			continue
@@ -80,7 +80,7 @@ func TestChangesAreParsed(t *testing.T) {
 		if strings.Contains(target, "?") {
 			options = "&" + options[1:]
 		}
-		wantStatus(t, o.ask(t, core.ClusterStatus{}, http.MethodPost, target+options), http.StatusOK)
+		wantStatus(t, o.ask(t, telemetry.ClusterStatus{}, http.MethodPost, target+options), http.StatusOK)
 		if !reflect.DeepEqual(*o.change, want) || !o.dryRun || o.timeout != 3*time.Second {
 			t.Errorf("%s: %+v, dry run %v, %v", target+options, *o.change, o.dryRun, o.timeout)
 		}
@@ -115,7 +115,7 @@ func TestInvalidChanges(t *testing.T) {
 		"/v1/remove?" + strings.Repeat("node=n&", id.MaxMembers+1): "1025 nodes are named; at most 1024 are allowed",
 	} {
 		o := new(changer)
-		w := o.ask(t, core.ClusterStatus{}, http.MethodPost, target)
+		w := o.ask(t, telemetry.ClusterStatus{}, http.MethodPost, target)
 		if w.Code != http.StatusBadRequest || o.change != nil || !strings.Contains(unquoted(t, w), want) || !strings.Contains(w.Body.String(), `"code":"invalid_request"`) {
 			t.Errorf("%.60s: %d %s; want %s", target, w.Code, w.Body, want)
 		}
@@ -148,7 +148,7 @@ func TestChangesThatFail(t *testing.T) {
 	} {
 		o := &changer{reply: clientop.Reply{Result: clientop.Result{Code: test.code}, Detail: test.detail}}
 		for _, target := range []string{"/v1/leave?node=n1", "/v1/may-stop?node=n1"} {
-			w := o.ask(t, core.ClusterStatus{}, http.MethodPost, target)
+			w := o.ask(t, telemetry.ClusterStatus{}, http.MethodPost, target)
 			if w.Code != test.status || !strings.HasPrefix(w.Body.String(), `{"error":`+test.body) {
 				t.Errorf("%s: %d %s; want %d %s", target, w.Code, w.Body, test.status, test.body)
 			}
@@ -197,13 +197,13 @@ func TestAnswersToChanges(t *testing.T) {
 		{nil, nodestatus.PlanOf(first, quorums, nodestatus.Rates{Second: 30}), `{"moves":[],"least_bytes":0,"seconds":0}`},
 	} {
 		o := &changer{reply: clientop.Reply{Result: clientop.Result{Code: contract.CodeOK}, Notes: test.notes}, plan: test.plan}
-		w := o.ask(t, core.ClusterStatus{}, http.MethodPost, "/v1/leave?node=n1")
+		w := o.ask(t, telemetry.ClusterStatus{}, http.MethodPost, "/v1/leave?node=n1")
 		if w.Code != http.StatusOK || w.Body.String() != test.want+"\n" {
 			t.Errorf("%d %swant %s", w.Code, w.Body, test.want)
 		}
 	}
 	o := &changer{reply: clientop.Reply{Result: clientop.Result{Code: contract.CodeOK}}}
-	st := core.ClusterStatus{Decisions: decision.State{Stop: decision.Stop{Node: "n2", Until: int64(90*time.Second + time.Millisecond)}}}
+	st := telemetry.ClusterStatus{Decisions: decision.State{Stop: decision.Stop{Node: "n2", Until: int64(90*time.Second + time.Millisecond)}}}
 	w := o.ask(t, st, http.MethodPost, "/v1/may-stop?node=n2")
 	if want := `{"node":"n2","until":"1970-01-01T00:01:30Z"}` + "\n"; w.Code != http.StatusOK || w.Body.String() != want {
 		t.Errorf("%d %swant %s", w.Code, w.Body, want)
@@ -218,17 +218,17 @@ func TestChangesNeedPost(t *testing.T) {
 		"/v1/layout/cancel": "POST", "/v1/may-stop?node=n1": "POST",
 	} {
 		o := new(changer)
-		w := o.ask(t, core.ClusterStatus{}, http.MethodGet, target)
+		w := o.ask(t, telemetry.ClusterStatus{}, http.MethodGet, target)
 		if w.Code != http.StatusMethodNotAllowed || w.Header().Get("Allow") != allowed || o.change != nil {
 			t.Errorf("GET %s: %d, Allow: %s", target, w.Code, w.Header().Get("Allow"))
 		}
-		w = o.ask(t, core.ClusterStatus{}, http.MethodPost, target, "Sec-Fetch-Site", "cross-site")
+		w = o.ask(t, telemetry.ClusterStatus{}, http.MethodPost, target, "Sec-Fetch-Site", "cross-site")
 		if w.Code != http.StatusBadRequest || o.change != nil {
 			t.Errorf("%s from a web page: %d %s", target, w.Code, w.Body)
 		}
 	}
 	o := new(changer)
-	if w := o.ask(t, core.ClusterStatus{}, http.MethodPut, "/v1/layout?replicas=3"); w.Code != http.StatusMethodNotAllowed || w.Header().Get("Allow") != "GET, HEAD, POST" {
+	if w := o.ask(t, telemetry.ClusterStatus{}, http.MethodPut, "/v1/layout?replicas=3"); w.Code != http.StatusMethodNotAllowed || w.Header().Get("Allow") != "GET, HEAD, POST" {
 		t.Errorf("PUT: %d, Allow: %s", w.Code, w.Header().Get("Allow"))
 	}
 }

@@ -15,11 +15,12 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/explain"
 )
 
 // dividedStatus is the status of n1 in us. n2 is in eu, the first datacentre, and n3 in ap.
-func dividedStatus(t *testing.T) core.ClusterStatus {
+func dividedStatus(t *testing.T) telemetry.ClusterStatus {
 	t.Helper()
 	layoutOf := func(m ring.Member) core.LayoutState {
 		l, err := ring.Form(8, 1, []ring.Member{m})
@@ -28,9 +29,9 @@ func dividedStatus(t *testing.T) core.ClusterStatus {
 		}
 		return core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}
 	}
-	return core.ClusterStatus{
+	return telemetry.ClusterStatus{
 		Self: "n1", Layouts: layoutOf(ring.Member{ID: "n1", Weight: 1}), Decisions: decision.State{Home: "us"},
-		Members: []core.MemberStatus{
+		Members: []telemetry.MemberStatus{
 			{Member: core.Member{ID: "n1", Datacentre: "us", HomeID: "us", State: core.Active}, Status: core.Alive},
 			{Member: core.Member{ID: "n2", Datacentre: "eu", State: core.Active}, Status: core.Alive},
 			{Member: core.Member{ID: "n3", Datacentre: "ap", HomeID: "ap", State: core.Active}, Status: core.Alive},

@@ -8,10 +8,10 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/explain"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -77,7 +77,7 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) {
 }
 
 // askReplica returns a function that reads this node's replica itself, and asks other nodes for theirs.
-func (s *Server) askReplica(ctx context.Context, st *core.ClusterStatus, q nodeQuery) explain.Ask {
+func (s *Server) askReplica(ctx context.Context, st *telemetry.ClusterStatus, q nodeQuery) explain.Ask {
 	return func(node id.Node, addr string) (*explain.Replica, error) {
 		if node != st.Self {
 			held := new(explain.Replica)

@@ -17,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/server/explain"
@@ -68,9 +69,9 @@ func explainCluster(t *testing.T, n1, n2, n4 *holder) *checkedServer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	status := core.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}}
+	status := telemetry.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}}
 	n1.status, n2.status, n4.status = status, status, status
-	n1.status.Members = []core.MemberStatus{
+	n1.status.Members = []telemetry.MemberStatus{
 		{Member: core.Member{ID: "n2", Addr: serve(n2)}, Status: core.Alive},
 		{Member: core.Member{ID: "n3", Addr: silent.Addr().String()}, Status: core.Dead},
 		{Member: core.Member{ID: "n4", Addr: serve(n4)}, Status: core.Alive},
@@ -108,7 +109,7 @@ func explainIt(t *testing.T, s *checkedServer, target string) (int, explainJSON)
 // explained returns what a node that stores a set says about it.
 func explained(t *testing.T, set version.Siblings) explain.Set {
 	t.Helper()
-	own, code := explain.Own(t.Context(), &holder{copy: set}, new(core.ClusterStatus), kvstore.NewKey("k"), time.Second, newBudget(nil).reserve)
+	own, code := explain.Own(t.Context(), &holder{copy: set}, new(telemetry.ClusterStatus), kvstore.NewKey("k"), time.Second, newBudget(nil).reserve)
 	if code != contract.CodeOK {
 		t.Fatal(code)
 	}
@@ -156,7 +157,7 @@ func TestExplainAsksEveryNode(t *testing.T) {
 
 func TestExplainInATransition(t *testing.T) {
 	b := &holder{copy: siblings("v")}
-	b.status = core.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: twoLayouts(t), Phase: core.PhaseCopy}}
+	b.status = telemetry.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: twoLayouts(t), Phase: core.PhaseCopy}}
 	moving := ""
 	for c := 'a'; moving == ""; c++ {
 		if l := b.status.Layouts.Live[1]; l.Owns("n2", l.Partition([]byte{byte(c)})) {
@@ -175,7 +176,7 @@ func TestExplainInATransition(t *testing.T) {
 
 func TestExplainOfOneNode(t *testing.T) {
 	b := &holder{copy: siblings("v")}
-	b.status = core.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: twoLayouts(t)[:1], Phase: core.PhaseDone}}
+	b.status = telemetry.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: twoLayouts(t)[:1], Phase: core.PhaseDone}}
 	w := httptest.NewRecorder()
 	explainServer(b).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/explain/k?own=true&timeout=1s", http.NoBody))
 	var got explain.Replica
@@ -190,7 +191,7 @@ func TestExplainOfOneNode(t *testing.T) {
 
 func TestExplainsAreBounded(t *testing.T) {
 	b := &holder{copy: siblings("v")}
-	b.status = core.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: twoLayouts(t)[:1], Phase: core.PhaseDone}}
+	b.status = telemetry.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: twoLayouts(t)[:1], Phase: core.PhaseDone}}
 	s := explainServer(b)
 	for n := range maxExplains {
 		if !s.explains.TryAcquire(1) {

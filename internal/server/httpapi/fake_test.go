@@ -13,9 +13,9 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -23,7 +23,7 @@ import (
 // fake is a backend that returns a fixed result and records requests.
 type fake struct {
 	result  clientop.Result
-	status  core.ClusterStatus
+	status  telemetry.ClusterStatus
 	mu      sync.Mutex
 	asked   *clientop.Request // the latest request
 	timeout time.Duration
@@ -41,7 +41,7 @@ func (f *fake) Do(_ context.Context, q *clientop.Request, timeout time.Duration)
 	return f.result
 }
 
-func (f *fake) Status() core.ClusterStatus { return f.status }
+func (f *fake) Status() telemetry.ClusterStatus { return f.status }
 
 var testLimits = rules.Limits{Replicas: func() int { return 3 }, Partitions: func() int { return 16 }, MaxValueBytes: 1 << 10, Timeout: 2 * time.Second}
 

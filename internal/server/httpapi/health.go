@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -64,7 +65,7 @@ func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 }
 
 // whyUnavailable returns the summary of the status if requests fail for the keys of healthQuery.available, and otherwise "".
-func (s *Server) whyUnavailable(st *core.ClusterStatus, keys string) string {
+func (s *Server) whyUnavailable(st *telemetry.ClusterStatus, keys string) string {
 	if keys == "" {
 		return ""
 	}
@@ -75,7 +76,7 @@ func (s *Server) whyUnavailable(st *core.ClusterStatus, keys string) string {
 	return a.Summary
 }
 
-func (s *Server) healthOf(st *core.ClusterStatus) healthJSON {
+func (s *Server) healthOf(st *telemetry.ClusterStatus) healthJSON {
 	out := healthJSON{Status: "serving", Node: string(st.Self), NotJoined: cmp.Or(st.NotJoined, s.SeedFault()), Refill: nodestatus.RefillOf(st.Member(st.Self))}
 	switch certificate := s.TLS(); {
 	case s.stopping.Load():

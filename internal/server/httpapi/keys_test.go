@@ -17,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -33,7 +34,7 @@ func newLister(t testing.TB, partitions int, keys ...string) *lister {
 		t.Fatal(err)
 	}
 	b := new(lister)
-	b.status = core.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
+	b.status = telemetry.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
 	for _, key := range keys {
 		b.items = append(b.items, clientop.Item{Key: kvstore.NewKey(key), Set: siblings("v")})
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 )
 
@@ -54,11 +55,11 @@ func (s *Server) layout(w http.ResponseWriter, r *http.Request) {
 
 // askProgress asks the nodes that the cluster waits for, except for dead ones, and adds what they
 // say about themselves. If a node does not answer, its numbers are missing.
-func (s *Server) askProgress(ctx context.Context, st *core.ClusterStatus, out *nodestatus.Progress, q nodeQuery) {
+func (s *Server) askProgress(ctx context.Context, st *telemetry.ClusterStatus, out *nodestatus.Progress, q nodeQuery) {
 	var asked sync.WaitGroup
 	for i := range out.WaitsFor {
 		wait := &out.WaitsFor[i]
-		at := slices.IndexFunc(st.Members, func(m core.MemberStatus) bool { return string(m.ID) == wait.Node })
+		at := slices.IndexFunc(st.Members, func(m telemetry.MemberStatus) bool { return string(m.ID) == wait.Node })
 		if at < 0 || st.Members[at].ID == st.Self || st.Members[at].Status == core.Dead {
 			continue
 		}
@@ -78,7 +79,7 @@ func (s *Server) askProgress(ctx context.Context, st *core.ClusterStatus, out *n
 
 // askHealth asks all nodes with partitions for their health, dead ones too. So it finds a node that has just started with an
 // empty disk, of which gossip has not told this node yet.
-func (s *Server) askHealth(ctx context.Context, st *core.ClusterStatus, nodes []nodestatus.Node) {
+func (s *Server) askHealth(ctx context.Context, st *telemetry.ClusterStatus, nodes []nodestatus.Node) {
 	var asked sync.WaitGroup
 	for i := range nodes {
 		node := &nodes[i]

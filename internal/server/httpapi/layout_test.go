@@ -13,11 +13,12 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 )
 
 // changing returns the status of a cluster in which n2 leaves and n3 takes its place.
-func changing(t *testing.T, self id.Node) core.ClusterStatus {
+func changing(t *testing.T, self id.Node) telemetry.ClusterStatus {
 	t.Helper()
 	first, err := ring.Form(8, 1, []ring.Member{{ID: "n1", Weight: 1}, {ID: "n2", Weight: 1}})
 	if err != nil {
@@ -27,7 +28,7 @@ func changing(t *testing.T, self id.Node) core.ClusterStatus {
 	if err != nil {
 		t.Fatal(err)
 	}
-	st := core.ClusterStatus{
+	st := telemetry.ClusterStatus{
 		Self: self, Replicas: 1, Quorums: ring.Quorums{R: 1, W: 1},
 		Layouts: core.LayoutState{Live: []*ring.Layout{first, second}, Phase: core.PhaseCopy},
 		Decisions: decision.State{
@@ -36,13 +37,13 @@ func changing(t *testing.T, self id.Node) core.ClusterStatus {
 		},
 	}
 	for _, n := range []id.Node{"n1", "n2", "n3"} {
-		st.Members = append(st.Members, core.MemberStatus{Member: core.Member{ID: n, State: core.Active}, Status: core.Alive})
+		st.Members = append(st.Members, telemetry.MemberStatus{Member: core.Member{ID: n, State: core.Active}, Status: core.Alive})
 	}
 	st.Members[0].Synced, st.Members[2].State = second.Name(), core.Joining
 	return st
 }
 
-func askLayout(t *testing.T, st core.ClusterStatus, target string) nodestatus.Progress {
+func askLayout(t *testing.T, st telemetry.ClusterStatus, target string) nodestatus.Progress {
 	t.Helper()
 	s := newChecked(Options{Backend: &fake{status: st}, Limits: testLimits, Peers: nodehttp.New(nodehttp.Options{}), Logger: slog.New(slog.DiscardHandler)})
 	w := httptest.NewRecorder()
@@ -105,12 +106,12 @@ func TestStableLayout(t *testing.T) {
 	st.Members = st.Members[:1:1]
 	st.FixedMembers = true
 	st.Decisions = decision.State{}
-	st.Members = append(st.Members, core.MemberStatus{Member: core.Member{ID: "n3", State: core.Active}, Status: core.Alive})
+	st.Members = append(st.Members, telemetry.MemberStatus{Member: core.Member{ID: "n3", State: core.Active}, Status: core.Alive})
 	got := askLayout(t, st, "/v1/layout")
 	if got.Phase != "stable" || got.Nodes[0].NextPartitions != nil || got.WaitsFor == nil || got.Removed != 0 || got.MayStop != (nodestatus.Stop{}) {
 		t.Errorf("%+v", got)
 	}
-	empty := askLayout(t, core.ClusterStatus{Self: "n1", Replicas: 3}, "/v1/layout")
+	empty := askLayout(t, telemetry.ClusterStatus{Self: "n1", Replicas: 3}, "/v1/layout")
 	if empty.Version != 0 || empty.Phase != "none" || empty.Replicas != 3 || len(empty.Nodes) != 0 {
 		t.Errorf("without a cluster: %+v", empty)
 	}
@@ -122,18 +123,18 @@ func TestStableLayout(t *testing.T) {
 // A member is only active if it serves.
 func TestStatesOfMembers(t *testing.T) {
 	for name, test := range map[string]struct {
-		change func(st *core.ClusterStatus, m *core.MemberStatus)
+		change func(st *telemetry.ClusterStatus, m *telemetry.MemberStatus)
 		want   string
 	}{
-		"it serves":               {func(*core.ClusterStatus, *core.MemberStatus) {}, "active"},
-		"it has just joined":      {func(_ *core.ClusterStatus, m *core.MemberStatus) { m.State = core.Joining }, "joining"},
-		"a spare node":            {func(_ *core.ClusterStatus, m *core.MemberStatus) { m.ID, m.State = "n9", core.Leaving }, "spare"},
-		"a spare node that joins": {func(_ *core.ClusterStatus, m *core.MemberStatus) { m.ID, m.State = "n3", core.Leaving }, "joining"},
-		"it no longer leaves":     {func(_ *core.ClusterStatus, m *core.MemberStatus) { m.State = core.Leaving }, "active"},
-		"it leaves, and does not know yet": {func(st *core.ClusterStatus, m *core.MemberStatus) {
+		"it serves":               {func(*telemetry.ClusterStatus, *telemetry.MemberStatus) {}, "active"},
+		"it has just joined":      {func(_ *telemetry.ClusterStatus, m *telemetry.MemberStatus) { m.State = core.Joining }, "joining"},
+		"a spare node":            {func(_ *telemetry.ClusterStatus, m *telemetry.MemberStatus) { m.ID, m.State = "n9", core.Leaving }, "spare"},
+		"a spare node that joins": {func(_ *telemetry.ClusterStatus, m *telemetry.MemberStatus) { m.ID, m.State = "n3", core.Leaving }, "joining"},
+		"it no longer leaves":     {func(_ *telemetry.ClusterStatus, m *telemetry.MemberStatus) { m.State = core.Leaving }, "active"},
+		"it leaves, and does not know yet": {func(st *telemetry.ClusterStatus, m *telemetry.MemberStatus) {
 			st.Decisions = st.Decisions.WithLeaving(decision.Leaving{Disk: m.Disk()})
 		}, "leaving"},
-		"it has left": {func(st *core.ClusterStatus, m *core.MemberStatus) {
+		"it has left": {func(st *telemetry.ClusterStatus, m *telemetry.MemberStatus) {
 			m.ID, m.State = "n9", core.Left
 			st.Decisions = st.Decisions.WithLeaving(decision.Leaving{Disk: m.Disk()})
 		}, "left"},

@@ -14,7 +14,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -23,7 +23,7 @@ import (
 // /health fails as soon as the stop is announced, before requests are refused. Responses
 // then close their connections.
 func TestStopIsAnnounced(t *testing.T) {
-	f := &fake{result: found(siblings("v")), status: core.ClusterStatus{Self: "n1", Serving: true}}
+	f := &fake{result: found(siblings("v")), status: telemetry.ClusterStatus{Self: "n1", Serving: true}}
 	s := newServer(f)
 	ask := func(path string) *httptest.ResponseRecorder {
 		w := httptest.NewRecorder()
@@ -55,7 +55,7 @@ func TestStopIsAnnounced(t *testing.T) {
 
 // Responses must not be cached.
 func TestNoResponseIsCached(t *testing.T) {
-	f := &fake{result: found(siblings("v")), status: core.ClusterStatus{Self: "n1", Serving: true}}
+	f := &fake{result: found(siblings("v")), status: telemetry.ClusterStatus{Self: "n1", Serving: true}}
 	s := newServer(f)
 	s.Others = map[string]http.Handler{"/metrics": noMetrics}
 	for _, request := range []string{
@@ -71,8 +71,8 @@ func TestNoResponseIsCached(t *testing.T) {
 }
 
 func TestHealthOfAnIsolatedNode(t *testing.T) {
-	status := func(reachable int) core.ClusterStatus {
-		return core.ClusterStatus{Self: "n1", Serving: true, Reachable: reachable, Isolated: reachable == 0}
+	status := func(reachable int) telemetry.ClusterStatus {
+		return telemetry.ClusterStatus{Self: "n1", Serving: true, Reachable: reachable, Isolated: reachable == 0}
 	}
 	for _, test := range []struct {
 		query     string
@@ -98,7 +98,7 @@ func TestHealthOfAnIsolatedNode(t *testing.T) {
 }
 
 func TestHealthOfANodeInTheWrongCluster(t *testing.T) {
-	w := call(t, &fake{status: core.ClusterStatus{Self: "n1", Serving: true, NotJoined: "why"}}, http.MethodGet, "/health", "")
+	w := call(t, &fake{status: telemetry.ClusterStatus{Self: "n1", Serving: true, NotJoined: "why"}}, http.MethodGet, "/health", "")
 	if want := `{"status":"serving","node":"n1","not_joined":"why"}` + "\n"; w.Code != http.StatusOK || w.Body.String() != want {
 		t.Errorf("%d %s\nwant 200 %s", w.Code, w.Body, want)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/history"
 	"github.com/dynamo-kv/dynamo/internal/server/overview"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -92,7 +92,7 @@ func parseOverview(rawQuery string) (q nodeQuery, own bool, err error) {
 }
 
 // askReports returns the reports of all members.
-func (s *Server) askReports(ctx context.Context, st *core.ClusterStatus, q nodeQuery) overview.Overview {
+func (s *Server) askReports(ctx context.Context, st *telemetry.ClusterStatus, q nodeQuery) overview.Overview {
 	ctx, cancel := context.WithTimeout(ctx, q.timeout)
 	defer cancel()
 	own := func() *overview.Report { return s.ownReport(st, q.last) }
@@ -103,7 +103,7 @@ func (s *Server) askReports(ctx context.Context, st *core.ClusterStatus, q nodeQ
 }
 
 // ownReport returns the report of this node, with so much of its latest history.
-func (s *Server) ownReport(cluster *core.ClusterStatus, last time.Duration) *overview.Report {
+func (s *Server) ownReport(cluster *telemetry.ClusterStatus, last time.Duration) *overview.Report {
 	st, now := s.Describe(cluster), time.Now()
 	return overview.Own(&st, s.Console.Release, s.Console.Keys(), s.Console.History.Since(now.Add(-last)), now)
 }

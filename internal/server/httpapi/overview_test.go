@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/server/history"
 	"github.com/dynamo-kv/dynamo/internal/server/overview"
@@ -33,7 +34,7 @@ func (unchanging) Changed() <-chan struct{} { return nil }
 
 func TestOverview(t *testing.T) {
 	serverOf := func(self id.Node) *checkedServer {
-		return newServer(&fake{status: core.ClusterStatus{Self: self, Serving: true}})
+		return newServer(&fake{status: telemetry.ClusterStatus{Self: self, Serving: true}})
 	}
 	listen := func(s *checkedServer) string {
 		s.Others = map[string]http.Handler{peerPrefix + overviewPath: http.HandlerFunc(s.ServePeer)}
@@ -41,11 +42,11 @@ func TestOverview(t *testing.T) {
 		t.Cleanup(peer.Close)
 		return peer.Listener.Addr().String()
 	}
-	member := func(node id.Node, status core.Status, addr string) core.MemberStatus {
-		return core.MemberStatus{Member: core.Member{ID: node, State: core.Active, Addr: addr}, Status: status}
+	member := func(node id.Node, status core.Status, addr string) telemetry.MemberStatus {
+		return telemetry.MemberStatus{Member: core.Member{ID: node, State: core.Active, Addr: addr}, Status: status}
 	}
 	n2 := listen(withConsole(serverOf("n2"), 20))
-	s := withConsole(newServer(&fake{status: core.ClusterStatus{Self: "n1", Serving: true, Members: []core.MemberStatus{
+	s := withConsole(newServer(&fake{status: telemetry.ClusterStatus{Self: "n1", Serving: true, Members: []telemetry.MemberStatus{
 		member("n1", core.Alive, ""), member("n2", core.Suspected, n2), member("n3", core.Dead, n2),
 		member("n4", core.Alive, listen(serverOf("n4"))), member("n5", core.Alive, n2),
 	}}}), 10)

@@ -10,8 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -40,7 +40,7 @@ func TestLayoutAsksAllOwners(t *testing.T) {
 	refills.Self = "n2"
 	filled := *coretest.Status(t, "aaaaa")
 	filled.Self = "n5"
-	for i, there := range map[int]core.ClusterStatus{1: refills, 2: {Self: "n3"}, 3: {Self: "another"}, 4: filled} {
+	for i, there := range map[int]telemetry.ClusterStatus{1: refills, 2: {Self: "n3"}, 3: {Self: "another"}, 4: filled} {
 		s := httptest.NewServer(newServer(&fake{status: there}))
 		defer s.Close()
 		st.Members[i].Addr = s.Listener.Addr().String()
@@ -59,7 +59,7 @@ func TestAdvice(t *testing.T) {
 	elsewhere, expelled := *coretest.Status(t, "aad"), *coretest.Status(t, "add")
 	elsewhere.Members[2].HomeID, expelled.ExpelledBy = "us", "n2"
 	for name, c := range map[string]struct {
-		st   core.ClusterStatus
+		st   telemetry.ClusterStatus
 		want nodestatus.Advice
 	}{
 		"healthy":               {*coretest.Status(t, "aaa"), nodestatus.Advice{}},

@@ -20,10 +20,10 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
@@ -76,7 +76,7 @@ type Options struct {
 	// Change changes the cluster.
 	Change Changer
 	// Describe returns the whole status for a result of Backend.Status. If it is nil, the status has only what follows from that result.
-	Describe func(*core.ClusterStatus) nodestatus.Status
+	Describe func(*telemetry.ClusterStatus) nodestatus.Status
 	// TLS returns the state of the node's certificate. It may be nil.
 	TLS func() nodestatus.TLS
 	// SeedFault returns why the node cannot connect to a seed, or nothing. It may be nil.
@@ -126,7 +126,7 @@ type Server struct {
 // New returns a server that does not listen yet.
 func New(o Options) *Server {
 	if o.Describe == nil {
-		o.Describe = func(st *core.ClusterStatus) nodestatus.Status { return operator.StatusOf(st, o.Policy, time.UTC) }
+		o.Describe = func(st *telemetry.ClusterStatus) nodestatus.Status { return operator.StatusOf(st, o.Policy, time.UTC) }
 	}
 	if o.TLS == nil {
 		o.TLS = func() nodestatus.TLS { return nodestatus.TLS{} }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // peerStatus has the fields of the status that a node collects from others. It has no members, so that all answers together
@@ -30,7 +31,7 @@ func (s *Server) statusForPeer(w http.ResponseWriter, _ *http.Request) {
 
 // addOthers adds the overdue keys, client certificates, refusals and waits of the other members to a status. It asks only those that are
 // alive, because the others would delay the answer.
-func (s *Server) addOthers(ctx context.Context, st *core.ClusterStatus, out *nodestatus.Status, q nodeQuery) {
+func (s *Server) addOthers(ctx context.Context, st *telemetry.ClusterStatus, out *nodestatus.Status, q nodeQuery) {
 	ctx, cancel := context.WithTimeout(ctx, q.timeout)
 	defer cancel()
 	var asked sync.WaitGroup

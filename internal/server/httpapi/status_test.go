@@ -11,10 +11,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 func TestStatusWithoutCluster(t *testing.T) {
-	f := &fake{status: core.ClusterStatus{Self: "n1", Replicas: 3, UnderReplicated: true, WaitsFor: "a seed to answer"}}
+	f := &fake{status: telemetry.ClusterStatus{Self: "n1", Replicas: 3, UnderReplicated: true, WaitsFor: "a seed to answer"}}
 	w := call(t, f, "GET", "/v1/status", "")
 	wantStatus(t, w, http.StatusOK)
 	want := `{"node":"n1","cluster":"","serving":false,"waits_for":"a seed to answer","members":[],` +
@@ -42,15 +43,15 @@ func TestStatusWithoutCluster(t *testing.T) {
 }
 
 func TestStatusOfACluster(t *testing.T) {
-	f := &fake{status: core.ClusterStatus{
+	f := &fake{status: telemetry.ClusterStatus{
 		Self: "n1", Cluster: 0xabc, Replicas: 3, Serving: true, Pulls: 5, PullsLeft: 2, UnownedPartitions: 1, Blocking: []id.Node{"n2"},
 		Trees:   core.TreeReport{Building: 2, Pairs: 10, Compared: 10, Since: 1_700_000_000 * time.Second, Repaired: 7},
 		Removal: core.Removal{Keys: 3, ClockEntries: 4, Waiting: 5, Cancelled: 6, Blocker: "n2", BlockedSince: 90 * time.Second},
-		Members: []core.MemberStatus{
+		Members: []telemetry.MemberStatus{
 			{Member: core.Member{ID: "n1", Addr: "127.0.0.1:1", Zone: "a", Datacentre: "zrh", State: core.Active}, Status: core.Alive},
 			{Member: core.Member{ID: "n2", Addr: "127.0.0.1:2", Zone: "b", State: core.Joining}, Status: core.Suspected, Circuit: core.Circuit{State: core.CircuitHalfOpen}},
 		},
-		Background: core.Background{
+		Background: telemetry.Background{
 			Limited: true, Slots: 5, MaxSlots: 10, Held: 4, Wanted: 6, BytesPerSecond: 100,
 			Target: 100 * time.Millisecond, P99: 120500 * time.Microsecond,
 		},
@@ -113,8 +114,8 @@ func TestStatusOfACluster(t *testing.T) {
 
 // A full node still serves, and reports that it is full.
 func TestStatusOfAFullNode(t *testing.T) {
-	f := &fake{status: core.ClusterStatus{
-		Self: "n1", Serving: true, Space: core.SpaceStatus{Measured: true, State: core.SpaceFull, Left: 5, Total: 100, Low: 20, Full: 10},
+	f := &fake{status: telemetry.ClusterStatus{
+		Self: "n1", Serving: true, Space: telemetry.SpaceStatus{Measured: true, State: core.SpaceFull, Left: 5, Total: 100, Low: 20, Full: 10},
 	}}
 	var got nodestatus.Status
 	if err := json.Unmarshal(call(t, f, "GET", "/v1/status", "").Body.Bytes(), &got); err != nil {

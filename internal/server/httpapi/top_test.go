@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
@@ -24,8 +25,8 @@ func (withoutDisk) StorageStats() storage.Stats { return storage.Stats{} }
 func TestTop(t *testing.T) {
 	failing := httptest.NewServer(http.NotFoundHandler())
 	defer failing.Close()
-	n2 := core.MemberStatus{Member: core.Member{ID: "n2", State: core.Active, Addr: failing.Listener.Addr().String()}, Status: core.Alive}
-	o := newServer(&fake{status: core.ClusterStatus{Self: "n1", Serving: true, Members: []core.MemberStatus{n2}}}).Options
+	n2 := telemetry.MemberStatus{Member: core.Member{ID: "n2", State: core.Active, Addr: failing.Listener.Addr().String()}, Status: core.Alive}
+	o := newServer(&fake{status: telemetry.ClusterStatus{Self: "n1", Serving: true, Members: []telemetry.MemberStatus{n2}}}).Options
 	o.Top = top.NewRecorder("n1", withoutDisk{o.Backend})
 	o.Peers = nodehttp.New(nodehttp.Options{})
 	defer o.Peers.Close()

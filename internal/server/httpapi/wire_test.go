@@ -17,7 +17,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -328,7 +328,7 @@ func TestLargeAnswersAreBounded(t *testing.T) {
 // panicking is a backend that panics.
 type panicking struct{ fake }
 
-func (*panicking) Status() core.ClusterStatus { panic("test panic") }
+func (*panicking) Status() telemetry.ClusterStatus { panic("test panic") }
 
 // A panic in a request closes its connection and is logged as an error.
 func TestPanicsAreLogged(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/history"
 )
 
@@ -62,7 +63,7 @@ type Ask func(addr string) (Overview, error)
 
 // Collect returns the reports of all members. own returns that of this node. Dead members are not asked, because
 // they would delay each overview.
-func Collect(st *core.ClusterStatus, own func() *Report, ask Ask) Overview {
+func Collect(st *telemetry.ClusterStatus, own func() *Report, ask Ask) Overview {
 	out := Overview{Nodes: make([]Node, len(st.Members))}
 	var asked errgroup.Group
 	asked.SetLimit(maxAsks)
@@ -106,7 +107,7 @@ func keepOldestOverdue(nodes []Node) {
 }
 
 // askMember asks another member for its report.
-func askMember(m *core.MemberStatus, ask Ask) Node {
+func askMember(m *telemetry.MemberStatus, ask Ask) Node {
 	said, err := ask(m.Addr)
 	if err != nil {
 		return Node{ID: string(m.ID), Error: err.Error()}

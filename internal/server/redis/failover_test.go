@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -22,13 +23,13 @@ import (
 type stagedCluster struct {
 	rules.Pipeline
 	noPeers
-	status atomic.Pointer[core.ClusterStatus]
+	status atomic.Pointer[telemetry.ClusterStatus]
 	offer  atomic.Pointer[core.RedisOffer]
 }
 
-func (c *stagedCluster) Status() core.ClusterStatus { return *c.status.Load() }
-func (*stagedCluster) Mono() time.Duration          { return 0 }
-func (*stagedCluster) Process()                     {}
+func (c *stagedCluster) Status() telemetry.ClusterStatus { return *c.status.Load() }
+func (*stagedCluster) Mono() time.Duration               { return 0 }
+func (*stagedCluster) Process()                          {}
 
 func (c *stagedCluster) OfferRedis(o core.RedisOffer) { c.offer.Store(&o) }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
@@ -22,7 +23,7 @@ type withLayout struct {
 	layout *ring.Layout
 }
 
-func (b withLayout) Status() core.ClusterStatus {
+func (b withLayout) Status() telemetry.ClusterStatus {
 	s := b.stepper.Status()
 	s.Layouts = core.LayoutState{Live: []*ring.Layout{b.layout}, Phase: core.PhaseDone}
 	return s

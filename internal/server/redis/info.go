@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -105,7 +106,7 @@ func (s *Server) describeMemory(policy string) string {
 
 // describeKeys returns a line for each database with its number of keys, which is estimated from this node's share. Like Redis
 // it has no line for an empty database. Tools need the two other fields, which are not counted here.
-func (t *session) describeKeys(st *core.ClusterStatus) string {
+func (t *session) describeKeys(st *telemetry.ClusterStatus) string {
 	s := t.server
 	layout := st.Layouts.Reading()
 	if s.StoredKeys == nil || layout == nil || layout.Load(st.Self) == 0 {
@@ -122,7 +123,7 @@ func (t *session) describeKeys(st *core.ClusterStatus) string {
 }
 
 // countMembers returns the number of members, this node included.
-func countMembers(st *core.ClusterStatus) (n int) {
+func countMembers(st *telemetry.ClusterStatus) (n int) {
 	for i := range st.Members {
 		if st.Members[i].State != core.Left {
 			n++

@@ -5,18 +5,18 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // evictionPolicy returns Redis' name for the policy of a database. Job queues check it, and warn if their keys can be evicted.
-func evictionPolicy(caches []core.CacheStatus, database uint8) string {
-	if slices.ContainsFunc(caches, func(c core.CacheStatus) bool { return c.Database == database }) {
+func evictionPolicy(caches []telemetry.CacheStatus, database uint8) string {
+	if slices.ContainsFunc(caches, func(c telemetry.CacheStatus) bool { return c.Database == database }) {
 		return "allkeys-lru"
 	}
 	return "noeviction"
 }
 
-func countEvictions(caches []core.CacheStatus) (n uint64) {
+func countEvictions(caches []telemetry.CacheStatus) (n uint64) {
 	for _, c := range caches {
 		n += c.Evictions
 	}
@@ -24,7 +24,7 @@ func countEvictions(caches []core.CacheStatus) (n uint64) {
 }
 
 // describeCaches returns a line of INFO for each database with a size limit.
-func (t *session) describeCaches(caches []core.CacheStatus) string {
+func (t *session) describeCaches(caches []telemetry.CacheStatus) string {
 	var lines strings.Builder
 	for _, c := range caches {
 		number, _ := t.numberOf(c.Database) // only database 0 can be hidden

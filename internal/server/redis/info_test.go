@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // A node that owns half of the partitions reports twice the keys that it stores.
@@ -21,7 +22,7 @@ func TestKeysOfTheClusterAreEstimated(t *testing.T) {
 		want   string
 	}{{"n1", 500, "db0:keys=1000,expires=0,avg_ttl=0\n"}, {"n1", 0, ""}, {"spare", 0, ""}} {
 		s := &session{server: &Server{Options: Options{StoredKeys: func() []uint64 { return []uint64{test.stored} }}}}
-		st := core.ClusterStatus{Self: test.node, Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
+		st := telemetry.ClusterStatus{Self: test.node, Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
 		if got := s.describeKeys(&st); got != test.want {
 			t.Errorf("%s with %d keys: %q, want %q", test.node, test.stored, got, test.want)
 		}
@@ -33,7 +34,7 @@ func TestKeyspaceHasTheNumbersOfTheClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	st := core.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
+	st := telemetry.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
 	server := &Server{Options: Options{Database0: 2, StoredKeys: func() []uint64 { return []uint64{10, 11, 12} }}}
 	for selected, want := range []string{"db0:keys=12 db1:keys=11 ", "db0:keys=12 db1:keys=11 ", "db1:keys=11 db2:keys=12 "} {
 		s := &session{server: server, input: input{selected: uint8(selected)}}

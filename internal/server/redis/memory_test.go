@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
@@ -30,7 +30,7 @@ type pages struct {
 
 func (*pages) Process() {}
 
-func (*pages) Status() core.ClusterStatus { return core.ClusterStatus{Serving: true} }
+func (*pages) Status() telemetry.ClusterStatus { return telemetry.ClusterStatus{Serving: true} }
 
 func (p *pages) Enqueue(q *clientop.Request, _ time.Duration, to clientop.ResultReceiver) {
 	if f := to.Take(&clientop.Reply{Request: q, Result: p.result}); f != nil {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -34,7 +34,7 @@ type recorder struct {
 
 func (*recorder) Process() {}
 
-func (*recorder) Status() core.ClusterStatus { return core.ClusterStatus{} }
+func (*recorder) Status() telemetry.ClusterStatus { return telemetry.ClusterStatus{} }
 
 func (b *recorder) Enqueue(q *clientop.Request, _ time.Duration, to clientop.ResultReceiver) {
 	r := b.execute(q)

@@ -14,8 +14,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
@@ -36,7 +36,7 @@ type stepper struct {
 
 func (*stepper) Process() {}
 
-func (*stepper) Status() (s core.ClusterStatus) {
+func (*stepper) Status() (s telemetry.ClusterStatus) {
 	s.Serving = true
 	return s
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
@@ -21,8 +21,8 @@ type slowBackend struct {
 	yielding bool
 }
 
-func (b slowBackend) Status() core.ClusterStatus {
-	return core.ClusterStatus{Background: core.Background{Yielding: b.yielding}}
+func (b slowBackend) Status() telemetry.ClusterStatus {
+	return telemetry.ClusterStatus{Background: telemetry.Background{Yielding: b.yielding}}
 }
 
 func (slowBackend) Do(context.Context, *clientop.Request, time.Duration) clientop.Result {

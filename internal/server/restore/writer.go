@@ -13,9 +13,9 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -128,7 +128,7 @@ func (w *Writer) distribute(ctx context.Context, records []backup.Record, next c
 }
 
 // atOnce returns the number of keys that are written at once. It shrinks with the background slots.
-func atOnce(b core.Background) int {
+func atOnce(b telemetry.Background) int {
 	if !b.Limited || b.MaxSlots == 0 {
 		return maxWriters
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -22,7 +22,7 @@ type loneCopy struct {
 	confirmations int
 }
 
-func (*loneCopy) Status() (s core.ClusterStatus) { return s }
+func (*loneCopy) Status() (s telemetry.ClusterStatus) { return s }
 
 func (b *loneCopy) Do(_ context.Context, q *clientop.Request, _ time.Duration) clientop.Result {
 	if q.Op == clientop.OpGet {

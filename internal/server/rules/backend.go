@@ -6,8 +6,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Backend executes requests that a server has parsed and checked.
@@ -22,7 +22,7 @@ type Backend interface {
 	// request need not send one.
 	Refuses(from clientop.Connection, op clientop.Op, key kvstore.Key, timeout time.Duration) contract.Code
 	// Status returns a snapshot that the caller may change.
-	Status() core.ClusterStatus
+	Status() telemetry.ClusterStatus
 }
 
 // Tracer starts the trace of a request, as a child of its W3C traceparent if it has one.

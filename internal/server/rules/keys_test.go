@@ -18,12 +18,13 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // lister is a backend with some keys. It answers lists with pages of random sizes.
 type lister struct {
-	status core.ClusterStatus
+	status telemetry.ClusterStatus
 	mu     sync.Mutex
 	rng    *rand.Rand
 	items  []clientop.Item // in the order of the store
@@ -40,7 +41,7 @@ func newLister(t testing.TB, partitions int, keys ...string) *lister {
 		t.Fatal(err)
 	}
 	b := &lister{rng: rand.New(rand.NewPCG(1, 2)), widest: 20}
-	b.status = core.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
+	b.status = telemetry.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
 	for _, key := range keys {
 		b.items = append(b.items, clientop.Item{Key: kvstore.NewKey(key), Set: setOf(version.Write{Data: []byte("v")})})
 	}
@@ -58,7 +59,7 @@ func (b *lister) Refuses(clientop.Connection, clientop.Op, kvstore.Key, time.Dur
 	return contract.CodeOK
 }
 
-func (b *lister) Status() core.ClusterStatus { return b.status }
+func (b *lister) Status() telemetry.ClusterStatus { return b.status }
 
 func (b *lister) sort() {
 	slices.SortFunc(b.items, func(x, y clientop.Item) int { return x.Key.Compare(y.Key) })
@@ -204,7 +205,7 @@ func TestFailedLists(t *testing.T) {
 	if page, result, err := ListKeys(t.Context(), b, KeysQuery{Timeout: time.Minute}); result.Code != contract.CodeQuorum || err != nil || len(page.Keys) != 0 {
 		t.Errorf("%+v %+v %v", page, result, err)
 	}
-	b.status = core.ClusterStatus{}
+	b.status = telemetry.ClusterStatus{}
 	if _, result, err := ListKeys(t.Context(), b, KeysQuery{Timeout: time.Minute}); result.Code != contract.CodeNotReady || err != nil {
 		t.Errorf("without a layout: %+v %v", result, err)
 	}

@@ -11,10 +11,10 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -23,7 +23,7 @@ import (
 // cluster answers lists from memory, and knows the true sizes.
 type cluster struct {
 	rules.Backend
-	status            core.ClusterStatus
+	status            telemetry.ClusterStatus
 	ordinary, guarded []clientop.Item  // sorted
 	truth             map[string]Usage // by prefix
 	delay             time.Duration    // of each request; only in a bubble
@@ -65,7 +65,7 @@ func (c *cluster) add(kind, prefix string, keys, size int) {
 	slices.SortFunc(*items, func(a, b clientop.Item) int { return a.Key.Compare(b.Key) })
 }
 
-func (c *cluster) Status() core.ClusterStatus { return c.status }
+func (c *cluster) Status() telemetry.ClusterStatus { return c.status }
 
 func (c *cluster) Do(_ context.Context, q *clientop.Request, _ time.Duration) clientop.Result {
 	time.Sleep(c.delay)

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 const (
@@ -23,7 +24,7 @@ type Ask func(addr string) (*Report, error)
 
 // Collect returns the report of the whole cluster, with up to limit rows in each table and with all names.
 func (r *Recorder) Collect(limit int, ask Ask) *Report {
-	others := slices.DeleteFunc(slices.Clone(r.source.Status().Members), func(m core.MemberStatus) bool {
+	others := slices.DeleteFunc(slices.Clone(r.source.Status().Members), func(m telemetry.MemberStatus) bool {
 		isGone := m.State == core.Left && m.Status != core.Alive
 		return m.ID == r.node || isGone
 	})
@@ -42,7 +43,7 @@ func (r *Recorder) Collect(limit int, ask Ask) *Report {
 }
 
 // askMember returns the report of another member, or one that only says why it is missing.
-func askMember(m *core.MemberStatus, ask Ask) *Report {
+func askMember(m *telemetry.MemberStatus, ask Ask) *Report {
 	missing := func(why string) *Report {
 		return &Report{Nodes: []Node{{ID: string(m.ID), Error: why, DiskHangs: m.DiskHangs}}}
 	}

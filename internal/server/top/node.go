@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -21,7 +21,7 @@ type reading struct {
 	compactions, scrubbed, hints, repairs uint64
 }
 
-func readingOf(st *core.ClusterStatus, disk *storage.Stats) reading {
+func readingOf(st *telemetry.ClusterStatus, disk *storage.Stats) reading {
 	return reading{
 		at: time.Now(), syncs: disk.FsyncTimes.Count(), syncTime: disk.FsyncTimes.Sum(), reads: disk.Reads, readTime: disk.ReadTime,
 		compactions: disk.Compactions, scrubbed: disk.Scrub.Bytes, hints: st.Hints.Delivered, repairs: st.Trees.Repaired,
@@ -79,7 +79,7 @@ func transfersIn(clients loads) (work []string) {
 }
 
 // backgroundOf describes the node's own work between two readings. The kinds that usually cost more come first.
-func backgroundOf(st *core.ClusterStatus, before, now reading) (work []string) {
+func backgroundOf(st *telemetry.ClusterStatus, before, now reading) (work []string) {
 	if refill := nodestatus.RefillOf(st.Member(st.Self)); refill != nil {
 		work = append(work, fmt.Sprintf("refill (%d of %d partitions left)", refill.Left, refill.Partitions))
 	}

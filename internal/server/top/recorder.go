@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -37,7 +37,7 @@ const (
 
 // Source has what a node measures anyway.
 type Source interface {
-	Status() core.ClusterStatus
+	Status() telemetry.ClusterStatus
 	StorageStats() storage.Stats
 }
 

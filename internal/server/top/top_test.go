@@ -17,17 +17,18 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 type fakeNode struct {
-	status core.ClusterStatus
+	status telemetry.ClusterStatus
 	disk   storage.Stats
 }
 
-func (f *fakeNode) Status() core.ClusterStatus  { return f.status }
-func (f *fakeNode) StorageStats() storage.Stats { return f.disk }
+func (f *fakeNode) Status() telemetry.ClusterStatus { return f.status }
+func (f *fakeNode) StorageStats() storage.Stats     { return f.disk }
 
 var shop = NewSender(Client{Interface: Redis, Address: "10.0.0.7:4711", User: "shop"})
 
@@ -143,10 +144,10 @@ func overJSON(r *Report) (*Report, error) {
 }
 
 func TestCollect(t *testing.T) {
-	member := func(node id.Node, status core.Status, addr string) core.MemberStatus {
-		return core.MemberStatus{Member: core.Member{ID: node, State: core.Active, Addr: addr}, Status: status}
+	member := func(node id.Node, status core.Status, addr string) telemetry.MemberStatus {
+		return telemetry.MemberStatus{Member: core.Member{ID: node, State: core.Active, Addr: addr}, Status: status}
 	}
-	n1 := NewRecorder("n1", &fakeNode{status: core.ClusterStatus{Members: []core.MemberStatus{
+	n1 := NewRecorder("n1", &fakeNode{status: telemetry.ClusterStatus{Members: []telemetry.MemberStatus{
 		member("n1", core.Alive, ""), member("n2", core.Suspected, "n2"), member("n3", core.Dead, "n2"),
 		member("n4", core.Alive, "silent"), member("n5", core.Alive, "n2"),
 	}}})

@@ -7,17 +7,18 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Status returns the status of n1 in a stable cluster with N=3 and R=W=2. Each word of the datacentres has a letter for
 // each node: a is alive, s is suspected, d is dead, and r refills. If there are several, they have their own copies.
-func Status(t *testing.T, datacentres ...string) *core.ClusterStatus {
+func Status(t *testing.T, datacentres ...string) *telemetry.ClusterStatus {
 	t.Helper()
-	st := &core.ClusterStatus{Self: "n1", Serving: true, Replicas: 3, Quorums: ring.Quorums{R: 2, W: 2}}
+	st := &telemetry.ClusterStatus{Self: "n1", Serving: true, Replicas: 3, Quorums: ring.Quorums{R: 2, W: 2}}
 	for i, letters := range datacentres {
 		var members []ring.Member
 		for _, letter := range letters {
-			m := core.MemberStatus{Status: core.Alive}
+			m := telemetry.MemberStatus{Status: core.Alive}
 			m.Member = core.Member{ID: id.Node(fmt.Sprint("n", len(st.Members)+1)), Instance: 7, Weight: 1, State: core.Active}
 			switch letter {
 			case 's':

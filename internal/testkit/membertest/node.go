@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Node has the parts of one node. Its gossip interval is a second.
@@ -20,7 +21,7 @@ type Node struct {
 	Health   *health.Monitor
 	Roster   *roster.Roster
 	Rand     *rand.Rand
-	Counters *core.GossipCounters
+	Counters *telemetry.GossipCounters
 }
 
 // Record returns the record of an active member.
@@ -41,7 +42,7 @@ func Start(tb testing.TB, names ...id.Node) Node {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	n := Node{Rand: core.Stream(1, "membertest"), Counters: new(core.GossipCounters)}
+	n := Node{Rand: core.Stream(1, "membertest"), Counters: new(telemetry.GossipCounters)}
 	n.Topology = topology.New(topology.Datacentre{
 		Layouts:   core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone},
 		Decisions: decision.State{Number: 1, Voters: voters, Moved: l.Name(), Format: uint32(core.FormatNewest)},

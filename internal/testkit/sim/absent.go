@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // An absentee is a member that is off while the layout changes. When it returns, another node starts with an empty disk, and at
@@ -137,7 +138,7 @@ func (w *crew) acceptLostVoters(p *process) {
 }
 
 // listsAllMembers reports whether a status shows each member as alive.
-func (w *facts) listsAllMembers(st *core.ClusterStatus) bool {
+func (w *facts) listsAllMembers(st *telemetry.ClusterStatus) bool {
 	for p := range w.members() {
 		m := st.Member(p.id)
 		if !p.up || m == nil || m.Status != core.Alive || m.Disk() != (decision.Disk{Node: p.id, Instance: p.instance}) {

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -92,7 +93,7 @@ func (s *drainStage) drain() {
 	s.change(s.us[0], &clientop.Change{Kind: clientop.DrainDatacentre, Datacentre: "us"})
 }
 
-func (s *drainStage) status(node int) *core.ClusterStatus {
+func (s *drainStage) status(node int) *telemetry.ClusterStatus {
 	return new(s.w.nodes[node].ctl.control.Status())
 }
 

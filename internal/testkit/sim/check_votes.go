@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // recentProposals is the number of a key's latest accepted proposals with which a vote is compared.
@@ -227,7 +228,7 @@ func (c *voteChecker) noteDelivery(p *process, l *loop, e *core.Envelope) {
 	if from != p.index && c.grantedBy(e) != nil {
 		q.peerVotes |= 1 << from
 	}
-	var counters core.Counters
+	var counters telemetry.Counters
 	l.shard.Count(&counters)
 	hasDecided := counters.Guarded.Short > l.shortRounds
 	l.shortRounds = counters.Guarded.Short

@@ -22,6 +22,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/redis"
@@ -289,7 +290,7 @@ func commandNames(reply string) (names []string) {
 // recorder is a node that records what it is asked. The keys "set" and "map" have these types, and all others have a value.
 // Each has an expiry.
 type recorder struct {
-	status core.ClusterStatus
+	status telemetry.ClusterStatus
 
 	mu     sync.Mutex // guards the fields below
 	name   string     // of the present command
@@ -346,7 +347,7 @@ func (b *recorder) Refuses(clientop.Connection, clientop.Op, kvstore.Key, time.D
 }
 
 // Status implements rules.Backend.
-func (b *recorder) Status() core.ClusterStatus { return b.status }
+func (b *recorder) Status() telemetry.ClusterStatus { return b.status }
 
 // noPeers is the redis.Peers of a server that is alone.
 type noPeers struct{}

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -150,7 +151,7 @@ func (w *facts) noteDiscarded(p *process, k *keyHistory, replica, all version.Cl
 
 // overlooksDiscard reports whether a node that knows p as m cannot know what p lacks. It still takes the process that has
 // found the damage for alive, or p has lost hints, for which the runbook demands a round of anti-entropy.
-func (w *injector) overlooksDiscard(p *process, m *core.MemberStatus) bool {
+func (w *injector) overlooksDiscard(p *process, m *telemetry.MemberStatus) bool {
 	d := p.lostDisk.discard
 	if d.hints {
 		w.updateRestored()

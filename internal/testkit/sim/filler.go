@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -150,7 +151,7 @@ func (f *filler) checkStatus(began time.Duration) {
 	w := f.w
 	w.report.Stats.Space.Filled++
 	explains := func(p *process) bool {
-		refusesKeys := func(c core.CacheStatus) bool { return c.Obstacle == core.ObstacleTombstones }
+		refusesKeys := func(c telemetry.CacheStatus) bool { return c.Obstacle == core.ObstacleTombstones }
 		return p.up && (spaceOf(p) == core.SpaceFull || slices.ContainsFunc(p.ctl.control.Status().Caches, refusesKeys))
 	}
 	isQuiet := len(w.activeFaults) == 0 && w.lastDisturbance < began

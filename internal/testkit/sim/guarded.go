@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -45,7 +46,7 @@ type GuardedStats struct {
 	Incidents                 uint64 // that proposals have triggered
 	LargeValues               LargeValueStats
 	Redis                     RedisStats
-	Work                      core.GuardedCounters
+	Work                      telemetry.GuardedCounters
 }
 
 // String lists the counts.

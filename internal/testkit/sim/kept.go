@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -68,7 +69,7 @@ func (w *world) compareKeptSoon(p *process) {
 }
 
 // compareKept compares once. If the status asks for a salvage, an operator does it after some time.
-func (w *world) compareKept(p *process, st *core.ClusterStatus) {
+func (w *world) compareKept(p *process, st *telemetry.ClusterStatus) {
 	if st.Member(p.id).Fill.Kept == core.KeptNeeded && (w.healing || !w.manual && w.rng.IntN(20) == 0) {
 		w.salvage(p)
 		return

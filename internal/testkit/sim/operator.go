@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Operators change the cluster while clients work: nodes leave, lost nodes are removed, and
@@ -297,7 +298,7 @@ func (w *crew) stopIfLeft(o *operator) {
 		return
 	}
 	st := p.ctl.control.Status()
-	if slices.ContainsFunc(st.Members, func(m core.MemberStatus) bool { return m.ID == p.id && m.State == core.Left }) {
+	if slices.ContainsFunc(st.Members, func(m telemetry.MemberStatus) bool { return m.ID == p.id && m.State == core.Left }) {
 		w.report.Stats.Operators.Left++
 		w.stop(p)
 		w.emit(nodeLeft{p})

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -221,7 +221,7 @@ func (r *rack) followAdvice(p *process) remedy {
 	if !st.VotersLost {
 		return acceptGuardedLoss
 	}
-	isFilled := func(m core.MemberStatus) bool { return st.Layouts.Reading().Has(m.ID) && !m.Fill.IsFilling() }
+	isFilled := func(m telemetry.MemberStatus) bool { return st.Layouts.Reading().Has(m.ID) && !m.Fill.IsFilling() }
 	if r.inMemory && !slices.ContainsFunc(st.Members, isFilled) {
 		r.failf("[serving] an in-memory cluster without a filled node needs an operator")
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -331,7 +332,7 @@ func (s *swarm) knows(n *swarmer, ok func(core.Member) bool) (count int) {
 			continue
 		}
 		members := o.machine.Status().Members
-		i, found := slices.BinarySearchFunc(members, n.cfg.Self, func(m core.MemberStatus, n id.Node) int { return cmp.Compare(m.ID, n) })
+		i, found := slices.BinarySearchFunc(members, n.cfg.Self, func(m telemetry.MemberStatus, n id.Node) int { return cmp.Compare(m.ID, n) })
 		if found && ok(members[i].Member) {
 			count++
 		}

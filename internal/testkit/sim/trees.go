@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // TreeStats counts events of anti-entropy.
@@ -25,7 +26,7 @@ func (w *facts) addShardStats(p *process) {
 		r, repairs := l.shard.Trees(), l.shard.Repairs()
 		add(&w.report.Stats.Trees, &TreeStats{Exchanges: r.Exchanges, Differing: r.Differing, Repaired: r.Repaired, Built: r.Built, Loaded: r.Loaded})
 		add(&w.report.Stats.Repairs.RepairReport, &repairs)
-		var counters core.Counters
+		var counters telemetry.Counters
 		l.shard.Count(&counters)
 		add(&w.report.Stats.Guarded.Work, &counters.Guarded)
 		if r.Wrong > 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 const (
@@ -64,7 +65,7 @@ type Disk struct {
 	cfg      Config
 	roster   *roster.Roster
 	health   *health.Monitor
-	counters *core.GossipCounters
+	counters *telemetry.GossipCounters
 
 	stamps
 	votes
@@ -113,7 +114,7 @@ type stamps struct {
 }
 
 // New returns the Disk with the stamps that a store has.
-func New(cfg Config, s *stored.State, r *roster.Roster, h *health.Monitor, counters *core.GossipCounters) *Disk {
+func New(cfg Config, s *stored.State, r *roster.Roster, h *health.Monitor, counters *telemetry.GossipCounters) *Disk {
 	d := &Disk{cfg: cfg, roster: r, health: h, counters: counters, confirmedBy: map[id.Node]bool{}, verifiedPeers: map[id.Node]bool{}}
 
 	// A node that has set an old copy aside takes data only from verified disks. Its peers may have been restored from

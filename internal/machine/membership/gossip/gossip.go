@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 const (
@@ -42,7 +43,7 @@ type Gossip struct {
 	roster   *roster.Roster
 	disk     *diskage.Disk
 	rng      *rand.Rand
-	counters *core.GossipCounters
+	counters *telemetry.GossipCounters
 
 	lastRound time.Duration // time of the latest round
 	sentNews  uint64        // the value of news at the latest round
@@ -60,7 +61,7 @@ type exchange struct {
 }
 
 // New returns a Gossip. Its rounds begin when Schedule is called.
-func New(interval time.Duration, t *topology.Topology, h *health.Monitor, r *roster.Roster, d *diskage.Disk, rng *rand.Rand, counters *core.GossipCounters) *Gossip {
+func New(interval time.Duration, t *topology.Topology, h *health.Monitor, r *roster.Roster, d *diskage.Disk, rng *rand.Rand, counters *telemetry.GossipCounters) *Gossip {
 	g := &Gossip{
 		NextRound: core.Never, lastRound: -minRoundGap, exchanges: map[*roster.Peer]*exchange{},
 		interval: interval, topology: t, health: h, roster: r, disk: d, rng: rng, counters: counters,

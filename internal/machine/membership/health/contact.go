@@ -13,7 +13,7 @@ const (
 	minAnswerTime   = 2 * time.Second
 )
 
-// contact has the early signs that a peer has failed. See core.MemberStatus.Unresponsive.
+// contact has the early signs that a peer has failed. See telemetry.MemberStatus.Unresponsive.
 type contact struct {
 	answerDue time.Duration // for the first gossip request since the latest sign of life; 0: there is none
 	silent    bool          // an answer was overdue, and no sign of life has followed

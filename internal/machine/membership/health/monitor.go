@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/latency"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 const (
@@ -35,14 +36,14 @@ type Config struct {
 // Monitor has the health of all peers. Only its methods change the fields.
 type Monitor struct {
 	Clock       core.Clock    // this node's wall clock, for the shards
-	ClockOffset time.Duration // as core.ClusterStatus.ClockOffset
+	ClockOffset time.Duration // as telemetry.ClusterStatus.ClockOffset
 	// FormatsSince is when this node has last learned which format a new process of a member
 	// reads, or the time of its own start.
 	FormatsSince time.Duration
 	StatusDue    time.Duration // when the status of a peer may change
 	BreakersDue  time.Duration // when a breaker may change its state
 	// Revision counts the changes of all that the shards see: statuses, breakers, response times,
-	// formats and the clock. Contacts counts the changes of Reached and Unresponsive in core.MemberStatus.
+	// formats and the clock. Contacts counts the changes of Reached and Unresponsive in telemetry.MemberStatus.
 	Revision, Contacts uint64
 
 	cfg      Config
@@ -285,9 +286,9 @@ func (p *Peer) View() core.Peer {
 }
 
 // MemberStatus returns what people see of a peer.
-func (p *Peer) MemberStatus() core.MemberStatus {
-	return core.MemberStatus{
+func (p *Peer) MemberStatus() telemetry.MemberStatus {
+	return telemetry.MemberStatus{
 		Member: *p.record, Status: p.Status, Reached: p.LastAnswer > 0, Older: p.Older, Unresponsive: p.contact.refuses || p.contact.silent,
-		Circuit: p.Circuit(), Changes: core.CircuitChanges(p.breaker.Changes()), P95: p.latencies.p95, P99: p.latencies.p99,
+		Circuit: p.Circuit(), Changes: telemetry.CircuitChanges(p.breaker.Changes()), P95: p.latencies.p95, P99: p.latencies.p99,
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 const (
@@ -35,7 +36,7 @@ type Config struct {
 
 // Joiner is this node's search for its cluster. Only its methods change the fields.
 type Joiner struct {
-	NotJoined string // see core.ClusterStatus.NotJoined
+	NotJoined string // see telemetry.ClusterStatus.NotJoined
 
 	cfg      Config
 	store    kvstore.Store
@@ -44,7 +45,7 @@ type Joiner struct {
 	roster   *roster.Roster
 	gossip   *gossip.Gossip
 	rng      *rand.Rand
-	counters *core.GossipCounters
+	counters *telemetry.GossipCounters
 
 	now             time.Duration // time of the latest Advance
 	seeds           []seed
@@ -59,7 +60,7 @@ type Joiner struct {
 }
 
 // New returns a Joiner that asks its seeds as soon as this node may send.
-func New(cfg Config, store kvstore.Store, t *topology.Topology, h *health.Monitor, r *roster.Roster, g *gossip.Gossip, rng *rand.Rand, counters *core.GossipCounters) *Joiner {
+func New(cfg Config, store kvstore.Store, t *topology.Topology, h *health.Monitor, r *roster.Roster, g *gossip.Gossip, rng *rand.Rand, counters *telemetry.GossipCounters) *Joiner {
 	jn := &Joiner{cfg: cfg, store: store, topology: t, health: h, roster: r, gossip: g, rng: rng, counters: counters}
 	jn.founding.turnSince = core.Never
 	for _, addr := range cfg.Seeds {

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Need says why PhaseCopy waits until a member has reported the next layout as Synced.
@@ -32,7 +33,7 @@ type Change struct {
 type condition struct{ known, dead, filling bool }
 
 // ChangeOf returns the change that a status shows. The status must have two live layouts.
-func ChangeOf(st *core.ClusterStatus) Change {
+func ChangeOf(st *telemetry.ClusterStatus) Change {
 	return Change{st.Layouts.Live[0], st.Layouts.Live[1], &st.Decisions, func(n id.Node) condition {
 		m := st.Member(n)
 		if m == nil {

@@ -9,10 +9,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // GuardedWaits returns the members that the move of guarded keys waits for. A member may occur more than once.
-func GuardedWaits(st *core.ClusterStatus) (all []core.Wait) {
+func GuardedWaits(st *telemetry.ClusterStatus) (all []core.Wait) {
 	if !st.GuardedKeysMove() {
 		return nil
 	}
@@ -35,7 +36,7 @@ func GuardedWaits(st *core.ClusterStatus) (all []core.Wait) {
 }
 
 // silentSources returns the old owners that do not answer, in the partitions that cannot be copied without them.
-func silentSources(st *core.ClusterStatus) (all []core.Wait) {
+func silentSources(st *telemetry.ClusterStatus) (all []core.Wait) {
 	old := st.Guard.Live[0]
 	for p := range ring.Partition(st.Guard.Partitions()) {
 		disks := slices.DeleteFunc(slices.Clone(old.Owners(p)), func(d decision.Disk) bool { return !st.HasDisk(d) })
@@ -53,7 +54,7 @@ func silentSources(st *core.ClusterStatus) (all []core.Wait) {
 
 // deciders returns who must decide on the next guard: a member of the first datacentre, or its silent members if the others are
 // too few.
-func deciders(st *core.ClusterStatus) []core.Wait {
+func deciders(st *telemetry.ClusterStatus) []core.Wait {
 	first := st.Layouts.Newest()
 	if self := st.Member(st.Self); self != nil && len(st.OtherDatacentres) > 0 && st.OtherDatacentres[0].ID < self.HomeID {
 		first = st.OtherDatacentres[0].Layouts.Newest()
@@ -75,7 +76,7 @@ func deciders(st *core.ClusterStatus) []core.Wait {
 }
 
 // WaitsForOtherDatacentre reports whether guarded keys cannot move because a member of another datacentre is dead.
-func WaitsForOtherDatacentre(st *core.ClusterStatus) bool {
+func WaitsForOtherDatacentre(st *telemetry.ClusterStatus) bool {
 	self := st.Member(st.Self)
 	return self != nil && slices.ContainsFunc(GuardedWaits(st), func(w core.Wait) bool {
 		m := st.Member(w.Node)
@@ -88,7 +89,7 @@ func WaitsForOtherDatacentre(st *core.ClusterStatus) bool {
 //
 // A partition that has a majority must keep it. One that has none, as during a cut, must keep a majority of the owners in
 // the member's datacentre. The other datacentres follow the same rule, so together they have a majority when the cut ends.
-func GuardedNeed(st *core.ClusterStatus, n id.Node, forGood bool) string {
+func GuardedNeed(st *telemetry.ClusterStatus, n id.Node, forGood bool) string {
 	for p := range ring.Partition(st.Guard.Partitions()) {
 		available := !slices.ContainsFunc(st.Guard.Live, func(g *decision.Group) bool { return !hasMajority(st, g, p) })
 		for _, g := range st.Guard.Live {
@@ -108,7 +109,7 @@ func GuardedNeed(st *core.ClusterStatus, n id.Node, forGood bool) string {
 }
 
 // hasMajority reports whether more than half of a partition's owners in a group may vote.
-func hasMajority(st *core.ClusterStatus, g *decision.Group, p ring.Partition) bool {
+func hasMajority(st *telemetry.ClusterStatus, g *decision.Group, p ring.Partition) bool {
 	votes := 0
 	for _, d := range g.Owners(p) {
 		if st.HasDisk(d) && st.Member(d.Node).Status != core.Dead {
@@ -126,7 +127,7 @@ func datacentreOwners(g *decision.Group, n id.Node, p ring.Partition) []decision
 
 // missingVotes says why some owners have no majority without one of them, or returns "". Two owners or one pause at each
 // restart, so for a short stop all others are enough.
-func missingVotes(st *core.ClusterStatus, owners []decision.Disk, n id.Node, forGood bool) string {
+func missingVotes(st *telemetry.ClusterStatus, owners []decision.Disk, n id.Node, forGood bool) string {
 	var reasons []string
 	for _, d := range owners {
 		switch m := st.Member(d.Node); {
@@ -154,17 +155,17 @@ func missingVotes(st *core.ClusterStatus, owners []decision.Disk, n id.Node, for
 // moved, but it does not wait for another datacentre unless they need it.
 func (pl *Planner) mayTakeVoteAway() bool {
 	t, self := pl.topology, pl.roster.Self
-	st := &core.ClusterStatus{Self: self.ID, Layouts: t.Published, OtherDatacentres: t.OthersView(), Decisions: t.Decisions}
+	st := &telemetry.ClusterStatus{Self: self.ID, Layouts: t.Published, OtherDatacentres: t.OthersView(), Decisions: t.Decisions}
 	t.AnyDecisions(func(s *decision.State) bool {
 		if s.Guard.NameOrZero().Compare(st.Guard.NameOrZero()) > 0 {
 			st.Guard = s.Guard
 		}
 		return false
 	})
-	st.Members = []core.MemberStatus{{Member: self, Status: core.Alive}}
+	st.Members = []telemetry.MemberStatus{{Member: self, Status: core.Alive}}
 	for _, p := range pl.roster.Peers {
 		st.Members = append(st.Members, p.Health.MemberStatus())
 	}
-	slices.SortFunc(st.Members, func(a, b core.MemberStatus) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	slices.SortFunc(st.Members, func(a, b telemetry.MemberStatus) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	return WaitsForOtherDatacentre(st) && GuardedNeed(st, self.ID, true) == ""
 }

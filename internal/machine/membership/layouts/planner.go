@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Config has the settings of a Planner, as in membership.Config.
@@ -39,7 +40,7 @@ type Planner struct {
 	topology *topology.Topology
 	health   *health.Monitor
 	roster   *roster.Roster
-	counters *core.GossipCounters
+	counters *telemetry.GossipCounters
 
 	wanted      []ring.Member // members of the next layout, sorted by ID
 	satisfied   bool          // the current layout has the wanted members and copies
@@ -52,7 +53,7 @@ type Planner struct {
 }
 
 // New returns a Planner. hasLeft is what the store says.
-func New(cfg Config, hasLeft bool, t *topology.Topology, h *health.Monitor, r *roster.Roster, counters *core.GossipCounters) *Planner {
+func New(cfg Config, hasLeft bool, t *topology.Topology, h *health.Monitor, r *roster.Roster, counters *telemetry.GossipCounters) *Planner {
 	return &Planner{
 		Reports: make([]core.ShardReport, cfg.Shards), HasLeft: hasLeft, PlanAt: core.Never,
 		cfg: cfg, topology: t, health: h, roster: r, counters: counters,

@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Next plans the layout after the current one. A replacement comes first and alone, so
@@ -72,7 +73,7 @@ func wantedMembers(all []core.Member, homeID string, d *decision.State, current 
 }
 
 // WantedByStatus returns the members that the next layout must have, by what a node's status shows.
-func WantedByStatus(st *core.ClusterStatus, d *decision.State, current *ring.Layout) []ring.Member {
+func WantedByStatus(st *telemetry.ClusterStatus, d *decision.State, current *ring.Layout) []ring.Member {
 	all := make([]core.Member, len(st.Members))
 	homeID := ""
 	for i, m := range st.Members {

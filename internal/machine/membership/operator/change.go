@@ -13,11 +13,12 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Apply returns the decisions after an operator's change, and notes about it. st is the state
 // of the cluster, and wall the present time. If the change is not possible, refusal says why.
-func Apply(st *core.ClusterStatus, wall time.Duration, c *clientop.Change, s decision.State) (next decision.State, notes []string, refusal string) {
+func Apply(st *telemetry.ClusterStatus, wall time.Duration, c *clientop.Change, s decision.State) (next decision.State, notes []string, refusal string) {
 	a := applier{st: st, wall: wall, change: c, state: s, layout: st.Layouts.Newest()}
 	switch c.Kind {
 	case clientop.LeaveNode:
@@ -47,7 +48,7 @@ func Apply(st *core.ClusterStatus, wall time.Duration, c *clientop.Change, s dec
 }
 
 // Advice returns the commands for lost nodes that a node would accept.
-func Advice(st *core.ClusterStatus) nodestatus.Advice {
+func Advice(st *telemetry.ClusterStatus) nodestatus.Advice {
 	return nodestatus.AdviceOf(st, func(c *clientop.Change) bool {
 		_, _, refusal := Apply(st, 0, c, st.Decisions) // only the permission to stop depends on the time
 		return refusal == ""
@@ -55,7 +56,7 @@ func Advice(st *core.ClusterStatus) nodestatus.Advice {
 }
 
 // StatusOf returns all parts of a node's status that follow from st and its policy. The times are in the location at.
-func StatusOf(st *core.ClusterStatus, policy nodestatus.Policy, at *time.Location) nodestatus.Status {
+func StatusOf(st *telemetry.ClusterStatus, policy nodestatus.Policy, at *time.Location) nodestatus.Status {
 	out := nodestatus.Of(*st, at)
 	out.Availability = nodestatus.AvailabilityOf(st, policy)
 	out.Advice = Advice(st)
@@ -64,7 +65,7 @@ func StatusOf(st *core.ClusterStatus, policy nodestatus.Policy, at *time.Locatio
 
 // Preview returns the layout that follows on an operator's change, without changing anything.
 // next is nil if the layout stays. The notes and the refusal are those of Apply.
-func Preview(st *core.ClusterStatus, wall time.Duration, c *clientop.Change) (next *ring.Layout, notes []string, refusal string) {
+func Preview(st *telemetry.ClusterStatus, wall time.Duration, c *clientop.Change) (next *ring.Layout, notes []string, refusal string) {
 	before := st.Decisions
 	after, notes, refusal := Apply(st, wall, c, before)
 	if refusal != "" || st.Layouts.Newest() == nil {
@@ -88,7 +89,7 @@ func Preview(st *core.ClusterStatus, wall time.Duration, c *clientop.Change) (ne
 
 // applier applies one change. The first refusal ends it.
 type applier struct {
-	st      *core.ClusterStatus
+	st      *telemetry.ClusterStatus
 	wall    time.Duration
 	change  *clientop.Change
 	state   decision.State
@@ -104,11 +105,11 @@ func (a *applier) note(format string, args ...any) {
 }
 
 // find returns a member. If there is none with this ID, it refuses the change.
-func (a *applier) find(n id.Node) (core.MemberStatus, bool) {
+func (a *applier) find(n id.Node) (telemetry.MemberStatus, bool) {
 	if m := a.st.Member(n); m != nil {
 		if self := a.st.Member(a.st.Self); self != nil && m.HomeID != self.HomeID {
 			a.refuse("%s belongs to datacentre %s, whose nodes decide about it; %s", n, m.Datacentre, a.referTo(m.HomeID))
-			return core.MemberStatus{}, false
+			return telemetry.MemberStatus{}, false
 		}
 		return *m, true
 	}
@@ -120,7 +121,7 @@ func (a *applier) find(n id.Node) (core.MemberStatus, bool) {
 		names = append(names, "…")
 	}
 	a.refuse("there is no node %s in the cluster; its nodes are %s", n, strings.Join(names, ", "))
-	return core.MemberStatus{}, false
+	return telemetry.MemberStatus{}, false
 }
 
 // leave makes a node give away its partitions: to one other node, or to all.
@@ -174,7 +175,7 @@ func (a *applier) noteCopies() {
 
 // isLeaving reports whether a member gives its data away at the moment.
 func (a *applier) isLeaving(d decision.Disk) bool {
-	return slices.ContainsFunc(a.st.Members, func(m core.MemberStatus) bool { return m.Disk() == d && m.State != core.Left })
+	return slices.ContainsFunc(a.st.Members, func(m telemetry.MemberStatus) bool { return m.Disk() == d && m.State != core.Left })
 }
 
 // isRemovedNode reports whether a node was a member and is none any more.
@@ -211,7 +212,7 @@ func (a *applier) remove() {
 }
 
 // removeDisk removes the disk of one lost node, and reports whether that is possible.
-func (a *applier) removeDisk(m core.MemberStatus, replacement id.Node) bool {
+func (a *applier) removeDisk(m telemetry.MemberStatus, replacement id.Node) bool {
 	switch {
 	case m.ID == a.st.Self:
 		a.refuse("%s is the node that got this command; ask another one", m.ID)
@@ -325,7 +326,7 @@ func (a *applier) replace(old, replacement id.Node) {
 }
 
 // noteZones says if the copies are spread over fewer zones after a replacement.
-func (a *applier) noteZones(old id.Node, to core.MemberStatus) {
+func (a *applier) noteZones(old id.Node, to telemetry.MemberStatus) {
 	if a.refusal != "" {
 		return
 	}

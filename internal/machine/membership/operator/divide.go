@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // maxDatacentreBytes limits the name of a datacentre with its own copies, like that in the settings of a node.
@@ -188,7 +189,7 @@ func (a *applier) isRemovedDatacentre(name string) bool {
 
 // removalBlocker returns why a member prevents the removal of the named datacentre, or "". lost is nil if that datacentre
 // has no replicas of its own.
-func (a *applier) removalBlocker(m *core.MemberStatus, name string, lost *core.Datacentre) string {
+func (a *applier) removalBlocker(m *telemetry.MemberStatus, name string, lost *core.Datacentre) string {
 	// A member can be configured for one datacentre and still use the layout of another. If it uses that of this node,
 	// its removal would drop replicas of this datacentre.
 	usesLostLayout := lost != nil && m.HomeID == lost.ID

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // drain makes this datacentre refuse clients, so that a barrier can carry all its writes to the other datacentres. The caller has
@@ -29,7 +30,7 @@ func (a *applier) refuseOtherDrain(datacentre string) {
 		a.refuse("there is no datacentre %s with its own copies", datacentre)
 		return
 	}
-	i := slices.IndexFunc(a.st.Members, func(m core.MemberStatus) bool { return m.HomeID == dc.ID && m.Status == core.Alive })
+	i := slices.IndexFunc(a.st.Members, func(m telemetry.MemberStatus) bool { return m.HomeID == dc.ID && m.Status == core.Alive })
 	if i < 0 {
 		a.refuse("no node of %s answers, so it cannot be drained; repair the link or start its nodes, or use 'dynamo remove --datacentre %[1]s --force' if it is permanently lost", datacentre)
 		return

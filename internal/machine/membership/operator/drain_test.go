@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 func TestDrainIsRefused(t *testing.T) {
@@ -16,7 +17,7 @@ func TestDrainIsRefused(t *testing.T) {
 	alone.OtherDatacentres = nil
 	second.OtherDatacentres[0].Decisions.Drain = 1
 	for _, c := range []struct {
-		st               *core.ClusterStatus
+		st               *telemetry.ClusterStatus
 		datacentre, want string
 	}{
 		{guarded(t, "aaa"), "eu", "there is no datacentre eu"},

@@ -8,13 +8,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // acceptGuardedLoss lets the new owners of guarded keys copy whatever is left.
 func (a *applier) acceptGuardedLoss() {
 	g, lost := a.state.Guard, a.st.Guarded().Lost
 	self := a.st.Member(a.st.Self)
-	keeper := slices.IndexFunc(a.st.Members, func(m core.MemberStatus) bool { return m.Fill.Kept != core.KeptNone })
+	keeper := slices.IndexFunc(a.st.Members, func(m telemetry.MemberStatus) bool { return m.Fill.Kept != core.KeptNone })
 	switch {
 	case lost == 0:
 		a.note("no partition has lost its guarded keys; nothing was changed")
@@ -50,7 +51,7 @@ func (a *applier) hasMajoritiesWithout(n id.Node) bool {
 // mayLoseGuarded reports whether guarded keys can lose the disks that the change removes.
 func (a *applier) mayLoseGuarded() bool {
 	after := *a.st
-	after.Members = slices.DeleteFunc(slices.Clone(after.Members), func(m core.MemberStatus) bool {
+	after.Members = slices.DeleteFunc(slices.Clone(after.Members), func(m telemetry.MemberStatus) bool {
 		_, removed := a.state.FindRemoved(m.Disk())
 		return removed
 	})
@@ -71,7 +72,7 @@ func (a *applier) mayLoseGuarded() bool {
 func (a *applier) noteCut(n id.Node) {
 	for i := range a.st.OtherDatacentres {
 		s := &a.st.OtherDatacentres[i]
-		answers := slices.ContainsFunc(a.st.Members, func(m core.MemberStatus) bool { return m.HomeID == s.ID && m.Status != core.Dead })
+		answers := slices.ContainsFunc(a.st.Members, func(m telemetry.MemberStatus) bool { return m.HomeID == s.ID && m.Status != core.Dead })
 		if !answers && a.st.Guard.Has(n) {
 			a.note("%s does not answer, so %s may leave before its guarded keys have moved; if %[1]s is permanently lost, remove it first, "+
 				"or these keys may be lost", s.Name(), n)

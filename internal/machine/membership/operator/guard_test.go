@@ -12,11 +12,12 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // groupOf returns the group of the newest layouts and the present disks.
-func groupOf(st *core.ClusterStatus) *decision.Group {
+func groupOf(st *telemetry.ClusterStatus) *decision.Group {
 	layouts := []*ring.Layout{st.Layouts.Newest()}
 	for i := range st.OtherDatacentres {
 		layouts = append(layouts, st.OtherDatacentres[i].Layouts.Newest())
@@ -29,7 +30,7 @@ func groupOf(st *core.ClusterStatus) *decision.Group {
 }
 
 // guarded is coretest.Status for a cluster that has guarded keys.
-func guarded(t *testing.T, datacentres ...string) *core.ClusterStatus {
+func guarded(t *testing.T, datacentres ...string) *telemetry.ClusterStatus {
 	t.Helper()
 	st := coretest.Status(t, datacentres...)
 	for i := range st.Members {
@@ -44,7 +45,7 @@ func guarded(t *testing.T, datacentres ...string) *core.ClusterStatus {
 }
 
 // renewed gives members new disks, of which the guard does not know yet.
-func renewed(st *core.ClusterStatus, nodes ...id.Node) *core.ClusterStatus {
+func renewed(st *telemetry.ClusterStatus, nodes ...id.Node) *telemetry.ClusterStatus {
 	for _, n := range nodes {
 		st.Member(n).Instance++
 	}
@@ -52,7 +53,7 @@ func renewed(st *core.ClusterStatus, nodes ...id.Node) *core.ClusterStatus {
 }
 
 // changing lets the present disks copy.
-func changing(st *core.ClusterStatus) *core.ClusterStatus {
+func changing(st *telemetry.ClusterStatus) *telemetry.ClusterStatus {
 	st.Guard = decision.NewGuard(2, false, st.Guard.Live[0], groupOf(st))
 	return st
 }
@@ -65,7 +66,7 @@ func TestWaitsForGuardedKeys(t *testing.T) {
 	leaves.Decisions = leaves.Decisions.WithLeaving(decision.Leaving{Disk: leaves.Member("n4").Disk()})
 	const decides = "n1: it is deciding on the next owners of guarded keys"
 	for name, c := range map[string]struct {
-		st   *core.ClusterStatus
+		st   *telemetry.ClusterStatus
 		want []string
 	}{
 		"nothing moves":            {guarded(t, "aad"), nil},
@@ -100,7 +101,7 @@ func TestGuardedKeysLimitChanges(t *testing.T) {
 	stop := clientop.Change{Kind: clientop.StopNode, Nodes: []id.Node{"n2"}}
 	remove := clientop.Change{Kind: clientop.RemoveNodes, Nodes: []id.Node{"n2"}}
 	for name, c := range map[string]struct {
-		st            *core.ClusterStatus
+		st            *telemetry.ClusterStatus
 		change        clientop.Change
 		refusal, note string
 	}{

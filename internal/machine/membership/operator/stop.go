@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // stopTime is how long a node may take from the permission to stop until its end. If it still
@@ -72,7 +73,7 @@ func (a *applier) isOnlyUnfilled(n id.Node) bool {
 }
 
 // hasCompared reports whether a member has compared its partitions with the other owners since a disk was last lost.
-func (a *applier) hasCompared(m *core.MemberStatus) bool {
+func (a *applier) hasCompared(m *telemetry.MemberStatus) bool {
 	disks := core.DisksDigest(a.layout, func(n id.Node) uint64 {
 		if member := a.st.Member(n); member != nil {
 			return member.Instance

@@ -13,11 +13,12 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Waits returns the members that the cluster waits for, with the reasons. If there are none in
 // PhaseDone, the layout is as operators have decided, guarded keys have followed it, and nodes that have left may stop.
-func Waits(st *core.ClusterStatus) []core.Wait {
+func Waits(st *telemetry.ClusterStatus) []core.Wait {
 	w := waits{st: st}
 	w.keeping()
 	switch st.Layouts.Phase {
@@ -53,12 +54,12 @@ func (w *waits) keeping() {
 
 // waits collects the members that the cluster waits for, each once.
 type waits struct {
-	st  *core.ClusterStatus
+	st  *telemetry.ClusterStatus
 	all []core.Wait
 }
 
 // add adds a member. silent is the reason if the member does not answer.
-func (w *waits) add(m *core.MemberStatus, alive, silent string) {
+func (w *waits) add(m *telemetry.MemberStatus, alive, silent string) {
 	why := alive
 	if m.Status != core.Alive {
 		why = "it does not answer, and " + silent
@@ -73,8 +74,8 @@ func (w *waits) addOnce(wait core.Wait) {
 }
 
 // members returns those members of a layout that were not removed from the cluster.
-func (w *waits) members(l *ring.Layout) []*core.MemberStatus {
-	var out []*core.MemberStatus
+func (w *waits) members(l *ring.Layout) []*telemetry.MemberStatus {
+	var out []*telemetry.MemberStatus
 	for i := range w.st.Members {
 		if m := &w.st.Members[i]; l.Has(m.ID) {
 			out = append(out, m)
@@ -109,7 +110,7 @@ func (w *waits) copying(old, next *ring.Layout) {
 }
 
 // hasMissedChange reports whether a member is dead, owns a moving partition, and is known to have an earlier layout.
-func (w *waits) hasMissedChange(m *core.MemberStatus) bool {
+func (w *waits) hasMissedChange(m *telemetry.MemberStatus) bool {
 	isBehind := !m.Stamp.IsZero() && m.Stamp.Older(w.st.Layouts.Stamp())
 	return m.Status == core.Dead && isBehind && w.st.Layouts.Live[0].Has(m.ID) && layouts.ChangeOf(w.st).Involves(m.ID)
 }
@@ -118,7 +119,7 @@ func (w *waits) hasMissedChange(m *core.MemberStatus) bool {
 const mayHaveHints = "its hints may have the only copy of writes that were on a lost disk"
 
 // unsynced adds a member that has not reported its copies of the next layout, if the change needs that member.
-func (w *waits) unsynced(m *core.MemberStatus) {
+func (w *waits) unsynced(m *telemetry.MemberStatus) {
 	switch layouts.ChangeOf(w.st).Needs(m.ID) {
 	case layouts.NeedsOwner:
 		doing := "it is copying its partitions"
@@ -172,7 +173,7 @@ func (w *waits) filling(l *ring.Layout) bool {
 // partition that moves. Package handoff needs N-W+1 old owners that are filled, or else all.
 func (w *waits) sources(old, next *ring.Layout) {
 	need := old.Overlap(w.st.Quorums.W)
-	known := make(map[id.Node]*core.MemberStatus)
+	known := make(map[id.Node]*telemetry.MemberStatus)
 	for _, m := range w.members(old) {
 		known[m.ID] = m
 	}
@@ -180,7 +181,7 @@ func (w *waits) sources(old, next *ring.Layout) {
 		if len(move.To) == 0 {
 			continue
 		}
-		var silent []*core.MemberStatus
+		var silent []*telemetry.MemberStatus
 		filled := 0
 		for _, o := range old.Owners(move.Partition) {
 			m := known[o]
@@ -204,7 +205,7 @@ func (w *waits) sources(old, next *ring.Layout) {
 
 // voting adds the voters that do not answer, if the others are too few for a decision.
 func (w *waits) voting() {
-	var silent []*core.MemberStatus
+	var silent []*telemetry.MemberStatus
 	voters := w.st.Decisions.Voters
 	for i := range w.st.Members {
 		if m := &w.st.Members[i]; m.Status != core.Alive && slices.Contains(voters, m.Disk()) {
@@ -215,7 +216,7 @@ func (w *waits) voting() {
 }
 
 // majority adds the silent ones of some nodes, if they are half of them or more.
-func (w *waits) majority(silent []*core.MemberStatus, of int) {
+func (w *waits) majority(silent []*telemetry.MemberStatus, of int) {
 	if 2*(of-len(silent)) > of {
 		return
 	}
@@ -241,7 +242,7 @@ func (w *waits) planning(current *ring.Layout) {
 	if len(wanted) == 0 || layouts.IsWanted(current, wanted, d) || w.filling(current) {
 		return
 	}
-	var silent []*core.MemberStatus
+	var silent []*telemetry.MemberStatus
 	members := w.members(current)
 	for _, m := range members {
 		if m.Status != core.Alive {
@@ -249,7 +250,7 @@ func (w *waits) planning(current *ring.Layout) {
 		}
 	}
 	w.majority(silent, len(members))
-	i := slices.IndexFunc(members, func(m *core.MemberStatus) bool { return m.Status == core.Alive })
+	i := slices.IndexFunc(members, func(m *telemetry.MemberStatus) bool { return m.Status == core.Alive })
 	if len(w.all) == 0 && i >= 0 {
 		w.add(members[i], "it plans the next layout when the members have not changed for some time", "")
 	}
@@ -287,7 +288,7 @@ func (w *waits) describeVote(n id.Node) string {
 // successors adds the members that do not answer, if fewer than W others can take the writes of a node that leaves.
 func (w *waits) successors(leaving id.Node, l *ring.Layout) {
 	members, need := w.members(l), l.WriteQuorum(w.st.Quorums.W)
-	silent := slices.DeleteFunc(slices.Clone(members), func(m *core.MemberStatus) bool { return m.Status == core.Alive })
+	silent := slices.DeleteFunc(slices.Clone(members), func(m *telemetry.MemberStatus) bool { return m.Status == core.Alive })
 	if len(members)-len(silent) >= need {
 		return
 	}
@@ -316,7 +317,7 @@ func (w *waits) describeRest() string {
 }
 
 // Stopping returns which node may stop at present. Its Node is empty if none may.
-func Stopping(st *core.ClusterStatus, wall time.Duration) decision.Stop {
+func Stopping(st *telemetry.ClusterStatus, wall time.Duration) decision.Stop {
 	a := applier{st: st, wall: wall}
 	if s := st.Decisions.Stop; s.Node != "" && a.mayStillStop(s) {
 		return s

@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // layoutOf returns a layout after another one, which may be nil.
@@ -33,15 +34,15 @@ func layoutOf(t *testing.T, after *ring.Layout, replicas int, names ...id.Node) 
 func TestWaits(t *testing.T) {
 	four := layoutOf(t, nil, 3, "n1", "n2", "n3", "n4")
 	three := layoutOf(t, four, 3, "n1", "n2", "n3")
-	leaves := func(st *core.ClusterStatus) {
+	leaves := func(st *telemetry.ClusterStatus) {
 		st.Decisions = st.Decisions.WithLeaving(decision.Leaving{Disk: st.Members[3].Disk()})
 	}
-	sync := func(st *core.ClusterStatus) {
+	sync := func(st *telemetry.ClusterStatus) {
 		for i := range st.Members {
 			st.Members[i].Synced, st.Members[i].Stamp = three.Name(), st.Layouts.Stamp()
 		}
 	}
-	die := func(st *core.ClusterStatus, members ...int) {
+	die := func(st *telemetry.ClusterStatus, members ...int) {
 		for _, i := range members {
 			st.Members[i].Status = core.Dead
 		}
@@ -50,19 +51,19 @@ func TestWaits(t *testing.T) {
 	moved := core.LayoutState{Live: []*ring.Layout{four, three}, Phase: core.PhaseMoved}
 	for name, test := range map[string]struct {
 		layouts core.LayoutState
-		change  func(st *core.ClusterStatus)
+		change  func(st *telemetry.ClusterStatus)
 		want    []core.Wait
 	}{
-		"no cluster": {core.LayoutState{}, func(st *core.ClusterStatus) { st.Members = nil }, nil},
-		"no change":  {core.LayoutState{Live: []*ring.Layout{four}, Phase: core.PhaseDone}, func(*core.ClusterStatus) {}, nil},
+		"no cluster": {core.LayoutState{}, func(st *telemetry.ClusterStatus) { st.Members = nil }, nil},
+		"no change":  {core.LayoutState{Live: []*ring.Layout{four}, Phase: core.PhaseDone}, func(*telemetry.ClusterStatus) {}, nil},
 		"the next layout is not planned yet": {
 			core.LayoutState{Live: []*ring.Layout{four}, Phase: core.PhaseDone},
-			func(st *core.ClusterStatus) { leaves(st); die(st, 0) },
+			func(st *telemetry.ClusterStatus) { leaves(st); die(st, 0) },
 			[]core.Wait{{Node: "n2", Why: "it plans the next layout when the members have not changed for some time"}},
 		},
 		"too few nodes know the layout": {
 			core.LayoutState{Live: []*ring.Layout{four}, Phase: core.PhaseDone},
-			func(st *core.ClusterStatus) { leaves(st); die(st, 1, 2) },
+			func(st *telemetry.ClusterStatus) { leaves(st); die(st, 1, 2) },
 			[]core.Wait{
 				{Node: "n2", Why: "it does not answer, and more than half of the 4 nodes must agree"},
 				{Node: "n3", Why: "it does not answer, and more than half of the 4 nodes must agree"},
@@ -70,7 +71,7 @@ func TestWaits(t *testing.T) {
 		},
 		"copying": {
 			copying,
-			func(st *core.ClusterStatus) {
+			func(st *telemetry.ClusterStatus) {
 				leaves(st)
 				die(st, 2)
 				st.Members[1].Synced = three.Name()
@@ -80,7 +81,7 @@ func TestWaits(t *testing.T) {
 		},
 		"an owner has missed the change": {
 			copying,
-			func(st *core.ClusterStatus) {
+			func(st *telemetry.ClusterStatus) {
 				leaves(st)
 				die(st, 2)
 				st.Members[2].Stamp = core.Stamp{Layout: four.Name(), Phase: core.PhaseDone}
@@ -89,7 +90,7 @@ func TestWaits(t *testing.T) {
 		},
 		"a source of copies is missing": {
 			copying,
-			func(st *core.ClusterStatus) {
+			func(st *telemetry.ClusterStatus) {
 				leaves(st)
 				sync(st)
 				die(st, 2, 3)
@@ -103,7 +104,7 @@ func TestWaits(t *testing.T) {
 		},
 		"a removed source is not missing": {
 			copying,
-			func(st *core.ClusterStatus) {
+			func(st *telemetry.ClusterStatus) {
 				sync(st)
 				st.Members[0].Synced, st.Members = ring.Name{}, st.Members[:3]
 			},
@@ -111,7 +112,7 @@ func TestWaits(t *testing.T) {
 		},
 		"too few voters": {
 			copying,
-			func(st *core.ClusterStatus) {
+			func(st *telemetry.ClusterStatus) {
 				for _, m := range st.Members {
 					st.Decisions.Voters = append(st.Decisions.Voters, m.Disk())
 				}
@@ -124,10 +125,10 @@ func TestWaits(t *testing.T) {
 				{Node: "n4", Why: "it does not answer, and more than half of the 4 nodes must agree"},
 			},
 		},
-		"a cancelled change": {copying, func(st *core.ClusterStatus) { st.Decisions.Cancelled = three.Name() }, nil},
+		"a cancelled change": {copying, func(st *telemetry.ClusterStatus) { st.Decisions.Cancelled = three.Name() }, nil},
 		"reads move": {
 			moved,
-			func(st *core.ClusterStatus) {
+			func(st *telemetry.ClusterStatus) {
 				sync(st)
 				st.Members[1].Stamp, st.Members[3].Stamp = core.Stamp{}, core.Stamp{}
 				die(st, 3)
@@ -139,12 +140,12 @@ func TestWaits(t *testing.T) {
 		},
 		"a node that leaves has hints": {
 			core.LayoutState{Live: []*ring.Layout{three}, Phase: core.PhaseDone},
-			func(st *core.ClusterStatus) { leaves(st); sync(st) },
+			func(st *telemetry.ClusterStatus) { leaves(st); sync(st) },
 			[]core.Wait{{Node: "n4", Why: "it still stores writes for other nodes"}},
 		},
 		"this node leaves and has hints": {
 			core.LayoutState{Live: []*ring.Layout{three}, Phase: core.PhaseDone},
-			func(st *core.ClusterStatus) {
+			func(st *telemetry.ClusterStatus) {
 				leaves(st)
 				sync(st)
 				st.Self, st.UnownedPartitions = "n4", 2
@@ -154,7 +155,7 @@ func TestWaits(t *testing.T) {
 		},
 		"too few nodes can take the hints of a node that leaves": {
 			core.LayoutState{Live: []*ring.Layout{three}, Phase: core.PhaseDone},
-			func(st *core.ClusterStatus) { leaves(st); sync(st); die(st, 1); die(st, 2) },
+			func(st *telemetry.ClusterStatus) { leaves(st); sync(st); die(st, 1); die(st, 2) },
 			[]core.Wait{
 				{Node: "n4", Why: "it still stores writes for other nodes"},
 				{Node: "n2", Why: "it does not answer, and n4 must give each write that it still stores to its owner or to 2 other nodes"},
@@ -163,13 +164,13 @@ func TestWaits(t *testing.T) {
 		},
 		"a node has left": {
 			core.LayoutState{Live: []*ring.Layout{three}, Phase: core.PhaseDone},
-			func(st *core.ClusterStatus) { leaves(st); sync(st); st.Members[3].State = core.Left },
+			func(st *telemetry.ClusterStatus) { leaves(st); sync(st); st.Members[3].State = core.Left },
 			nil,
 		},
 	} {
-		st := core.ClusterStatus{Self: "n1", Layouts: test.layouts, Quorums: ring.Quorums{R: 2, W: 2}}
+		st := telemetry.ClusterStatus{Self: "n1", Layouts: test.layouts, Quorums: ring.Quorums{R: 2, W: 2}}
 		for _, n := range []id.Node{"n1", "n2", "n3", "n4"} {
-			st.Members = append(st.Members, core.MemberStatus{Member: core.Member{ID: n, Weight: 1, State: core.Active}, Status: core.Alive})
+			st.Members = append(st.Members, telemetry.MemberStatus{Member: core.Member{ID: n, Weight: 1, State: core.Active}, Status: core.Alive})
 		}
 		test.change(&st)
 		if got := operator.Waits(&st); !slices.Equal(got, test.want) {
@@ -196,15 +197,15 @@ func TestStopping(t *testing.T) {
 		"it did not stop":              {1, core.Alive, false, true, until, false},
 		"it starts, and waits":         {2, core.Dead, false, false, until + 1, true},
 	} {
-		st := core.ClusterStatus{
-			Members:   []core.MemberStatus{{Member: core.Member{ID: "n1", Start: test.start, Stopped: test.stopped}, Status: test.status, Reached: test.reached}},
+		st := telemetry.ClusterStatus{
+			Members:   []telemetry.MemberStatus{{Member: core.Member{ID: "n1", Start: test.start, Stopped: test.stopped}, Status: test.status, Reached: test.reached}},
 			Decisions: decision.State{Stop: decision.Stop{Node: "n1", Start: 1, Until: int64(until)}},
 		}
 		if got := operator.Stopping(&st, test.at); (got.Node != "") != test.may {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
-	if got := operator.Stopping(new(core.ClusterStatus), 0); got != (decision.Stop{}) {
+	if got := operator.Stopping(new(telemetry.ClusterStatus), 0); got != (decision.Stop{}) {
 		t.Errorf("without a permission: %+v", got)
 	}
 }

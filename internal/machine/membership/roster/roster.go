@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 const (
@@ -39,7 +40,7 @@ type Roster struct {
 	topology *topology.Topology
 	health   *health.Monitor
 	rng      *rand.Rand
-	counters *core.GossipCounters
+	counters *telemetry.GossipCounters
 
 	durableIdentity   uint64 // the value of Revision.Identity that the disk has
 	durableDatacentre string
@@ -78,7 +79,7 @@ type Peer struct {
 }
 
 // New returns the roster that a store has. The members are sorted by ID, and may include this node.
-func New(cluster uint64, self core.Member, members []core.Member, t *topology.Topology, h *health.Monitor, rng *rand.Rand, counters *core.GossipCounters) *Roster {
+func New(cluster uint64, self core.Member, members []core.Member, t *topology.Topology, h *health.Monitor, rng *rand.Rand, counters *telemetry.GossipCounters) *Roster {
 	r := &Roster{Cluster: cluster, Self: self, topology: t, health: h, rng: rng, counters: counters}
 	r.IdentityDurable()
 	for _, rec := range members {

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // maxLead is how far a received layout number, incarnation or heartbeat may be above the
@@ -30,7 +31,7 @@ type Topology struct {
 
 	otherLine map[id.Node]uint64 // the instances of the nodes that have shown another line of decisions since the start
 	unheard   []string           // datacentres that existed when this node joined, and whose layouts it does not know yet
-	counters  *core.GossipCounters
+	counters  *telemetry.GossipCounters
 }
 
 // Revisions count the changes of a Topology.
@@ -44,7 +45,7 @@ type Revisions struct {
 }
 
 // New returns the topology that a store has. Without layouts the node is in no cluster.
-func New(own Datacentre, others []Datacentre, counters *core.GossipCounters) *Topology {
+func New(own Datacentre, others []Datacentre, counters *telemetry.GossipCounters) *Topology {
 	t := &Topology{Others: others, otherLine: make(map[id.Node]uint64), counters: counters}
 	if len(own.Layouts.Live) > 0 {
 		t.Start(own)

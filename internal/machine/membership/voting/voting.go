@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 const (
@@ -39,7 +40,7 @@ type Voting struct {
 	roster   *roster.Roster
 	gossip   *gossip.Gossip
 	rng      *rand.Rand
-	counters *core.GossipCounters
+	counters *telemetry.GossipCounters
 
 	changes []Change // of operators, the oldest first
 	round   uint64   // the highest one of a ballot that this node knows
@@ -71,7 +72,7 @@ type Wanted struct {
 }
 
 // New returns a Voting with the votes that a store has.
-func New(votes decision.Votes, t *topology.Topology, r *roster.Roster, g *gossip.Gossip, rng *rand.Rand, counters *core.GossipCounters) *Voting {
+func New(votes decision.Votes, t *topology.Topology, r *roster.Roster, g *gossip.Gossip, rng *rand.Rand, counters *telemetry.GossipCounters) *Voting {
 	return &Voting{Votes: votes, topology: t, roster: r, gossip: g, rng: rng, counters: counters}
 }
 

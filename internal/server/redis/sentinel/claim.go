@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // weakClaim is the claim of a node in a minority. It keeps the name from nodes that restart, but loses to the other side of a
@@ -19,7 +20,7 @@ func chooseDefault(best []candidate) Node {
 }
 
 // nextClaim returns this node's claim, given the node that it has chosen for the default name.
-func (t *Tracker) nextClaim(st *core.ClusterStatus, chosen Node) uint64 {
+func (t *Tracker) nextClaim(st *telemetry.ClusterStatus, chosen Node) uint64 {
 	switch {
 	case chosen.ID != st.Self:
 		return 0
@@ -38,8 +39,8 @@ func (t *Tracker) nextClaim(st *core.ClusterStatus, chosen Node) uint64 {
 
 // lacksOffers reports whether this node knows a reachable member of its datacentre only from its own disk, which stores no
 // offers. That member may have the default name.
-func (t *Tracker) lacksOffers(st *core.ClusterStatus, datacentre string) bool {
-	return slices.ContainsFunc(st.Members, func(m core.MemberStatus) bool {
+func (t *Tracker) lacksOffers(st *telemetry.ClusterStatus, datacentre string) bool {
+	return slices.ContainsFunc(st.Members, func(m telemetry.MemberStatus) bool {
 		isStored := m.Changed == 0 && m.Redis == core.RedisOffer{}
 		return isStored && m.ID != st.Self && m.Datacentre == datacentre && t.isReachable(st.Mono, &m)
 	})

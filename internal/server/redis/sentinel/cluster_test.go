@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // cluster has trackers that exchange their offers once a second. Each node can write alone. Nodes are known by their index.
@@ -21,7 +22,7 @@ type cluster struct {
 
 type testNode struct {
 	tracker   Tracker
-	status    *core.ClusterStatus
+	status    *telemetry.ClusterStatus
 	directory *Directory
 	frozen    bool
 	moves     int // of the default name

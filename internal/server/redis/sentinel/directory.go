@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // DefaultName is the name that exists in each cluster. The other names are its aliases, and the IDs of nodes.
@@ -22,7 +23,7 @@ type Node struct {
 }
 
 // nodeAt returns a member with one of its addresses. ok is false if that is empty or malformed.
-func nodeAt(m *core.MemberStatus, addr string) (n Node, ok bool) {
+func nodeAt(m *telemetry.MemberStatus, addr string) (n Node, ok bool) {
 	host, port, err := net.SplitHostPort(addr)
 	return Node{ID: m.ID, Host: host, Port: port, Start: m.Start}, err == nil
 }
@@ -63,7 +64,7 @@ func masterIn(masters []Master, name string) (Master, bool) {
 }
 
 // namesIn returns the names of a datacentre, sorted.
-func namesIn(st *core.ClusterStatus, datacentre string, aliases []string) []string {
+func namesIn(st *telemetry.ClusterStatus, datacentre string, aliases []string) []string {
 	names := append([]string{DefaultName}, aliases...)
 	for i := range st.Members {
 		if m := &st.Members[i]; m.Datacentre == datacentre {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // recoveryTime is how long a node must be healthy after a failure until its own name returns. A node in a crash loop
@@ -30,7 +31,7 @@ func (r recovery) after(now time.Duration, fails bool) recovery {
 func (r recovery) isPending(now time.Duration) bool { return now < time.Duration(r) }
 
 // noteOwnRecovery follows the failures that this node knows about itself. Its offer tells peers that have not seen them.
-func (t *Tracker) noteOwnRecovery(now time.Duration, self *core.MemberStatus, readiness core.Readiness) {
+func (t *Tracker) noteOwnRecovery(now time.Duration, self *telemetry.MemberStatus, readiness core.Readiness) {
 	if self.Incarnation > max(1, t.incarnation) { // the node has restarted
 		t.incarnation = self.Incarnation
 		t.ownRecovery = stillFailing
@@ -43,7 +44,7 @@ func (t *Tracker) noteOwnRecovery(now time.Duration, self *core.MemberStatus, re
 }
 
 // notePeerRecoveries follows the failures that this node observes, because a frozen peer does not notice its own.
-func (t *Tracker) notePeerRecoveries(st *core.ClusterStatus) {
+func (t *Tracker) notePeerRecoveries(st *telemetry.ClusterStatus) {
 	earlier := t.recoveries
 	t.recoveries = map[id.Node]recovery{}
 	if st.Mono < t.minorityUntil {

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 const (
@@ -49,7 +50,7 @@ type Tracker struct {
 }
 
 // Update returns the answers that follow from a status.
-func (t *Tracker) Update(st *core.ClusterStatus, local Local) *Directory {
+func (t *Tracker) Update(st *telemetry.ClusterStatus, local Local) *Directory {
 	self := st.Member(st.Self)
 	if self == nil {
 		return new(Directory)
@@ -85,7 +86,7 @@ func (t *Tracker) Update(st *core.ClusterStatus, local Local) *Directory {
 }
 
 // survey returns all members as candidates, sorted by ID, and adds what else follows from their records to d.
-func (t *Tracker) survey(st *core.ClusterStatus, datacentre string, mayBeCutOff bool, d *Directory) []candidate {
+func (t *Tracker) survey(st *telemetry.ClusterStatus, datacentre string, mayBeCutOff bool, d *Directory) []candidate {
 	candidates := make([]candidate, 0, len(st.Members))
 	for _, m := range st.Members {
 		if m.ID == st.Self {
@@ -129,7 +130,7 @@ func (t *Tracker) assign(names, aliases []string, ofDefault Node, best []candida
 	return masters
 }
 
-func (t *Tracker) noteLosses(st *core.ClusterStatus) {
+func (t *Tracker) noteLosses(st *telemetry.ClusterStatus) {
 	earlier := t.lostAt
 	t.lostAt = map[id.Node]time.Duration{}
 	t.latestLoss = 0
@@ -147,7 +148,7 @@ func (t *Tracker) noteLosses(st *core.ClusterStatus) {
 	}
 }
 
-func (t *Tracker) isReachable(now time.Duration, m *core.MemberStatus) bool {
+func (t *Tracker) isReachable(now time.Duration, m *telemetry.MemberStatus) bool {
 	if m.Unresponsive {
 		return false
 	}
@@ -158,7 +159,7 @@ func (t *Tracker) isReachable(now time.Duration, m *core.MemberStatus) bool {
 }
 
 // isInMinority reports whether this node reaches fewer than half of the members of its datacentre.
-func (t *Tracker) isInMinority(st *core.ClusterStatus, datacentre string) bool {
+func (t *Tracker) isInMinority(st *telemetry.ClusterStatus, datacentre string) bool {
 	var reached, lost int
 	for i := range st.Members {
 		switch m := &st.Members[i]; {
@@ -181,7 +182,7 @@ const (
 	down
 )
 
-func (t *Tracker) reachOf(now time.Duration, m *core.MemberStatus, mayBeCutOff bool) reach {
+func (t *Tracker) reachOf(now time.Duration, m *telemetry.MemberStatus, mayBeCutOff bool) reach {
 	switch {
 	case t.isReachable(now, m):
 		return reachable
@@ -195,7 +196,7 @@ func (t *Tracker) reachOf(now time.Duration, m *core.MemberStatus, mayBeCutOff b
 	return down
 }
 
-func (t *Tracker) ownReadiness(st *core.ClusterStatus, local Local) core.Readiness {
+func (t *Tracker) ownReadiness(st *telemetry.ClusterStatus, local Local) core.Readiness {
 	leaves := st.Decisions.IsLeaving(st.Member(st.Self).Disk())
 	refusesTTLs := st.Clock == core.ClockWrong && !st.ClockTied
 	switch {
@@ -212,7 +213,7 @@ func (t *Tracker) ownReadiness(st *core.ClusterStatus, local Local) core.Readine
 }
 
 // canWriteAnyKey reports whether the reachable members are a write quorum of at least one partition.
-func (t *Tracker) canWriteAnyKey(st core.ClusterStatus, policy nodestatus.Policy) bool {
+func (t *Tracker) canWriteAnyKey(st telemetry.ClusterStatus, policy nodestatus.Policy) bool {
 	if len(t.lostAt) == 0 {
 		return true // no other node reaches more members
 	}

@@ -11,11 +11,12 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // status is coretest.Status with members that have last said that they are ready.
-func status(t *testing.T, datacentres ...string) *core.ClusterStatus {
+func status(t *testing.T, datacentres ...string) *telemetry.ClusterStatus {
 	st := coretest.Status(t, datacentres...)
 	for i := range st.Members {
 		m := &st.Members[i]
@@ -40,17 +41,19 @@ func named(d *Directory) string {
 }
 
 func TestWhichNodesAreNamed(t *testing.T) {
-	peersSay := func(r core.Readiness) func(*core.ClusterStatus) {
-		return func(st *core.ClusterStatus) {
+	peersSay := func(r core.Readiness) func(*telemetry.ClusterStatus) {
+		return func(st *telemetry.ClusterStatus) {
 			st.Member("n2").Redis.Readiness = r
 			st.Member("n3").Redis.Readiness = r
 		}
 	}
-	wrongClock := func(st *core.ClusterStatus) { st.Clock = core.ClockWrong }
-	leaves := func(st *core.ClusterStatus) { st.Decisions.Leaving = []decision.Leaving{{Disk: st.Members[0].Disk()}} }
-	drained := func(st *core.ClusterStatus) { st.Serving = false }
-	writesToAll := func(st *core.ClusterStatus) { st.Quorums.W = 3 }
-	type changes = []func(*core.ClusterStatus)
+	wrongClock := func(st *telemetry.ClusterStatus) { st.Clock = core.ClockWrong }
+	leaves := func(st *telemetry.ClusterStatus) {
+		st.Decisions.Leaving = []decision.Leaving{{Disk: st.Members[0].Disk()}}
+	}
+	drained := func(st *telemetry.ClusterStatus) { st.Serving = false }
+	writesToAll := func(st *telemetry.ClusterStatus) { st.Quorums.W = 3 }
+	type changes = []func(*telemetry.ClusterStatus)
 	for name, test := range map[string]struct {
 		members string // see coretest.Status; the first one is asked
 		local   Local
@@ -59,7 +62,7 @@ func TestWhichNodesAreNamed(t *testing.T) {
 	}{
 		"healthy":                      {members: "aaa aaa", want: "n1 n2 n3"},
 		"dead peer":                    {members: "ada", want: "n1 n3"},
-		"unresponsive peer":            {members: "aaa", changes: changes{func(st *core.ClusterStatus) { st.Members[1].Unresponsive = true }}, want: "n1 n3"},
+		"unresponsive peer":            {members: "aaa", changes: changes{func(st *telemetry.ClusterStatus) { st.Members[1].Unresponsive = true }}, want: "n1 n3"},
 		"stopping":                     {members: "aaa", local: Local{Refuses: true}, want: "n2 n3"},
 		"leaving":                      {members: "aaa", changes: changes{leaves}, want: "n2 n3"},
 		"wrong clock":                  {members: "aaa", changes: changes{wrongClock}, want: "n2 n3"},
@@ -71,7 +74,7 @@ func TestWhichNodesAreNamed(t *testing.T) {
 		"cut between datacentres":      {members: "aaa ddd", want: "n1 n2 n3"},
 		"peers have stopped":           {members: "add", changes: changes{peersSay(core.ReadinessNotServing)}, want: "n1"},
 		"some partitions fail":         {members: "aaadd", local: Local{Policy: nodestatus.Policy{Strict: true}}, want: "n1 n2 n3"},
-		"majority without a quorum":    {members: "aad", changes: changes{writesToAll, func(st *core.ClusterStatus) { st.Members[1].Redis.Readiness = core.ReadinessNoQuorum }}, want: "n1 n2"},
+		"majority without a quorum":    {members: "aad", changes: changes{writesToAll, func(st *telemetry.ClusterStatus) { st.Members[1].Redis.Readiness = core.ReadinessNoQuorum }}, want: "n1 n2"},
 		"datacentre without quorum":    {members: "add dad", want: "n5"},
 		"drained":                      {members: "aaa dda", changes: changes{drained, peersSay(core.ReadinessNotServing)}, want: "n6"},
 		"nobody serves":                {members: "add", local: Local{Refuses: true}, want: ""},

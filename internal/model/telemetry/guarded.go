@@ -1,61 +1,13 @@
-package core
+package telemetry
 
 import (
-	"cmp"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
-
-// Acceptor returns the disk with which a member votes on guarded keys.
-func (m *Member) Acceptor() decision.Disk {
-	return decision.Disk{Node: m.ID, Instance: cmp.Or(m.Renewed, m.Instance)}
-}
-
-// GuardedReport is what a shard tells Control about guarded keys.
-type GuardedReport struct {
-	// Copied is the digest of the guard whose partitions the shard has all copied, and Disk the disk that has them.
-	Copied, Disk uint64
-	// Needs is the lowest number of a guard for which a request waits; 0: none waits.
-	Needs uint64
-	// Damaged is a disk that has lost a record, and so must not vote any more; 0: none.
-	Damaged uint64
-	Lag     Lag
-}
-
-// Lag says which guarded keys an owner has missed.
-type Lag struct {
-	Keys      uint64 // of which other owners have a newer value
-	Comparing bool   // it was away, and has not compared all its keys since
-}
-
-// Plus returns the sum of l and o.
-func (l Lag) Plus(o Lag) Lag {
-	return Lag{Keys: l.Keys + o.Keys, Comparing: l.Comparing || o.Comparing}
-}
-
-// GuardedCounters count the work for guarded keys.
-type GuardedCounters struct {
-	Rounds    uint64 // rounds that have ended with a result, reads included
-	Conflicts uint64 // tries that have lost against a higher ballot
-	Short     uint64 // rounds that have decided with one question
-	FellBack  uint64 // short rounds that have failed, and were repeated with two questions
-	Forwarded uint64 // requests that this node has passed to another one
-	Repeated  uint64 // times that it has asked a further node, because one has not answered
-	Copied    uint64 // keys that it has copied as a new owner
-	Erased    uint64 // records of keys that do not exist, which it has removed
-}
-
-// Plus returns the sum of c and o.
-func (c GuardedCounters) Plus(o GuardedCounters) GuardedCounters {
-	return GuardedCounters{
-		Rounds: c.Rounds + o.Rounds, Conflicts: c.Conflicts + o.Conflicts, Forwarded: c.Forwarded + o.Forwarded,
-		Repeated: c.Repeated + o.Repeated, Copied: c.Copied + o.Copied, Erased: c.Erased + o.Erased,
-		Short: c.Short + o.Short, FellBack: c.FellBack + o.FellBack,
-	}
-}
 
 // GuardedStatus says how guarded keys are doing, as one node sees it. It is zero until the cluster has had one.
 type GuardedStatus struct {
@@ -92,7 +44,7 @@ func (s *ClusterStatus) Guarded() (g GuardedStatus) {
 		}
 	}
 	for i := range s.Members {
-		if m := &s.Members[i]; m.Status != Dead && m.Lag != (Lag{}) {
+		if m := &s.Members[i]; m.Status != core.Dead && m.Lag != (core.Lag{}) {
 			g.Lacking, g.Behind = g.Lacking+m.Lag.Keys, append(g.Behind, m.ID)
 		}
 	}
@@ -106,7 +58,7 @@ func (s *ClusterStatus) HasDisk(d decision.Disk) bool {
 }
 
 func (s *ClusterStatus) canVote(d decision.Disk) bool {
-	return s.HasDisk(d) && s.Member(d.Node).Status != Dead
+	return s.HasDisk(d) && s.Member(d.Node).Status != core.Dead
 }
 
 func countDisks(g *decision.Group, p ring.Partition, counts func(decision.Disk) bool) (n int) {
@@ -116,4 +68,42 @@ func countDisks(g *decision.Group, p ring.Partition, counts func(decision.Disk) 
 		}
 	}
 	return n
+}
+
+// GuardedLostWithDatacentre counts the partitions whose guarded keys would keep too few disks without this node's datacentre.
+func (s *ClusterStatus) GuardedLostWithDatacentre() (lost int) {
+	if s.Guard == nil {
+		return 0
+	}
+	homeID := s.Member(s.Self).HomeID
+	stays := func(d decision.Disk) bool { return s.HasDisk(d) && s.Member(d.Node).HomeID != homeID }
+	for p := range ring.Partition(s.Guard.Partitions()) {
+		if slices.ContainsFunc(s.Guard.Live, func(g *decision.Group) bool { return countDisks(g, p, stays) < g.Sources(p) }) {
+			lost++
+		}
+	}
+	return lost
+}
+
+// GuardedKeysMove reports whether guarded keys are not yet with the owners of the newest layouts and with their present
+// disks: new owners copy them, or the guard that names these owners is not decided.
+func (s *ClusterStatus) GuardedKeysMove() bool {
+	if s.Guard == nil || s.Layouts.Newest() == nil {
+		return false
+	}
+	group := s.Guard.Newest()
+	follows := func(l *ring.Layout) bool {
+		return slices.ContainsFunc(group.Layouts, func(o *ring.Layout) bool { return o.Name() == l.Name() }) &&
+			!slices.ContainsFunc(l.Members(), func(m ring.Member) bool { return s.Member(m.ID) != nil && !s.HasDisk(group.DiskOf(m.ID)) })
+	}
+	return s.Guard.IsChanging() || len(group.Layouts) != 1+len(s.OtherDatacentres) || !follows(s.Layouts.Newest()) ||
+		slices.ContainsFunc(s.OtherDatacentres, func(dc core.Datacentre) bool { return !follows(dc.Layouts.Newest()) })
+}
+
+// ShownPhase returns the phase that operators see. It is not core.PhaseDone before guarded keys have moved too.
+func (s *ClusterStatus) ShownPhase() core.Phase {
+	if s.Layouts.Phase == core.PhaseDone && s.GuardedKeysMove() {
+		return core.PhaseCopy
+	}
+	return s.Layouts.Phase
 }

@@ -1,4 +1,4 @@
-package core
+package telemetry
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
@@ -71,7 +71,7 @@ type GossipCounters struct {
 	Stalls    uint64              // times that this node itself has stalled
 }
 
-// AntiEntropyCounters are the counts of package antientropy that TreeReport does not have.
+// AntiEntropyCounters are the counts of package antientropy that core.TreeReport does not have.
 type AntiEntropyCounters struct {
 	Durations histogram.Histogram // of exchanges with a peer that have ended
 	Failed    uint64              // exchanges that ended because the peer gave no valid answer
@@ -136,112 +136,6 @@ func plus(to, from []uint64) {
 	}
 }
 
-// QuorumKind is the purpose of a quorum.
-type QuorumKind uint8
-
-// The kinds of quorum that are counted.
-const (
-	QuorumRead   QuorumKind = iota // R nodes that answer a read
-	QuorumWrite                    // W nodes that have durably stored a write
-	QuorumRepair                   // R owners that durably have what a blocking read returns
-
-	// QuorumKinds is the number of kinds.
-	QuorumKinds = iota
-)
-
-// String returns the name of the kind, as in metrics.
-func (k QuorumKind) String() string {
-	switch k {
-	case QuorumRead:
-		return "read"
-	case QuorumWrite:
-		return "write"
-	case QuorumRepair:
-		return "repair"
-	}
-	return "unknown"
-}
-
-// QuorumResult is how a quorum ended.
-type QuorumResult uint8
-
-// The results.
-const (
-	QuorumMet     QuorumResult = iota
-	QuorumLost                 // too many nodes have failed
-	QuorumExpired              // the deadline has passed
-
-	// QuorumResults is the number of results.
-	QuorumResults = iota
-)
-
-// String returns the name of the result, as in metrics.
-func (r QuorumResult) String() string {
-	switch r {
-	case QuorumMet:
-		return "met"
-	case QuorumLost:
-		return "lost"
-	case QuorumExpired:
-		return "expired"
-	}
-	return "unknown"
-}
-
-// LimitName names a limit, for the count of how often it was reached. The limits for the bytes
-// of hints and for messages that wait for a peer are counted elsewhere.
-type LimitName uint8
-
-// The limits.
-const (
-	LimitClients    LimitName = iota // client requests that wait for an event loop
-	LimitPeers                       // peers' requests that wait for an event loop
-	LimitRequests                    // concurrent requests of a shard
-	LimitStragglers                  // answered writes that still wait for replicas
-	LimitForwards                    // forwarded writes that a shard remembers
-	LimitRepairs                     // bytes of pending read repairs
-	LimitSiblings                    // versions of a key
-	LimitSetBytes                    // bytes of a key's versions
-	LimitClock                       // entries of a key's clock
-	LimitMembers                     // members of the cluster
-	LimitUnderWay                    // concurrent requests of a shard while they are slow
-	LimitStorage                     // disk space: a write or a peer's message was refused
-
-	// Limits is the number of limits.
-	Limits = iota
-)
-
-// String returns the name of the limit, as in metrics.
-func (l LimitName) String() string {
-	switch l {
-	case LimitClients:
-		return "client_queue"
-	case LimitPeers:
-		return "peer_queue"
-	case LimitRequests:
-		return "requests"
-	case LimitStragglers:
-		return "stragglers"
-	case LimitForwards:
-		return "forwards"
-	case LimitRepairs:
-		return "repairs"
-	case LimitSiblings:
-		return "siblings"
-	case LimitSetBytes:
-		return "set_bytes"
-	case LimitClock:
-		return "clock_entries"
-	case LimitMembers:
-		return "members"
-	case LimitUnderWay:
-		return "under_way"
-	case LimitStorage:
-		return "storage"
-	}
-	return "unknown"
-}
-
 // Evictions counts expired content of counters, sets and maps that was destroyed without a removal round.
 type Evictions struct {
 	ByWrites uint64 // lives
@@ -252,4 +146,31 @@ type Evictions struct {
 func (e *Evictions) Add(o Evictions) {
 	e.ByWrites += o.ByWrites
 	e.ForSpace += o.ForSpace
+}
+
+// CallCounters count retries of calls to peers, and latency probes.
+type CallCounters struct {
+	Retries uint64 // repeated tries of a call
+	Probes  uint64 // reads whose only purpose was to measure the latency of an owner
+}
+
+// GuardedCounters count the work for guarded keys.
+type GuardedCounters struct {
+	Rounds    uint64 // rounds that have ended with a result, reads included
+	Conflicts uint64 // tries that have lost against a higher ballot
+	Short     uint64 // rounds that have decided with one question
+	FellBack  uint64 // short rounds that have failed, and were repeated with two questions
+	Forwarded uint64 // requests that this node has passed to another one
+	Repeated  uint64 // times that it has asked a further node, because one has not answered
+	Copied    uint64 // keys that it has copied as a new owner
+	Erased    uint64 // records of keys that do not exist, which it has removed
+}
+
+// Plus returns the sum of c and o.
+func (c GuardedCounters) Plus(o GuardedCounters) GuardedCounters {
+	return GuardedCounters{
+		Rounds: c.Rounds + o.Rounds, Conflicts: c.Conflicts + o.Conflicts, Forwarded: c.Forwarded + o.Forwarded,
+		Repeated: c.Repeated + o.Repeated, Copied: c.Copied + o.Copied, Erased: c.Erased + o.Erased,
+		Short: c.Short + o.Short, FellBack: c.FellBack + o.FellBack,
+	}
 }
