@@ -200,7 +200,7 @@ func (n *Node) Status() Status {
 	if err != nil {
 		return Status{Node: string(n.id), WaitsFor: err.Error(), Layout: Layout{Replicas: n.cfg.N}, UnderReplicated: true}
 	}
-	return statusOf(n.service.Describe(&st, time.Local), &st)
+	return convertStatus(new(n.service.Describe(&st, time.Local)))
 }
 
 // Metrics returns a collector of the node's metrics for a registry of your program.

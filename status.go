@@ -9,18 +9,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/layouts"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
-
-// statusOf converts a status to the public types, which are in status_gen.go.
-func statusOf(s nodestatus.Status, _ *telemetry.ClusterStatus) Status { return convertStatus(&s) }
-
-func convertDrain(d *nodestatus.Drain) Drain { return drainOf(d) }
-
-func convertReplication(r *nodestatus.Replication) Replication {
-	return replicationOf([]nodestatus.Replication{*r})[0]
-}
 
 // convertEach converts the elements of a list for status_gen.go. It returns nil for an empty list.
 func convertEach[From, To any](all []From, convert func(*From) To) (out []To) {

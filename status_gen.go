@@ -241,6 +241,30 @@ type TLSStatus struct {
 	LastPlain time.Time
 }
 
+// Replication says how far one datacentre is behind another one.
+type Replication struct {
+	From string // the datacentre that has acknowledged the writes
+	To   string // the datacentre that gets them
+	// Lag is an upper bound: all owners in To have the writes that From has acknowledged longer ago than this. It is
+	// valid only if Measured is set.
+	Lag time.Duration
+	// Skipped has the nodes that were dead during the measurement. The lag does not cover writes stored by or for
+	// them.
+	Skipped []string
+	// Progress describes what the next measurement does or waits for. It is empty between two measurements.
+	Progress string
+	Leaving  bool // the sending datacentre refuses clients, to leave the cluster
+	// Measured means that Lag is known, which takes a moment after the start of the node.
+	Measured bool
+}
+
+// Drain is the progress of a datacentre that leaves the cluster.
+type Drain struct {
+	Datacentre string
+	Drained    bool   // all other datacentres have all its writes, so its nodes may be stopped
+	Progress   string // what the drain does or waits for, in words; empty when it is complete
+}
+
 // CacheStatus describes a database with a size limit at one node.
 type CacheStatus struct {
 	Database int // 2 to 15
@@ -524,6 +548,32 @@ func convertTLSStatus(in *nodestatus.TLS) TLSStatus {
 		Invalid:   in.Invalid,
 		Optional:  in.Optional,
 		LastPlain: in.LastPlain,
+	}
+}
+
+func convertReplication(in *nodestatus.Replication) Replication {
+	if in == nil {
+		return Replication{}
+	}
+	return Replication{
+		From:     in.From,
+		To:       in.To,
+		Lag:      in.PublicLag(),
+		Skipped:  in.Skipped,
+		Progress: in.Progress,
+		Leaving:  in.Leaving,
+		Measured: in.PublicMeasured(),
+	}
+}
+
+func convertDrain(in *nodestatus.Drain) Drain {
+	if in == nil {
+		return Drain{}
+	}
+	return Drain{
+		Datacentre: in.Datacentre,
+		Drained:    in.Drained,
+		Progress:   in.Progress,
 	}
 }
 

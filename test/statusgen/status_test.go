@@ -40,9 +40,7 @@ func publicName(name string) string { return cmp.Or(publicNames[name], name) }
 func TestDocumentedStatus(t *testing.T) {
 	g := generator{structs: readStructs(t), needed: []string{"Status"}}
 	for i := 0; i < len(g.needed); i++ { // the list grows meanwhile
-		if name := g.needed[i]; name != "Drain" && name != "Replication" { // operations.go declares these two
-			g.write(name)
-		}
+		g.write(g.needed[i])
 	}
 	code, err := format.Source([]byte(header + g.declarations.String() + g.conversions.String()))
 	if err != nil {

@@ -1,7 +1,7 @@
 // Counts and deletes the rows of a collection. It is apart from the key with the same name.
 
 import { plural } from "../shared/dom.ts";
-import { getJSON, isRefusal, request } from "./api.ts";
+import { getJSON, request } from "./api.ts";
 import { pathOf } from "./content.ts";
 import type { Bytes } from "./format.ts";
 import type { RowCount } from "./schemas.ts";
@@ -16,12 +16,7 @@ export const noRows: RowCount = { count: 0, done: true };
 /** Counts rows with a single request, so a large collection may have more. */
 export async function countSome(name: Bytes): Promise<RowCount> {
   if (name.length > maxNameBytes) return noRows;
-  try {
-    return await getJSON<RowCount>(pathOf("collections", { key: name }, `limit=${maxFirstCount}`));
-  } catch (error) {
-    if (isRefusal(error, "unsupported")) return noRows; // the cluster cannot store rows yet
-    throw error;
-  }
+  return await getJSON<RowCount>(pathOf("collections", { key: name }, `limit=${maxFirstCount}`));
 }
 
 /** Counts or deletes all rows, and returns their number. */

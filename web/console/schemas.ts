@@ -1624,7 +1624,7 @@ export interface components {
         /** @description What only a node itself knows. It has no list of members, so that an overview grows only in proportion to the cluster. */
         Report: {
             /** @description of its program. */
-            release?: string;
+            release: string;
             /**
              * Format: int64
              * @description an estimate.

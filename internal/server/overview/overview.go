@@ -38,8 +38,8 @@ type Node struct {
 // Report is what only a node itself knows. It has no list of members, so that an overview grows only in proportion to
 // the cluster.
 type Report struct {
-	Release     string                `json:"release,omitempty"` // of its program
-	Keys        uint64                `json:"keys"`              // an estimate
+	Release     string                `json:"release"` // of its program
+	Keys        uint64                `json:"keys"`    // an estimate
 	Notes       []nodestatus.Note     `json:"notes"`
 	Transition  nodestatus.Transition `json:"transition"`
 	Hints       nodestatus.Hints      `json:"hints"`

@@ -35,7 +35,7 @@ func fields(path string, t reflect.Type) (lines []string) {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 			if f.Anonymous && name == "" {
 				lines = append(lines, fields(path, f.Type)...)
-			} else {
+			} else if name != "-" {
 				lines = append(lines, fields(path+"."+name, f.Type)...)
 			}
 		}
