@@ -31,8 +31,8 @@ type GuardedStore interface {
 // Each write returns a version that is higher than all earlier ones of the key, also after the key was deleted or has
 // expired. So it can serve as a fencing token.
 //
-// Nothing repeats a write whose outcome is [Unknown]. Read the key then. The write can still take effect while its
-// condition holds.
+// Nothing repeats a write whose outcome is [Unknown]. Read the key then, which shows the final outcome. If the
+// context was cancelled or the connection was lost, the write can still take effect until its timeout has passed.
 //
 // [GuardedStore.Guarded] returns one. It is safe for concurrent use.
 type Guarded struct{ guardedBox }

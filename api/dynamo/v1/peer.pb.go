@@ -5220,9 +5220,12 @@ type Proposed struct {
 	Start uint64 `protobuf:"fixed64,4,opt,name=start,proto3" json:"start,omitempty"`
 	Clock uint64 `protobuf:"varint,5,opt,name=clock,proto3" json:"clock,omitempty"`
 	// Delay is how many nanoseconds the client's reply should wait, because writers outrun eviction.
-	Delay         uint64 `protobuf:"varint,6,opt,name=delay,proto3" json:"delay,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Delay uint64 `protobuf:"varint,6,opt,name=delay,proto3" json:"delay,omitempty"`
+	// Accepted_within is for how many nanoseconds an owner may still accept the write, although it has
+	// failed. The client gets no error before.
+	AcceptedWithin uint64 `protobuf:"varint,7,opt,name=accepted_within,json=acceptedWithin,proto3" json:"accepted_within,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Proposed) Reset() {
@@ -5293,6 +5296,13 @@ func (x *Proposed) GetClock() uint64 {
 func (x *Proposed) GetDelay() uint64 {
 	if x != nil {
 		return x.Delay
+	}
+	return 0
+}
+
+func (x *Proposed) GetAcceptedWithin() uint64 {
+	if x != nil {
+		return x.AcceptedWithin
 	}
 	return 0
 }
@@ -5530,7 +5540,12 @@ type Prepared struct {
 	// Lived is the age of the value at this owner in nanoseconds, if the value has a time to live.
 	Lived uint64 `protobuf:"varint,7,opt,name=lived,proto3" json:"lived,omitempty"`
 	// Full says that the owner has no space for a larger value.
-	Full          bool `protobuf:"varint,8,opt,name=full,proto3" json:"full,omitempty"`
+	Full bool `protobuf:"varint,8,opt,name=full,proto3" json:"full,omitempty"`
+	// Lost_promise says that the owner may have promised a higher ballot, and no longer knows for which key.
+	LostPromise bool `protobuf:"varint,9,opt,name=lost_promise,json=lostPromise,proto3" json:"lost_promise,omitempty"`
+	// Clock is the monotonic clock of the answering process start, in nanoseconds. Release 0.9 sends neither.
+	Start         uint64 `protobuf:"fixed64,10,opt,name=start,proto3" json:"start,omitempty"`
+	Clock         uint64 `protobuf:"varint,11,opt,name=clock,proto3" json:"clock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5621,6 +5636,27 @@ func (x *Prepared) GetFull() bool {
 	return false
 }
 
+func (x *Prepared) GetLostPromise() bool {
+	if x != nil {
+		return x.LostPromise
+	}
+	return false
+}
+
+func (x *Prepared) GetStart() uint64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *Prepared) GetClock() uint64 {
+	if x != nil {
+		return x.Clock
+	}
+	return 0
+}
+
 // Accept asks an owner to store a state, unless it has promised a higher ballot.
 type Accept struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -5642,8 +5678,12 @@ type Accept struct {
 	Expired bool   `protobuf:"varint,10,opt,name=expired,proto3" json:"expired,omitempty"`
 	// Data_of, unless it is 0, says that state lacks its data. That is the data of the write which the
 	// receiver's process data_start has forwarded with this request ID.
-	DataOf        uint64 `protobuf:"fixed64,11,opt,name=data_of,json=dataOf,proto3" json:"data_of,omitempty"`
-	DataStart     uint64 `protobuf:"fixed64,12,opt,name=data_start,json=dataStart,proto3" json:"data_start,omitempty"`
+	DataOf    uint64 `protobuf:"fixed64,11,opt,name=data_of,json=dataOf,proto3" json:"data_of,omitempty"`
+	DataStart uint64 `protobuf:"fixed64,12,opt,name=data_start,json=dataStart,proto3" json:"data_start,omitempty"`
+	// Accept_by, unless it is 0, is the monotonic clock of the receiver's process start from which it
+	// refuses a short round, in nanoseconds.
+	Start         uint64 `protobuf:"fixed64,13,opt,name=start,proto3" json:"start,omitempty"`
+	AcceptBy      uint64 `protobuf:"varint,14,opt,name=accept_by,json=acceptBy,proto3" json:"accept_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5762,14 +5802,30 @@ func (x *Accept) GetDataStart() uint64 {
 	return 0
 }
 
+func (x *Accept) GetStart() uint64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *Accept) GetAcceptBy() uint64 {
+	if x != nil {
+		return x.AcceptBy
+	}
+	return 0
+}
+
 // Accepted answers an Accept.
 type Accepted struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Disk     uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
 	Granted  bool                   `protobuf:"varint,2,opt,name=granted,proto3" json:"granted,omitempty"`
 	Promised uint64                 `protobuf:"varint,3,opt,name=promised,proto3" json:"promised,omitempty"`
-	// Lived is the same as in Prepared.
+	// Lived, start and clock are the same as in Prepared.
 	Lived         uint64 `protobuf:"varint,4,opt,name=lived,proto3" json:"lived,omitempty"`
+	Start         uint64 `protobuf:"fixed64,5,opt,name=start,proto3" json:"start,omitempty"`
+	Clock         uint64 `protobuf:"varint,6,opt,name=clock,proto3" json:"clock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5828,6 +5884,20 @@ func (x *Accepted) GetPromised() uint64 {
 func (x *Accepted) GetLived() uint64 {
 	if x != nil {
 		return x.Lived
+	}
+	return 0
+}
+
+func (x *Accepted) GetStart() uint64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *Accepted) GetClock() uint64 {
+	if x != nil {
+		return x.Clock
 	}
 	return 0
 }
@@ -6035,7 +6105,9 @@ type Scanned struct {
 	Done            bool   `protobuf:"varint,5,opt,name=done,proto3" json:"done,omitempty"`
 	// Cells answers a scan with parts. It has the depth of the owner's tree, and no cells if that tree
 	// is not ready or not deep enough.
-	Cells         *CellsReply `protobuf:"bytes,6,opt,name=cells,proto3" json:"cells,omitempty"`
+	Cells *CellsReply `protobuf:"bytes,6,opt,name=cells,proto3" json:"cells,omitempty"`
+	// Lost_promise says that the owner may have a promise in the partition which the states do not show.
+	LostPromise   bool `protobuf:"varint,7,opt,name=lost_promise,json=lostPromise,proto3" json:"lost_promise,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6110,6 +6182,13 @@ func (x *Scanned) GetCells() *CellsReply {
 		return x.Cells
 	}
 	return nil
+}
+
+func (x *Scanned) GetLostPromise() bool {
+	if x != nil {
+		return x.LostPromise
+	}
+	return false
 }
 
 // AcceptedState is the latest state of a guarded key that an owner has accepted.
@@ -8097,14 +8176,15 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x03ttl\x18\x05 \x01(\x04R\x03ttl\x12\x12\n" +
 	"\x04left\x18\x06 \x01(\x04R\x04left\x12\x14\n" +
 	"\x05stamp\x18\a \x01(\x04R\x05stamp\x12\x12\n" +
-	"\x04time\x18\b \x01(\x10R\x04time\"\xb7\x01\n" +
+	"\x04time\x18\b \x01(\x10R\x04time\"\xe0\x01\n" +
 	"\bProposed\x12#\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x0f.dynamo.v1.CodeR\x04code\x12.\n" +
 	"\x05value\x18\x02 \x01(\v2\x18.dynamo.v1.ProposedValueR\x05value\x12\x14\n" +
 	"\x05again\x18\x03 \x01(\bR\x05again\x12\x14\n" +
 	"\x05start\x18\x04 \x01(\x06R\x05start\x12\x14\n" +
 	"\x05clock\x18\x05 \x01(\x04R\x05clock\x12\x14\n" +
-	"\x05delay\x18\x06 \x01(\x04R\x05delay\"!\n" +
+	"\x05delay\x18\x06 \x01(\x04R\x05delay\x12'\n" +
+	"\x0faccepted_within\x18\a \x01(\x04R\x0eacceptedWithin\"!\n" +
 	"\tPostponed\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\rR\x05bytes\";\n" +
 	"\tGuardName\x12\x16\n" +
@@ -8119,7 +8199,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06cleans\x18\x06 \x01(\bR\x06cleans\x12\x14\n" +
 	"\x05peeks\x18\a \x01(\bR\x05peeks\x12\x14\n" +
 	"\x05known\x18\b \x01(\x04R\x05known\x12\x19\n" +
-	"\bonly_use\x18\t \x01(\bR\aonlyUse\"\xc2\x01\n" +
+	"\bonly_use\x18\t \x01(\bR\aonlyUse\"\x91\x02\n" +
 	"\bPrepared\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\bR\agranted\x12\x1a\n" +
@@ -8128,7 +8208,11 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05state\x18\x05 \x01(\fR\x05state\x12\x10\n" +
 	"\x03age\x18\x06 \x01(\x04R\x03age\x12\x14\n" +
 	"\x05lived\x18\a \x01(\x04R\x05lived\x12\x12\n" +
-	"\x04full\x18\b \x01(\bR\x04full\"\xc5\x02\n" +
+	"\x04full\x18\b \x01(\bR\x04full\x12!\n" +
+	"\flost_promise\x18\t \x01(\bR\vlostPromise\x12\x14\n" +
+	"\x05start\x18\n" +
+	" \x01(\x06R\x05start\x12\x14\n" +
+	"\x05clock\x18\v \x01(\x04R\x05clock\"\xf8\x02\n" +
 	"\x06Accept\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
@@ -8143,12 +8227,16 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	" \x01(\bR\aexpired\x12\x17\n" +
 	"\adata_of\x18\v \x01(\x06R\x06dataOf\x12\x1d\n" +
 	"\n" +
-	"data_start\x18\f \x01(\x06R\tdataStart\"j\n" +
+	"data_start\x18\f \x01(\x06R\tdataStart\x12\x14\n" +
+	"\x05start\x18\r \x01(\x06R\x05start\x12\x1b\n" +
+	"\taccept_by\x18\x0e \x01(\x04R\bacceptBy\"\x96\x01\n" +
 	"\bAccepted\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\bR\agranted\x12\x1a\n" +
 	"\bpromised\x18\x03 \x01(\x04R\bpromised\x12\x14\n" +
-	"\x05lived\x18\x04 \x01(\x04R\x05lived\"y\n" +
+	"\x05lived\x18\x04 \x01(\x04R\x05lived\x12\x14\n" +
+	"\x05start\x18\x05 \x01(\x06R\x05start\x12\x14\n" +
+	"\x05clock\x18\x06 \x01(\x04R\x05clock\"y\n" +
 	"\x05Erase\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
@@ -8165,14 +8253,15 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05bytes\x18\b \x01(\rR\x05bytes\x12\x14\n" +
 	"\x05spans\x18\t \x03(\rR\x05spans\x12\x14\n" +
 	"\x05parts\x18\n" +
-	" \x01(\rR\x05parts\"\xd5\x01\n" +
+	" \x01(\rR\x05parts\"\xf8\x01\n" +
 	"\aScanned\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x120\n" +
 	"\x06states\x18\x02 \x03(\v2\x18.dynamo.v1.AcceptedStateR\x06states\x12)\n" +
 	"\x10through_database\x18\x03 \x01(\rR\x0fthroughDatabase\x12\x18\n" +
 	"\athrough\x18\x04 \x01(\fR\athrough\x12\x12\n" +
 	"\x04done\x18\x05 \x01(\bR\x04done\x12+\n" +
-	"\x05cells\x18\x06 \x01(\v2\x15.dynamo.v1.CellsReplyR\x05cells\"\x9b\x01\n" +
+	"\x05cells\x18\x06 \x01(\v2\x15.dynamo.v1.CellsReplyR\x05cells\x12!\n" +
+	"\flost_promise\x18\a \x01(\bR\vlostPromise\"\x9b\x01\n" +
 	"\rAcceptedState\x12\x1a\n" +
 	"\bdatabase\x18\x01 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x16\n" +

@@ -123,7 +123,7 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 	}
 	if q.Last != 0 {
 		if !v.mayPromise(q) {
-			m.reply(now, e, &core.Prepared{Disk: m.view.Acceptor, Promised: v.highest()}, 0, out)
+			m.reply(now, e, &core.Prepared{Disk: m.view.Acceptor, Promised: v.highest(), Start: m.config.Start, Clock: now.Mono}, 0, out)
 			return
 		}
 		if m.refusesCacheKey(q.Key, &v.record) && !q.Cleans || !m.reserveForPromise(q, &v.record) {
@@ -141,7 +141,7 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 		m.noteCacheRead(now, q.Key, v.state)
 	}
 	invariant.Check(q.Last == 0 || v.batch == m.records.batch, "a promise is durable before its answer")
-	answer := m.describe(now, &v.record)
+	answer := m.describe(now, q.Key, &v)
 	if v.accepted == q.Known {
 		answer.State = nil
 	}
@@ -158,10 +158,12 @@ func (m *Machine) promise(q *core.Prepare, v *vote, out *core.Out) uint64 {
 }
 
 // describe returns this node's answer to a first question that it grants.
-func (m *Machine) describe(now core.Now, r *record) *core.Prepared {
+func (m *Machine) describe(now core.Now, key kvstore.GuardedKey, v *vote) *core.Prepared {
+	r := &v.record
 	return &core.Prepared{
-		Disk: m.view.Acceptor, Granted: true, Promised: r.promised, Accepted: r.accepted, State: r.state,
-		Age: m.ageOf(now, r), Lived: m.lived(now, r), Full: !m.space.HasSpace(),
+		Disk: m.view.Acceptor, Granted: true, Promised: m.promiseForReads(now, key, r), Accepted: r.accepted, State: r.state,
+		Age: m.ageOf(now, r), Lived: m.lived(now, r), Full: !m.space.HasSpace(), LostPromise: r.accepted < v.tenure.lost,
+		Start: m.config.Start, Clock: now.Mono,
 	}
 }
 
@@ -177,7 +179,7 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 	case !isComplete || err != nil || q.Ballot == 0:
 		m.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
 	case q.Ballot < v.highest(), q.First != 0 && !m.agreesWithShortRound(now, q, &v):
-		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Promised: v.highest()}, 0, out)
+		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Promised: v.highest(), Start: m.config.Start, Clock: now.Mono}, 0, out)
 	case q.First != 0 && !m.hasSpaceForShortRound(q.Key, &v.record),
 		!m.space.Reserve(q.Key, len(q.State), func() bool { return m.fullDiskAccepts(q, &v.record, &next) }):
 		m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
@@ -194,7 +196,9 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 		// The answer waits for the batch. After a power loss only a minority might have the decided value otherwise,
 		// and a read of the others would miss it.
 		invariant.Check(batch == m.records.batch && out.Sync, "an accepted state is durable before its answer")
-		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Granted: true, Promised: q.Ballot, Lived: m.lived(now, &v.record)}, batch, out)
+		m.reply(now, e, &core.Accepted{
+			Disk: m.view.Acceptor, Granted: true, Promised: q.Ballot, Lived: m.lived(now, &v.record), Start: m.config.Start, Clock: now.Mono,
+		}, batch, out)
 	}
 }
 
@@ -230,6 +234,10 @@ func (m *Machine) store(now core.Now, r *record, s *core.AcceptedState, out *cor
 func (m *Machine) erase(now core.Now, e *core.Envelope, q *core.Erase, out *core.Out) {
 	v, votes := m.loadFor(now, e, q.Guard, q.Key, out)
 	if !votes || v.accepted != q.Ballot || q.Ballot == 0 {
+		return
+	}
+	if v.promised > v.accepted {
+		// The write of that later round may fail. Reads do not see the promise for the partition, so they would not outbid it.
 		return
 	}
 	m.keepPromise(e.Partition, &v, out)
@@ -308,13 +316,13 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 		m.reply(now, e, &core.Refused{Why: core.RefusedOverloaded}, 0, out)
 		return
 	}
-	answer := &core.Scanned{Disk: m.view.Acceptor}
+	answer := &core.Scanned{Disk: m.view.Acceptor, LostPromise: m.hasHiddenPromise(now, e.Partition, t)}
 	if q.Parts != 0 {
 		answer.Cells, answer.Depth = m.sums(e.Partition, q.Spans, int(q.Parts))
 	}
 	ranges, limit := m.planScan(e.Partition, q)
 	answer.Through = m.records.scanRanges(ranges, limit, out, func(key kvstore.GuardedKey, r record) {
-		pending := r.promised > r.accepted
+		pending := m.promiseForReads(now, key, &r) > r.accepted
 		isBlank := r.accepted == 0 && !pending
 		if isBlank || r.since != t.since && !salvages {
 			return

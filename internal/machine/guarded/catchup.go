@@ -49,6 +49,11 @@ type catchUp struct {
 	only      map[ring.Partition]bool // the partitions of this cycle; nil: all
 	cycleAt   time.Duration           // Mono, when the next cycle for all partitions is due
 
+	// verifies is the tenure.lost that the comparison of the present partition has found harmless so far, or 0.
+	verifies core.Ballot
+	// plansVerification says that the partitions with lost promises get a cycle of their own, instead of waiting for the next one.
+	plansVerification bool
+
 	running int                    // rounds that have not ended
 	counted int                    // keys in the present partition
 	lacks   map[ring.Partition]int // the keys that were counted, and are not repaired yet
@@ -77,6 +82,7 @@ func (c *catchUp) restart(now core.Now, away bool) {
 		c.wasAway, c.caughtUp = true, map[ring.Partition]bool{}
 	}
 	c.lacks, c.lag = map[ring.Partition]int{}, core.Lag{Comparing: c.lag.Comparing || away}
+	c.plansVerification = true
 	c.planCycle(now, nil, 0)
 }
 
@@ -162,6 +168,9 @@ func (c *catchUp) tick(now core.Now, out *core.Out) {
 		return
 	}
 	c.partition = c.at.partition
+	if c.left.isEmpty() {
+		c.beginVerification(now, out)
+	}
 	c.reset(c.at.after)
 	m.start(c)
 	m.wakeAt(&c.ticket, now.Mono+m.ask(now, &c.ticket, &c.poll, g.Live, c.question(), clientop.MaxListBytes, compareTries, out))
@@ -227,25 +236,71 @@ func (c *catchUp) endCycle(now core.Now) {
 	}
 	if len(c.postponed) > 0 && now.Mono+comparePause < c.cycleAt {
 		c.planCycle(now, c.postponed, comparePause)
-	} else {
+	} else if !c.planVerification(now) {
 		c.planCycle(now, nil, max(0, c.cycleAt-now.Mono))
 	}
 }
 
-// settle goes on when the owners that have answered have all decided values between them.
+// planVerification plans a cycle for the partitions with lost promises, once after each restart. It reports whether it did.
+func (c *catchUp) planVerification(now core.Now) bool {
+	m := c.m
+	if !c.plansVerification || m.lostAcceptedUntil >= c.cycleAt {
+		return false
+	}
+	c.plansVerification = false
+	lost := map[ring.Partition]bool{}
+	for p, t := range m.records.tenures {
+		if t.lost != 0 {
+			lost[p] = true
+		}
+	}
+	if len(lost) > 0 {
+		c.planCycle(now, lost, max(0, m.lostAcceptedUntil-now.Mono))
+	}
+	return len(lost) > 0
+}
+
+// beginVerification lets the comparison of the present partition look for the failed writes of lost promises.
+func (c *catchUp) beginVerification(now core.Now, out *core.Out) {
+	c.verifies = 0
+	if now.Mono < c.m.lostAcceptedUntil {
+		// A peer could accept such a write after its answer.
+		return
+	}
+	if t, votes := c.m.tenure(c.partition, out); votes && c.stage != repairing {
+		c.verifies = t.lost
+	}
+}
+
+// endVerification lets reads trust this node's records again, if no owner has had a failed write in the present partition.
+func (c *catchUp) endVerification() {
+	tenures := c.m.records.tenures
+	if t := tenures[c.partition]; c.verifies != 0 && t.lost == c.verifies {
+		t.lost = 0
+		tenures[c.partition] = t
+	}
+}
+
+// settle goes on when enough owners have answered. A verification waits for all.
 func (c *catchUp) settle(now core.Now, out *core.Out) {
-	switch group := c.guard.Live[0]; {
-	case c.count(group, hasVoted) >= group.Sources(c.partition):
-		c.compare(now, out)
-	case !c.has(awaited):
+	if c.hasSources() && c.verifies == 0 || !c.has(awaited) {
 		c.wake(now, out)
 	}
+}
+
+// hasSources reports whether the owners that have answered have all decided values between them.
+func (c *catchUp) hasSources() bool {
+	group := c.guard.Live[0]
+	return c.count(group, hasVoted) >= group.Sources(c.partition)
 }
 
 // compare handles a page, and moves on to the next one.
 func (c *catchUp) compare(now core.Now, out *core.Out) {
 	m := c.m
 	m.end(&c.ticket)
+	if !c.all(hasVoted) { // a failed write may be at one owner alone
+		c.verifies = 0
+	}
 	keys, cost := c.missed(out)
 	if spans, parts := c.left.next(); parts != 0 {
 		cells, depth := m.sums(c.partition, spans, parts)
@@ -265,6 +320,7 @@ func (c *catchUp) compare(now core.Now, out *core.Out) {
 	}
 	c.bytes, c.at.after, c.states, c.fails = c.bytes+cost, c.through, nil, 0
 	if c.left.isEmpty() {
+		c.endVerification()
 		c.nextPartition()
 	}
 }
@@ -281,6 +337,9 @@ func (c *catchUp) missed(out *core.Out) (keys []kvstore.GuardedKey, cost int) {
 		}
 		if votes && s.Ballot > own.accepted && newer != headOf(own.state).value.Version {
 			keys = append(keys, s.Key)
+			if s.Ballot <= c.verifies { // it may be a failed write, which a repair must settle first
+				c.verifies = 0
+			}
 		}
 	}
 	return keys, cost
@@ -327,8 +386,12 @@ func (c *catchUp) repaired(now core.Now, v *clientop.GuardedValue) {
 	}
 }
 
-// wake gives up the present page for now.
-func (c *catchUp) wake(now core.Now, _ *core.Out) {
+// wake compares the present page if enough owners have answered, and otherwise gives it up for now.
+func (c *catchUp) wake(now core.Now, out *core.Out) {
+	if c.hasSources() {
+		c.compare(now, out)
+		return
+	}
 	c.fails++
 	c.pause(now, comparePause)
 }

@@ -31,22 +31,38 @@ type contact struct {
 	late       bool          // a read has waited for it in vain, and it has not answered since
 	full       bool          // its latest answer about its disk says that it has no space
 
-	start   uint64 // of the process whose clock was read
-	clock   remoteclock.Reading
-	waiting []*request // for the clock
+	// clock limits forwarded writes, and voterClock short rounds. A vote waits for the disk, so it can show much too early a time.
+	// That only makes a short round fall back, but a forwarded write would fail.
+	clock, voterClock peerClock
+	waiting           []*request // for clock
+}
+
+// peerClock is a reading of the clock of a peer's process.
+type peerClock struct {
+	remoteclock.Reading
+	start uint64
+}
+
+// read takes the clock in an answer of the process start.
+func (c *peerClock) read(now core.Now, start uint64, clock time.Duration) {
+	reading := remoteclock.Reading{At: now.Mono, Remote: clock}
+	if start == c.start {
+		reading = c.Or(reading)
+	}
+	*c = peerClock{reading, start}
 }
 
 // contact returns the contact of a peer.
 func (m *Machine) contact(n id.Node) *contact {
 	c := m.contacts[n]
 	if c == nil {
-		c = &contact{m: m, node: n, clock: remoteclock.Reading{At: -2 * remoteclock.MaxAge}}
+		c = &contact{m: m, node: n, clock: peerClock{Reading: remoteclock.Reading{At: -2 * remoteclock.MaxAge}}}
 		m.contacts[n] = c
 	}
 	return c
 }
 
-// updateContacts forgets the nodes that are no members, and the silence of those that have started again.
+// updateContacts forgets the nodes that are no members, and the silence and the clock of those that have started again.
 func (m *Machine) updateContacts(before *core.View) {
 	for n, c := range m.contacts {
 		old, _ := before.Peer(n)
@@ -54,6 +70,7 @@ func (m *Machine) updateContacts(before *core.View) {
 			delete(m.contacts, n)
 		} else if peer.Start != old.Start {
 			c.silent = false
+			c.voterClock = peerClock{}
 		}
 	}
 }
@@ -92,6 +109,9 @@ func (c *contact) hear(now core.Now, e *core.Envelope) {
 		c.hearProposer(now, a)
 	case *core.Prepared:
 		c.full = a.Full || c.full && !a.Granted
+		c.voterClock.read(now, a.Start, a.Clock)
+	case *core.Accepted:
+		c.voterClock.read(now, a.Start, a.Clock)
 	case *core.Refused:
 		c.full = c.full || a.Why == core.RefusedStorageFull
 	}
@@ -99,11 +119,7 @@ func (c *contact) hear(now core.Now, e *core.Envelope) {
 
 // hearProposer reads the peer's clock.
 func (c *contact) hearProposer(now core.Now, a *core.Proposed) {
-	reading := remoteclock.Reading{At: now.Mono, Remote: a.Clock}
-	if a.Start == c.start {
-		reading = c.clock.Or(reading)
-	}
-	c.start, c.clock = a.Start, reading
+	c.clock.read(now, a.Start, a.Clock)
 	if a.Code != contract.CodeTimeout {
 		c.avoided = 0
 	}

@@ -148,7 +148,9 @@ func (c *copier) store(now core.Now, out *core.Out) {
 	invariant.Require(c.guard.Forced || c.count(old, hasVoted) >= old.Sources(c.partition), "a page is copied from N-M+1 old owners, unless an operator has accepted a loss")
 	m := c.m
 	bytes := admission.MessageCost
-	for _, s := range c.merged() {
+	states := c.merged()
+	c.inheritPromises(states, out)
+	for _, s := range states {
 		v, votes := m.load(s.Key, out)
 		unconfirmed := c.mayBeOutbid(s)
 		isStored := s.Ballot == v.accepted
@@ -187,6 +189,21 @@ func (c *copier) store(now core.Now, out *core.Out) {
 	}
 	if c.durable != 0 || len(c.left) == 0 {
 		m.pool.Release(now.Mono, &c.slot)
+	}
+}
+
+// inheritPromises notes if the old owners have promises that the copies of the page's states will not show.
+func (c *copier) inheritPromises(states []core.AcceptedState, out *core.Out) {
+	m := c.m
+	onlyPromised := slices.ContainsFunc(states, func(s core.AcceptedState) bool { return s.Ballot == 0 })
+	if !onlyPromised && !c.hasLostPromise() {
+		return
+	}
+	// An old owner that has not answered may have a write that has failed. If it stays an owner, a read of the next owners could
+	// overlook the write first, and find it later. The ceiling keeps this knowledge over a restart.
+	if t, votes := m.tenure(c.partition, out); votes && t.lost < m.firstBallot() {
+		t.ceiling, t.lost = max(t.ceiling, m.firstBallot()), m.firstBallot()
+		m.records.putTenure(c.partition, t, out)
 	}
 }
 

@@ -9,6 +9,7 @@
 //	round.go        the proposer: one round for all requests that wait for a key
 //	read.go         a read asks only a majority, and begins at any owner
 //	short.go        a write at the first owner asks both questions at once
+//	failed.go       a write that has failed stays failed
 //	large.go        requests and rounds wait for the transfer of a large value
 //	largecreate.go  a create reads a key with a large value first
 //	largestate.go   rounds send and copy a large value as rarely as possible

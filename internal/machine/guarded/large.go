@@ -62,7 +62,7 @@ type transfer struct {
 // awaitTransfer lets the request wait for the node that it has asked last until a Mono, unless that node fails.
 func (r *request) awaitTransfer(now core.Now, c *contact, until time.Duration) {
 	r.m.noteBusy(now)
-	r.transfer = transfer{until: max(r.transfer.until, until), start: c.start}
+	r.transfer = transfer{until: max(r.transfer.until, until), start: c.clock.start}
 	r.m.wakeAt(&r.ticket, min(now.Mono+minPatience, r.transfer.until, r.Deadline))
 }
 
@@ -79,7 +79,7 @@ func (r *request) keepsWaiting(now core.Now, out *core.Out) bool {
 		return false
 	}
 	c := r.m.contact(r.asked[len(r.asked)-1])
-	hasRestarted := r.transfer.start != 0 && r.transfer.start != c.start
+	hasRestarted := r.transfer.start != 0 && r.transfer.start != c.clock.start
 	if hasRestarted || !r.m.isAlive(c.node) {
 		return false
 	}

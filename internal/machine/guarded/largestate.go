@@ -9,21 +9,32 @@ import (
 // askOwners sends a question to the voters that are spare. An owner that has forwarded a large write does not get its value back.
 func (r *rounds) askOwners(now core.Now, question core.Message, out *core.Out) {
 	accept, isAccept := question.(*core.Accept)
-	if p := r.writerOfLargeValue(); isAccept && p != nil {
-		if v := r.find(p.from.From); v != nil && v.answer == spare {
-			withoutValue := *accept
-			withoutValue.State = accept.State[:len(accept.State)-len(r.next.value.Data)]
-			withoutValue.DataOf, withoutValue.DataStart = p.from.Req, p.start
-			r.m.askVoter(now, &r.ticket, &r.poll, v, &withoutValue, out)
-		}
+	if !isAccept {
+		r.m.askSpares(now, &r.ticket, &r.poll, question, out)
+		return
 	}
-	r.m.askSpares(now, &r.ticket, &r.poll, question, out)
+	writer := r.writerOfLargeValue()
+	for i := range r.voters {
+		v, q := &r.voters[i], accept
+		if v.answer != spare {
+			continue
+		}
+		if r.short.running {
+			q = r.withLimit(q, r.m.contact(v.node))
+		}
+		if writer != nil && writer.from.From == v.node {
+			q = new(*q)
+			q.State = q.State[:len(q.State)-len(r.next.value.Data)]
+			q.DataOf, q.DataStart = writer.from.Req, writer.start
+		}
+		r.m.askVoter(now, &r.ticket, &r.poll, v, q, out)
+	}
 }
 
 // writerOfLargeValue returns the peer's proposal from which the next state has a large value, or nil.
 func (r *rounds) writerOfLargeValue() *proposal {
 	data := r.next.value.Data
-	isRepeat := r.tries > 0 || r.short.failed // the peer may have refused the round, because its request has ended
+	isRepeat := r.tries > 0 || r.short.undecided && !r.short.running // the peer may have refused the round, because its request has ended
 	if !isLarge(len(data)) || isRepeat {
 		return nil
 	}

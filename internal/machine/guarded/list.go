@@ -111,7 +111,7 @@ func (l *listing) settleFew(now core.Now, out *core.Out) {
 		return
 	}
 	states := l.merged()
-	if slices.ContainsFunc(states, l.isUndecided) {
+	if l.needsFurtherOwners(states) {
 		l.scan(now, out)
 		return
 	}
@@ -149,13 +149,22 @@ func (l *listing) settle(now core.Now, out *core.Out) {
 // collectOrWait goes on after a majority has answered the scan.
 func (l *listing) collectOrWait(now core.Now, out *core.Out) {
 	states := l.merged()
-	if l.has(awaited) && slices.ContainsFunc(states, l.isUndecided) {
-		// One of the answers may come from an owner that has missed many writes. A further answer saves a round for each.
+	if l.has(awaited) && l.needsFurtherOwners(states) {
 		l.awaitsRest = true
 		l.m.wakeAt(&l.ticket, min(l.due, now.Mono+minPatience+l.m.longestTrip(l.partition)))
 		return
 	}
 	l.collect(now, states, out)
+}
+
+// needsFurtherOwners reports whether the list should also hear the owners beyond a majority. states are the newest ones so far.
+func (l *listing) needsFurtherOwners(states []core.AcceptedState) bool {
+	if l.hasLostPromise() {
+		// A write that has failed may be at one of these owners alone, and no other answer names its key.
+		return true
+	}
+	// One of the answers may come from an owner that has missed many writes. A further answer saves a round for each.
+	return slices.ContainsFunc(states, l.isUndecided)
 }
 
 // collect takes the items from the newest states, and starts the reads.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/machine/forest"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
@@ -114,6 +115,8 @@ type Machine struct {
 
 	repeatedHolds map[string]repeatedHold // by store key
 	largePromises map[string]core.Ballot  // by store key; each is above the promise in the record
+	// lostAcceptedUntil is the Mono until which a peer may accept a short round whose promise is lost; see tenure.lost.
+	lostAcceptedUntil time.Duration
 
 	caches
 
@@ -150,6 +153,9 @@ func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
 	before := m.view
 	m.view = v
 	m.sender.SetView(v)
+	if m.lostAcceptedUntil == 0 { // the previous process has ended before this first view
+		m.lostAcceptedUntil = now.Mono + maxAcceptTime + maxAcceptTime/remoteclock.Drift
+	}
 	if v.Cluster != before.Cluster {
 		m.needs = 0
 	}

@@ -57,6 +57,7 @@ func (p *page) take(e *core.Envelope, out *core.Out) {
 		}
 		v.answer = granted
 		v.disk = a.Disk
+		v.lostPromise = a.LostPromise
 		p.states[e.From] = a.States
 		if e.From != p.m.config.Self {
 			p.sums = append(p.sums, treeSums{a.Cells, a.Depth})

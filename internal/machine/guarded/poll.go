@@ -32,6 +32,8 @@ type voter struct {
 	ballot core.Ballot // that it has accepted
 	quiet  bool        // it has promised no higher one
 	full   bool        // it has promised, but has no space for a larger value
+	// lostPromise says that it may have promised a higher ballot than its answer shows.
+	lostPromise bool
 	// began is that of the state that it has accepted, and lived the age of the value there.
 	began uint64
 	lived time.Duration

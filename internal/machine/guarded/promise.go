@@ -16,7 +16,7 @@ func (m *Machine) promisesInMemory(key kvstore.GuardedKey, own *record) bool {
 	if !isLarge(len(own.state)) || len(m.largePromises) >= maxLargePromises {
 		return false
 	}
-	// Copies ignore promises in memory. With an even number of owners, the sources of a copy are no majority, so only their promises
+	// A restart loses promises in memory. With an even number of owners, the sources of a copy are no majority, so only their promises
 	// tell it that a state may be outbid.
 	g, p := m.view.Guard, m.partitionOf(key)
 	return !g.IsChanging() && g.Live[0].Sources(p) >= g.Live[0].Majority(p)

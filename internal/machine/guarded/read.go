@@ -111,7 +111,7 @@ func (r *rounds) readOwn(now core.Now, own *vote, votes bool, out *core.Out) {
 		m.askVoter(now, &r.ticket, &r.poll, self, r.question, out)
 		return
 	}
-	r.takePrepared(self, m.describe(now, &own.record))
+	r.takePrepared(self, m.describe(now, r.key, own))
 	if !r.question.Peeks {
 		m.noteCacheRead(now, r.key, own.state)
 	}
@@ -120,7 +120,21 @@ func (r *rounds) readOwn(now core.Now, own *vote, votes bool, out *core.Out) {
 // needsSpares reports whether the chosen owners cannot answer a read alone.
 func (r *rounds) needsSpares() bool {
 	// One owner's age does not decide on an expiry, so a further answer may be needed.
-	return r.has(spare) && (!r.majority(mayVote) || slices.ContainsFunc(r.voters, r.reportsExpiry))
+	return r.has(spare) && (!r.majority(mayVote) || slices.ContainsFunc(r.voters, r.reportsExpiry) || r.needsAllOwners())
+}
+
+// needsAllOwners reports whether a majority agrees on the answer to a read, but only with an owner that may have lost a promise.
+func (r *rounds) needsAllOwners() bool {
+	return r.step == reading && r.hasLostPromise() && r.majority(r.agrees) && !r.isSettled()
+}
+
+// agrees reports whether an owner has the newest state that a read has found, and knows of no later round.
+func (r *rounds) agrees(v *voter) bool { return hasVoted(v) && v.ballot == r.found.Accepted && v.quiet }
+
+// isSettled reports whether the newest state that a read has found is decided, and no write that has failed can replace it.
+func (r *rounds) isSettled() bool {
+	// The lost promise may be that of a short round which only one peer has accepted, so the read needs each peer.
+	return r.majority(func(v *voter) bool { return r.agrees(v) && !v.lostPromise }) || r.all(r.agrees)
 }
 
 // noteLatePeers lets the next reads avoid the peers that have not answered this one yet.
@@ -143,8 +157,7 @@ func (r *rounds) askSpares(now core.Now, out *core.Out) {
 func (r *rounds) endRead(now core.Now, out *core.Out) {
 	invariant.Check(!slices.ContainsFunc(r.running, func(p *proposal) bool { return p.Write != nil }), "a single question answers only reads")
 	r.m.usualRead += (min(now.Mono-r.asked, minPatience) - r.m.usualRead) / 16
-	agrees := func(v *voter) bool { return hasVoted(v) && v.ballot == r.found.Accepted && v.quiet }
-	if !r.majority(agrees) {
+	if !r.isSettled() {
 		// The newest state may be undecided. If this read showed it, the next one could ask other owners, and show
 		// the older state again.
 		r.begin(now, false, out)

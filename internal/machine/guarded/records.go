@@ -88,6 +88,9 @@ type tenure struct {
 	// These fields are not stored.
 	ceilingBatch uint64      // makes the ceiling durable
 	forgotten    core.Ballot // a promise to a short round whose key is not known any more, so it holds for all keys
+	// lost is at least each promise for a write that may have failed, and of which the record of its key shows nothing. It is 0
+	// when catch-up has found that no owner has such a write.
+	lost core.Ballot
 }
 
 func (t *tenure) encode() []byte {
@@ -310,6 +313,9 @@ func (s *records) tenure(p ring.Partition, out *core.Out) (t tenure, ok bool) {
 		// An earlier process may have promised any ballot up to the ceiling in memory. If this one voted for a lower ballot, the
 		// state of that short round could replace a value that was decided without it.
 		t.forgotten = t.ceiling
+
+		// One of these rounds may have left a failed write at a single peer, which reads must not overlook.
+		t.lost = t.ceiling
 	}
 	if ok {
 		s.tenures[p] = t

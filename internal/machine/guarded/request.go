@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -60,6 +61,8 @@ type request struct {
 	// it would go on to newer writes. failed says that the request waits only for this.
 	unanswered []sentWrite
 	failed     bool
+	// acceptedUntil is the Mono until which an owner may accept the write in a short round that has failed. It delays the error too.
+	acceptedUntil time.Duration
 
 	traffic core.Traffic  // set when it begins
 	replyAt time.Duration // Mono, if the client is slowed down; otherwise 0
@@ -185,7 +188,7 @@ func (r *request) forward(now core.Now, c *contact, out *core.Out) {
 	m, message, due := r.m, r.message(), now.Mono+r.patience(now, c.node)
 	if r.needsClock = nil; r.Op.IsWrite() {
 		until := min(due+m.config.PeerTimeout, r.Deadline)
-		message.Start, message.BeginBy, r.unanswered = c.start, c.clock.Earliest(until), append(r.unanswered, sentWrite{c.node, until})
+		message.Start, message.BeginBy, r.unanswered = c.clock.start, c.clock.Earliest(until), append(r.unanswered, sentWrite{c.node, until})
 	}
 	if r.sent++; r.sent == 1 {
 		m.counters.Forwarded++
@@ -295,7 +298,7 @@ func (r *request) pause(now core.Now, out *core.Out) {
 	r.pauses++
 }
 
-// fail ends the request with its refusal, when no node may begin it any more.
+// fail ends the request with its refusal, when no node may begin or accept it any more.
 func (r *request) fail(now core.Now, out *core.Out) {
 	r.failed = true
 	r.asked = r.asked[:0]
@@ -306,6 +309,11 @@ func (r *request) fail(now core.Now, out *core.Out) {
 			r.m.wakeAt(&r.ticket, w.until)
 			return
 		}
+	}
+	if r.acceptedUntil > now.Mono {
+		// If the client got the error and found the key unchanged, the write could still appear.
+		r.m.wakeAt(&r.ticket, r.acceptedUntil)
+		return
 	}
 	r.end(now, r.refusal, nil, out)
 }
@@ -321,6 +329,8 @@ func (r *request) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 
 func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *core.Out) {
 	r.waitedForAnswer(now, from, a)
+	within := min(a.AcceptedWithin+a.AcceptedWithin/remoteclock.Drift, r.Deadline-now.Mono)
+	r.acceptedUntil = max(r.acceptedUntil, now.Mono+within)
 	switch r.noteAnswer(from); {
 	case a.Code == contract.CodeConditionFailed && r.Options.OnlyExpiry:
 		r.retryExpiry(now, &a.Value, out)

@@ -38,6 +38,8 @@ type proposal struct {
 	request *request
 	done    func(core.Now, *clientop.GuardedValue) // of background work, which needs a whole round
 
+	acceptedUntil time.Duration // Mono, until which a peer may accept a short round with it
+
 	evicts *eviction // nil unless the background work is an eviction
 
 	code     contract.Code // of its execution in the present round
@@ -162,6 +164,9 @@ func (m *Machine) mayPropose(now core.Now, p *proposal) contract.Code {
 func (m *Machine) answer(now core.Now, p *proposal, a core.Proposed, out *core.Out) {
 	invariant.Check(m.proposals > 0, "each proposal is answered once")
 	m.proposals--
+	if p.Write != nil && !isResult(a.Code) {
+		a.AcceptedWithin = max(0, p.acceptedUntil-now.Mono)
+	}
 	switch {
 	case p.isBackground():
 		p.code = a.Code
@@ -211,13 +216,22 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 		r.beginRead(now, &own, votes, out)
 	case !r.chooseBallots(now, &own):
 		r.fail(now, contract.CodeNotReady, out)
-	case votes && r.mayBeShort(now, &own, out):
-		r.beginShort(now, &own, out)
 	default:
-		r.step = preparing
-		r.question.First, r.question.Last, r.question.Cleans = r.first, r.last, r.cleans(&own)
-		r.ask(now, r.question, len(own.state), out)
+		r.beginVote(now, &own, votes, out)
 	}
+}
+
+// beginVote begins a short round if it can, and otherwise a usual one.
+func (r *rounds) beginVote(now core.Now, own *vote, votes bool, out *core.Out) {
+	if votes && r.mayBeShort(now, own, out) {
+		if until, ok := r.acceptLimit(now, own); ok {
+			r.beginShort(now, own, until, out)
+			return
+		}
+	}
+	r.step = preparing
+	r.question.First, r.question.Last, r.question.Cleans = r.first, r.last, r.cleans(own)
+	r.ask(now, r.question, len(own.state), out)
 }
 
 // chooseBallots chooses the range of ballots of a round. It reports false if the guard has too few left.
@@ -338,7 +352,7 @@ func (r *rounds) takePrepared(v *voter, a *core.Prepared) {
 	}
 	head := headOf(state)
 	v.ballot, v.quiet, v.began, v.lived = a.Accepted, a.Promised <= a.Accepted, head.began, a.Lived
-	v.full = a.Full
+	v.full, v.lostPromise = a.Full, a.LostPromise
 	if r.found == nil || cmp.Or(cmp.Compare(a.Accepted, r.found.Accepted), cmp.Compare(a.Age, r.found.Age)) > 0 {
 		r.found, r.next = &core.Prepared{Accepted: a.Accepted, State: state, Age: a.Age}, head
 		r.exists = r.exists || a.Accepted != 0 || a.Promised != 0 && r.step == reading
@@ -363,6 +377,8 @@ func (r *rounds) settle(now core.Now, out *core.Out) {
 		r.askSpares(now, out)
 	}
 	switch won := r.hasWon(); {
+	case won && r.needsAllOwners() && r.has(awaited):
+		r.m.wakeAt(&r.ticket, min(r.due, now.Mono+minPatience+r.m.longestTrip(r.partition)))
 	case won && (r.step == accepting || !r.mayExpire(now)):
 		r.advance(now, out)
 	case !r.majority(mayVote):
@@ -392,6 +408,7 @@ func (r *rounds) advance(now core.Now, out *core.Out) {
 		if r.short.running {
 			r.m.counters.Short++
 		}
+		r.short.undecided = false
 		result := r.result(now)
 		r.m.eraseLater(now, r, out)
 		r.succeed(now, &result, out)
@@ -551,7 +568,6 @@ func (r *rounds) succeed(now core.Now, value *clientop.GuardedValue, out *core.O
 	r.running = nil
 	r.tries = 0
 	r.needsFullDisk = false
-	r.short.failed = false
 	r.begin(now, true, out)
 }
 
@@ -659,7 +675,7 @@ func (r *rounds) wake(now core.Now, out *core.Out) {
 	case r.has(spare):
 		r.m.noteLatePeers(&r.poll)
 		r.askSpares(now, out)
-	case r.hasWon(): // it has waited for a further age
+	case r.hasWon(): // it has waited for a further age, or for the last owner
 		r.advance(now, out)
 	default:
 		r.pingAwaited(now, out)

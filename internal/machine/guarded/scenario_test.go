@@ -16,7 +16,7 @@ import (
 
 // scenarios play the failures in README.md.
 func scenarios() []coretest.Scenario {
-	return []coretest.Scenario{
+	return append(failedWriteScenarios(), []coretest.Scenario{
 		{Name: "guarded-volatile-promise", Bug: "guarded-volatile-promise", Run: volatilePromise},
 		{Name: "guarded-volatile-value", Bug: "guarded-volatile-value", Run: volatileValue},
 		{Name: "guarded-same-ballot", Bug: "guarded-same-ballot", Run: sameBallot},
@@ -89,7 +89,7 @@ func scenarios() []coretest.Scenario {
 		{Name: "leave-needed-owner", Bug: "leave-needed-owner", Run: leaveNeededOwner},
 		{Name: "waitlist-keeps-first", Bug: "waitlist-keeps-first", Run: waitlistKeepsFirst},
 		{Name: "release-overtakes", Bug: "release-overtakes", Run: releaseOvertakes},
-	}
+	}...)
 }
 
 func TestScenarios(t *testing.T) { coretest.RunScenarios(t, scenarios()) }
@@ -234,17 +234,13 @@ func oldRecords(t *testing.T) string {
 
 func erasePromise(t *testing.T) string {
 	c := newCluster(t, "abc")
-	c.create("d", "z")
-	c.Deliver(without[*core.Accept]("abcd"))
-	c.Queue = nil
-	c.submit("e", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}}) // it decides on the empty state
-	c.Deliver(without[*core.Erase]("abce"))
 	x := c.create("a", "x")
 	c.Deliver(without[*core.Accept]("ab"))
 	c.raise("c")
 	y := c.create("c", "y")
 	c.Deliver(without[*core.Accept]("bc"))
-	if c.Deliver(among("be")); c.nodes["b"].counters.Erased != 1 {
+	c.getAt("e", clientop.Guarded{}) // it decides on the empty state
+	if c.Deliver(func(e *core.Envelope) bool { return e.From == "e" || e.To == "e" }); c.nodes["b"].counters.Erased != 1 {
 		t.Fatal("b has not erased the record")
 	}
 	return c.oneWinner(x, y)

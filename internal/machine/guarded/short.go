@@ -2,6 +2,7 @@ package guarded
 
 import (
 	"slices"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -25,8 +26,10 @@ const (
 // shortRound is what the rounds of a key know about their short ones.
 type shortRound struct {
 	running  bool        // the present round is short
-	failed   bool        // the latest one has failed, so the same proposals get a usual round
 	promised core.Ballot // by this node in memory; 0: no round was short
+
+	until     time.Duration // Mono, from which no peer accepts the question
+	undecided bool          // the question was sent, and no round has been decided since; until then, rounds are not short
 
 	question    *core.Accept
 	askedSelf   bool // this node has answered the question too
@@ -47,7 +50,7 @@ func (r *rounds) mayBeShort(now core.Now, own *vote, out *core.Out) bool {
 	m := r.m
 	// A read or background work needs a round because the owners disagree, or have to be asked in any case.
 	hasChange := slices.ContainsFunc(r.waiting, func(p *proposal) bool { return !p.isBackground() && !p.onlyReads() })
-	if !hasChange || r.short.failed || r.tries > 0 || r.needsFullDisk || slices.ContainsFunc(r.waiting, (*proposal).isBackground) {
+	if !hasChange || r.short.undecided || r.tries > 0 || r.needsFullDisk || slices.ContainsFunc(r.waiting, (*proposal).isBackground) {
 		return false
 	}
 	if t := m.turns[string(r.key.Data())]; t != nil && now.Mono < t.crowdedUntil {
@@ -91,10 +94,10 @@ func (r *rounds) isBelowCeiling(now core.Now, t tenure, out *core.Out) bool {
 	return r.last <= t.ceiling && isDurable
 }
 
-// beginShort gives this node's promise, and executes the waiting proposals on its own state.
-func (r *rounds) beginShort(now core.Now, own *vote, out *core.Out) {
+// beginShort gives this node's promise, and executes the waiting proposals on its own state. until is the result of acceptLimit.
+func (r *rounds) beginShort(now core.Now, own *vote, until time.Duration, out *core.Out) {
 	m := r.m
-	r.short = shortRound{running: true, promised: r.last}
+	r.short = shortRound{running: true, promised: r.last, until: until}
 
 	// Each erased record raises the promise for missing keys, at one owner a moment before the others. The next new key must begin
 	// above it.
@@ -106,7 +109,7 @@ func (r *rounds) beginShort(now core.Now, own *vote, out *core.Out) {
 	}
 	r.step = preparing
 	m.listVoters(now, &r.poll, m.view.Guard.Live)
-	r.takePrepared(r.find(m.config.Self), m.describe(now, &own.record))
+	r.takePrepared(r.find(m.config.Self), m.describe(now, r.key, own))
 	r.execute(now, out)
 }
 
@@ -118,6 +121,10 @@ func (r *rounds) askShort(now core.Now, question *core.Accept, out *core.Out) {
 	question.First, question.Base = r.first, r.found.Accepted
 	question.Expired = base.TTL != 0 && exceedsTTL(base.TTL, self.lived)
 	r.short.question = question
+	r.short.undecided = true
+	for _, p := range r.running {
+		p.acceptedUntil = r.short.until
+	}
 	*self = voter{node: self.node, answer: awaited}
 	m.start(r)
 	r.askOwners(now, question, out)
@@ -128,6 +135,10 @@ func (r *rounds) askShort(now core.Now, question *core.Accept, out *core.Out) {
 
 // agreesWithShortRound reports whether a usual round with only the proposer and this owner would have proposed the same state.
 func (m *Machine) agreesWithShortRound(now core.Now, q *core.Accept, v *vote) bool {
+	if m.isTooLate(now, q) {
+		// A client may have an error for one of the writes, and may have found since that it has had no effect.
+		return false
+	}
 	if q.First <= v.highest() {
 		// Another round may have one of these ballots. Two values would get the same ballot or version.
 		return false
@@ -197,7 +208,6 @@ func (r *rounds) countsInShortRound(v *voter) bool {
 // fallBack repeats the proposals of a short round in a usual one.
 func (r *rounds) fallBack(now core.Now, out *core.Out) {
 	r.m.counters.FellBack++
-	r.short.failed = true
 	r.begin(now, true, out)
 }
 
@@ -216,12 +226,17 @@ func (r *rounds) keepOwnPromise(out *core.Out) {
 		return
 	}
 	if m.view.Guard != nil {
-		if own, votes := m.load(r.key, out); votes && own.highestStored() >= promised {
+		if own, votes := m.load(r.key, out); votes && own.promised >= promised {
 			return
 		}
 	}
 	// The question may still reach a peer, which then relies on this promise.
 	t := m.records.tenures[r.partition]
 	t.forgotten = max(t.forgotten, promised)
+	if r.short.undecided {
+		// One peer may have accepted a write that has failed. Reads that do not ask this peer must not trust this node's record.
+		t.lost = max(t.lost, promised)
+		m.lostAcceptedUntil = max(m.lostAcceptedUntil, r.short.until)
+	}
 	m.records.tenures[r.partition] = t
 }

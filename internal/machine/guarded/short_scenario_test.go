@@ -106,6 +106,7 @@ func shortVolatileCeiling(t *testing.T) string {
 	c := newCluster(t, "abc")
 	owners := c.ownersInOrder()
 	first := id.Node(owners[0])
+	c.read(owners[0] + "abc") // the answers have the clocks of the peers
 	c.trust(owners[0])
 	c.nodes[first].store.Slow = true
 	c.createHigh(owners[0])
@@ -154,7 +155,7 @@ func shortSameRange(t *testing.T) string {
 	c.deliverOnly("d", third)
 	x := c.createHigh(first)
 	late := c.Queue[slices.IndexFunc(c.Queue, func(e core.Envelope) bool { return string(e.To) == second })]
-	if c.run(first+third, 2*peerTimeout); x.Code != contract.CodeConditionFailed {
+	if c.run(first+third, peerTimeout/2); x.Code != contract.CodeConditionFailed {
 		t.Fatalf("the create has ended with %v", x.Code)
 	}
 	c.Queue = []core.Envelope{late}
@@ -197,7 +198,8 @@ func shortOneAge(t *testing.T) string {
 	c.run(first, 8*time.Second)
 	c.restart(id.Node(second))
 	c.restart(id.Node(third))
-	c.run("abc", 2*time.Second)
+	c.raiseCeiling(first) // the answers have the clocks of the new processes
+	c.run("abc", time.Second)
 	y := c.create(id.Node(first), "y")
 	if c.run("abc", time.Second); y.Code != contract.CodeConditionFailed {
 		return fmt.Sprintf("the create of a lock that is held ends with %v", y.Code)

@@ -49,9 +49,11 @@ func TestRoundTripsOfAWrite(t *testing.T) {
 		"after a write has lost often": {func(c *cluster, first, _ string) {
 			c.exchange(c.write(id.Node(first), clientop.GuardedWrite{If: clientop.IfExists, Losses: manyLosses}))
 		}, 2},
-		"with a suspected owner": {func(c *cluster, first, third string) { c.judge(id.Node(first), third, core.Suspected) }, 2},
-		"with a full proposer":   {func(c *cluster, first, _ string) { c.nodes[id.Node(first)].full = true }, 2},
-		"first after a restart":  {func(c *cluster, first, _ string) { c.restart(id.Node(first)) }, 2},
+		"after an idle half minute": {func(c *cluster, _, _ string) { c.Now += 30 * time.Second }, 1},
+		"after an idle hour":        {func(c *cluster, _, _ string) { c.Now += time.Hour }, 2},
+		"with a suspected owner":    {func(c *cluster, first, third string) { c.judge(id.Node(first), third, core.Suspected) }, 2},
+		"with a full proposer":      {func(c *cluster, first, _ string) { c.nodes[id.Node(first)].full = true }, 2},
+		"first after a restart":     {func(c *cluster, first, _ string) { c.restart(id.Node(first)) }, 2},
 		"second after a restart": {func(c *cluster, first, _ string) {
 			c.restart(id.Node(first))
 			c.set(first+"abc", clientop.GuardedValue{})
@@ -88,9 +90,11 @@ func TestReadAsksOnePeerForNoValue(t *testing.T) {
 		c.set(first+"abc", value("x"))
 		for _, owner := range c.ownersInOrder() {
 			if c.trust(owner); restarted {
+				c.compare = time.Hour
 				c.restart(id.Node(owner))
 			}
 		}
+		c.run("abc", maxAcceptTime+time.Second)
 		for _, owner := range c.ownersInOrder() {
 			c.sent = 0
 			read := c.getAt(owner, clientop.Guarded{})

@@ -215,7 +215,7 @@ func (r Retry) Advice() string {
 		RetryAlways:          "retry",
 		RetryWithKey:         "read the key, or retry the write with the same idempotency key",
 		RetryUnlessIncrement: "do not retry an increment, because it can count twice; you may retry other changes",
-		RetryNever:           "read the key; the write can still take effect while its condition holds",
+		RetryNever:           "read the key to see whether the write has taken effect",
 	}[r]
 }
 

@@ -55,6 +55,8 @@ type (
 		Clock time.Duration
 		// Delay is how long the sender should hold back its client's reply, because writers outrun eviction.
 		Delay time.Duration
+		// AcceptedWithin is for how long an owner may still accept the write, although it has failed. The client gets no error before.
+		AcceptedWithin time.Duration
 	}
 
 	// Postponed precedes the answer to a Propose, Prepare or Scan that waits for the transfer of a large value. It waits for
@@ -88,6 +90,11 @@ type (
 		Age      time.Duration // for how long the owner has had State, at least
 		Lived    time.Duration // the age of its value at this owner, if that has a TTL
 		Full     bool          // the owner has no space for a larger value
+		// LostPromise says that the owner may have promised a ballot above Promised, and no longer knows for which key.
+		LostPromise bool
+		// Start and Clock are as in Proposed. Release 0.9 sends neither.
+		Start uint64
+		Clock time.Duration
 	}
 
 	// Accept asks an owner to store a state, unless it has promised a higher ballot. Reply: Accepted.
@@ -106,6 +113,9 @@ type (
 		// value is over by the sender's age.
 		First, Base Ballot
 		Expired     bool
+		// AcceptBy is the Mono of the receiver's process Start from which it refuses a short round; 0: there is no limit.
+		Start    uint64
+		AcceptBy time.Duration
 
 		// DataOf, unless it is 0, says that State lacks its data. That is the data of the write which the receiver's process DataStart
 		// has forwarded with this request ID.
@@ -117,7 +127,10 @@ type (
 		Disk     uint64
 		Granted  bool
 		Promised Ballot
-		Lived    time.Duration // as in Prepared
+		// Lived, Start and Clock are as in Prepared.
+		Lived time.Duration
+		Start uint64
+		Clock time.Duration
 	}
 
 	// Erase tells an owner that all owners have accepted this ballot for a key that does not exist, so it may remove the
@@ -149,6 +162,8 @@ type (
 		// Cells has the sums that Scan.Parts asks for. It is empty if the owner's tree is not ready, or has no such small cells.
 		Cells []TreeCell
 		Depth uint8 // of that tree
+		// LostPromise says that the owner may have a promise in the partition which States does not show.
+		LostPromise bool
 	}
 )
 

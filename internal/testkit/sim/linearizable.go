@@ -46,19 +46,44 @@ const (
 	lastStep                   // of the history
 )
 
-// judge checks that the history of a key is linearizable, and that its versions grow in this order.
+// judge checks that the history of a key is linearizable, that its versions grow in this order, and that failed writes stay failed.
 func (g *guardedRun) judge(k *guardedKey) {
-	var history []porcupine.Operation
-	for _, e := range g.effectsOf(k) {
+	effects := g.effectsOf(k)
+	for i := range effects {
+		e := &effects[i]
 		e.evictable = g.firstEviction(k.key(), func(ev eviction) bool { return slices.Contains(e.versions, ev.version) })
+	}
+	g.w.verify(func() {
+		if obstacle := g.findOrder(effects); obstacle != "" {
+			g.w.fail("linearizable", "the history of %v has no valid order %s", k.key(), obstacle)
+		} else if obstacle := g.findOrder(g.withFinalFailures(k, effects)); obstacle != "" {
+			g.w.fail("failed write", "a write of %v takes effect after its error; without that, the history has no valid order %s", k.key(), obstacle)
+		}
+	})
+}
+
+// withFinalFailures returns a history in which each write that has failed comes before all requests that begin after its error, or never.
+func (g *guardedRun) withFinalFailures(k *guardedKey, effects []effect) (strict []effect) {
+	for _, e := range effects {
+		if e.kind == sees && g.w.excusedIf(e.call.op == clientop.OpGuardedList && e.call.metLostPromise, listAfterRestart) {
+			continue
+		}
+		if e.kind == mayWin && (k.retiredAt == 0 || e.call.finalFrom < k.retiredAt) {
+			e.until = min(e.until, e.call.finalFrom)
+		}
+		strict = append(strict, e)
+	}
+	return strict
+}
+
+// findOrder returns "" if a history has a valid order, and otherwise says where the search has ended.
+func (g *guardedRun) findOrder(effects []effect) (obstacle string) {
+	var history []porcupine.Operation
+	for _, e := range effects {
 		history = append(history, porcupine.Operation{Input: e, Call: int64(e.from), Return: int64(e.until)})
 	}
 	// Values that expire at a point in time do so by the clocks of the nodes. One that takes its clock for right may be off by this much.
-	g.w.verify(func() { g.findOrder(k, history, g.w.clockError()*5/2) })
-}
-
-// findOrder reports a history that has no valid order.
-func (g *guardedRun) findOrder(k *guardedKey, history []porcupine.Operation, slack time.Duration) {
+	slack := g.w.clockError() * 5 / 2
 	steps, furthest := 0, effect{call: &guardedCall{}}
 	model := porcupine.NondeterministicModel{
 		Init: func() []any { return []any{register{}} },
@@ -83,9 +108,10 @@ func (g *guardedRun) findOrder(k *guardedKey, history []porcupine.Operation, sla
 			return states
 		},
 	}
-	if !porcupine.CheckOperations(model.ToModel(), history) {
-		g.w.fail("linearizable", "the history of %v has no valid order (%d steps); the search got as far as %s", k.key(), steps, g.describe(&furthest))
+	if porcupine.CheckOperations(model.ToModel(), history) {
+		return ""
 	}
+	return fmt.Sprintf("(%d steps); the search got as far as %s", steps, g.describe(&furthest))
 }
 
 func (g *guardedRun) describe(e *effect) string {

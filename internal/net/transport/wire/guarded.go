@@ -42,24 +42,24 @@ func guardedSize(m core.Message) int {
 		}
 		return size
 	case *core.Proposed:
-		return 2*flagBytes + fixedBytes + 2*varintBytes + guardedValueBytes + len(m.Value.Data)
+		return 2*flagBytes + fixedBytes + 3*varintBytes + guardedValueBytes + len(m.Value.Data)
 	case *core.Postponed:
 		return varintBytes
 	case *core.Prepare:
 		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 3*varintBytes + 3*flagBytes
 	case *core.Prepared:
-		return fixedBytes + 2*flagBytes + 4*varintBytes + fieldBytes + len(m.State)
+		return 2*fixedBytes + 3*flagBytes + 5*varintBytes + fieldBytes + len(m.State)
 	case *core.Accept:
-		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 4*varintBytes + 2*flagBytes + 2*fixedBytes + fieldBytes + len(m.State)
+		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 5*varintBytes + 2*flagBytes + 3*fixedBytes + fieldBytes + len(m.State)
 	case *core.Accepted:
-		return fixedBytes + flagBytes + 2*varintBytes
+		return 2*fixedBytes + flagBytes + 3*varintBytes
 	case *core.Erase:
 		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + varintBytes
 	case *core.Scan:
 		spans := fieldBytes + 2*varintBytes*len(m.Spans)
 		return guardBytes + guardedKeyBytes + len(m.After.Bytes()) + 3*flagBytes + 2*varintBytes + fieldBytes + len(m.Prefix) + spans
 	case *core.Scanned:
-		size := fixedBytes + guardedKeyBytes + len(m.Through.Bytes()) + 2*flagBytes + 2*fieldBytes + len(m.Cells)*merkle.CellBytes
+		size := fixedBytes + guardedKeyBytes + len(m.Through.Bytes()) + 3*flagBytes + 2*fieldBytes + len(m.Cells)*merkle.CellBytes
 		for _, s := range m.States {
 			size += 2*fieldBytes + guardedKeyBytes + len(s.Key.Bytes()) + 2*varintBytes + flagBytes + len(s.State)
 		}
@@ -79,7 +79,7 @@ func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
 	case *core.Proposed:
 		out.Message = &dynamov1.Envelope_Proposed{Proposed: &dynamov1.Proposed{
 			Code: dynamov1.Code(m.Code), Value: encodeGuardedValue(&m.Value), Again: m.Again, Start: m.Start, Clock: uint64(m.Clock),
-			Delay: uint64(m.Delay),
+			Delay: uint64(m.Delay), AcceptedWithin: uint64(m.AcceptedWithin),
 		}}
 	case *core.Postponed:
 		out.Message = &dynamov1.Envelope_Postponed{Postponed: &dynamov1.Postponed{Bytes: uint32(m.Bytes)}}
@@ -91,17 +91,17 @@ func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
 	case *core.Prepared:
 		out.Message = &dynamov1.Envelope_Prepared{Prepared: &dynamov1.Prepared{
 			Disk: m.Disk, Granted: m.Granted, Promised: uint64(m.Promised), Accepted: uint64(m.Accepted), State: m.State, Age: uint64(max(0, m.Age)),
-			Lived: uint64(m.Lived), Full: m.Full,
+			Lived: uint64(m.Lived), Full: m.Full, LostPromise: m.LostPromise, Start: m.Start, Clock: uint64(m.Clock),
 		}}
 	case *core.Accept:
 		out.Message = &dynamov1.Envelope_Accept{Accept: &dynamov1.Accept{
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Ballot: uint64(m.Ballot), State: m.State,
 			Lived: uint64(m.Lived), UsesReserve: m.UsesReserve, First: uint64(m.First), Base: uint64(m.Base), Expired: m.Expired,
-			DataOf: uint64(m.DataOf), DataStart: m.DataStart,
+			DataOf: uint64(m.DataOf), DataStart: m.DataStart, Start: m.Start, AcceptBy: uint64(m.AcceptBy),
 		}}
 	case *core.Accepted:
 		out.Message = &dynamov1.Envelope_Accepted{Accepted: &dynamov1.Accepted{
-			Disk: m.Disk, Granted: m.Granted, Promised: uint64(m.Promised), Lived: uint64(m.Lived),
+			Disk: m.Disk, Granted: m.Granted, Promised: uint64(m.Promised), Lived: uint64(m.Lived), Start: m.Start, Clock: uint64(m.Clock),
 		}}
 	case *core.Erase:
 		out.Message = &dynamov1.Envelope_Erase{Erase: &dynamov1.Erase{
@@ -158,7 +158,7 @@ func encodeStep(s *clientop.GuardedStep) *dynamov1.ProposedStep {
 func encodeScanned(m *core.Scanned) *dynamov1.Scanned {
 	out := &dynamov1.Scanned{
 		Disk: m.Disk, States: make([]*dynamov1.AcceptedState, len(m.States)),
-		ThroughDatabase: uint32(m.Through.Database()), Through: m.Through.Bytes(), Done: m.Done,
+		ThroughDatabase: uint32(m.Through.Database()), Through: m.Through.Bytes(), Done: m.Done, LostPromise: m.LostPromise,
 	}
 	if m.Depth != 0 {
 		out.Cells = encodeCellsReply(&core.CellsReply{Depth: m.Depth, Cells: m.Cells}).CellsReply
@@ -269,6 +269,7 @@ func proposed(in *dynamov1.Proposed) (core.Message, error) {
 	value, valueErr := guardedValue(in.Value)
 	return &core.Proposed{
 		Code: code, Value: value, Again: in.Again, Start: in.Start, Clock: nanoseconds(in.Clock), Delay: nanoseconds(in.Delay),
+		AcceptedWithin: nanoseconds(in.AcceptedWithin),
 	}, cmp.Or(codeErr, valueErr)
 }
 
@@ -296,6 +297,7 @@ func prepared(in *dynamov1.Prepared) (core.Message, error) {
 	return &core.Prepared{
 		Disk: in.Disk, Granted: in.Granted, Promised: core.Ballot(in.Promised), Accepted: core.Ballot(in.Accepted),
 		State: bytesOrNil(in.State), Age: time.Duration(min(in.Age, math.MaxInt64)), Lived: nanoseconds(in.Lived), Full: in.Full,
+		LostPromise: in.LostPromise, Start: in.Start, Clock: nanoseconds(in.Clock),
 	}, cmp.Or(checkBallots(in.Promised, in.Accepted), checkGuardedState(in.State))
 }
 
@@ -308,13 +310,16 @@ func accept(in *dynamov1.Accept) (core.Message, error) {
 	out := &core.Accept{
 		Guard: name, Key: key, Ballot: core.Ballot(in.Ballot), State: bytesOrNil(in.State), Lived: nanoseconds(in.Lived),
 		UsesReserve: in.UsesReserve, First: core.Ballot(in.First), Base: core.Ballot(in.Base), Expired: in.Expired,
-		DataOf: core.ReqID(in.DataOf), DataStart: in.DataStart,
+		DataOf: core.ReqID(in.DataOf), DataStart: in.DataStart, Start: in.Start, AcceptBy: nanoseconds(in.AcceptBy),
 	}
 	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Ballot, in.Base), checkGuardedState(in.State))
 }
 
 func accepted(in *dynamov1.Accepted) (core.Message, error) {
-	out := &core.Accepted{Disk: in.Disk, Granted: in.Granted, Promised: core.Ballot(in.Promised), Lived: nanoseconds(in.Lived)}
+	out := &core.Accepted{
+		Disk: in.Disk, Granted: in.Granted, Promised: core.Ballot(in.Promised), Lived: nanoseconds(in.Lived),
+		Start: in.Start, Clock: nanoseconds(in.Clock),
+	}
 	return out, checkBallots(in.Promised)
 }
 
@@ -353,7 +358,7 @@ func scanned(in *dynamov1.Scanned) (core.Message, error) {
 			Key: key, Ballot: core.Ballot(s.Ballot), State: bytesOrNil(s.State), Lived: nanoseconds(s.Lived), Pending: s.Pending,
 		}, nil
 	})
-	m := &core.Scanned{Disk: in.Disk, States: states, Through: through, Done: in.Done}
+	m := &core.Scanned{Disk: in.Disk, States: states, Through: through, Done: in.Done, LostPromise: in.LostPromise}
 	if in.Cells.GetDepth() != 0 {
 		tree, err := cellsReply(in.Cells)
 		if err != nil {

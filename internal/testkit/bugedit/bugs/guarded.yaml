@@ -147,7 +147,7 @@
   mistake: A read answers with the newest state although no majority has it.
   edits:
     - in: machine/guarded.rounds.endRead
-      skip: if !r.majority
+      skip: if !r.isSettled
 
 - name: guarded-list-undecided
   mistake: A list shows or omits a key by its newest state, although no majority has decided that.
@@ -492,3 +492,84 @@
     - in: server/redis/script.run.apply
       after: reply, ok :=
       code: r.unread = nil
+
+- name: failed-late-accept
+  mistake: An owner accepts a short round that the network has delayed beyond its limit.
+  search: {plans: disruptions, seeds: 60, checkers: [failed write]}
+  edits:
+    - in: machine/guarded.Machine.isTooLate
+      start: return false
+
+- name: failed-after-deadline
+  mistake: The limit of a short round may be later than the deadline of a write.
+  edits:
+    - in: machine/guarded.rounds.acceptLimit
+      skip: until = min(until, p.deadline)
+
+- name: failed-before-limit
+  mistake: A client gets an error while an owner may still accept its short round.
+  edits:
+    - in: machine/guarded.request.fail
+      skip: if r.acceptedUntil >
+
+- name: failed-round-unread
+  mistake: Reads ignore the promise for a short round whose limit has passed.
+  edits:
+    - in: machine/guarded.shortRound.overduePromise
+      start: return 0
+
+- name: failed-large-unread
+  mistake: Reads ignore the promise for a large record.
+  edits:
+    - in: machine/guarded.Machine.promiseForReads
+      after: promised :=
+      code: promised = own.promised
+
+- name: failed-round-ends
+  mistake: Reads trust the proposer's record after a short round has ended without a stored promise.
+  edits:
+    - in: machine/guarded.rounds.keepOwnPromise
+      skip: if r.short.undecided
+
+- name: failed-restart
+  mistake: Reads trust the records of a restarted owner, which has lost its promises in memory.
+  search: {plans: disruptions, seeds: 60, checkers: [failed write]}
+  edits:
+    - in: machine/guarded.records.tenure
+      skip: t.lost =
+
+- name: failed-verified-early
+  mistake: Catch-up looks for failed writes while peers may still accept them.
+  edits:
+    - in: machine/guarded.catchUp.beginVerification
+      skip: if now.Mono <
+
+- name: failed-verified-by-majority
+  mistake: Catch-up looks for failed writes at a majority of the owners only.
+  edits:
+    - in: machine/guarded.catchUp.compare
+      skip: if !c.all(hasVoted)
+
+- name: failed-verified-unrepaired
+  mistake: Reads trust an owner's records again, although catch-up has found a state that it could not repair.
+  edits:
+    - in: machine/guarded.catchUp.missed
+      skip: if s.Ballot <= c.verifies
+
+- name: failed-scan-hides
+  mistake: A scan says nothing about the promises that are in no record.
+  edits:
+    - in: machine/guarded.Machine.hasHiddenPromise
+      start: return false
+
+- name: failed-copy
+  mistake: A new owner ignores the promises of the old owners that its copies do not show.
+  edits:
+    - in: machine/guarded.copier.inheritPromises
+      start: return
+
+- name: failed-erased
+  mistake: An owner erases a record that has the promise for a later round.
+  edits:
+    - in: machine/guarded.Machine.erase
+      skip: if v.promised > v.accepted

@@ -1,0 +1,106 @@
+package guarded
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// After a write has failed, the next successful request for its key must complete or outbid it. In a usual round a majority has stored
+// a promise before any owner accepts the write, so each later read meets a promise and takes a whole round. A short round stores
+// nothing in advance. Instead:
+//
+//   - Its question has a time limit, and the client gets no error before that. Afterwards a peer has the write or never will.
+//   - The proposer shows its promise in memory to the reads that do not ask this peer.
+//   - An owner that may have lost such a promise says so, and the read then needs the answers of all owners.
+
+// maxAcceptTime limits for how long peers accept a short round. A restarted owner knows only this limit of its earlier rounds.
+const maxAcceptTime = 5 * time.Second
+
+// acceptLimit returns the Mono from which no peer may accept a short round for the waiting proposals. ok is false if the question
+// would probably arrive too late. own is this node's vote.
+func (r *rounds) acceptLimit(now core.Now, own *vote) (until time.Duration, ok bool) {
+	m := r.m
+	until = now.Mono + maxAcceptTime
+	bytes := len(own.state)
+	for _, p := range r.waiting {
+		if p.Write != nil {
+			// From its deadline on, the node that has forwarded a write gives an error without asking this one.
+			until = min(until, p.deadline)
+			bytes = max(bytes, len(p.Write.Value.Data))
+		}
+	}
+	transfer, trip := peercall.Transfer(bytes, 0), m.longestTrip(r.partition)
+	until = min(until, now.Mono+m.config.PeerTimeout+2*trip+transfer)
+	slack := until - now.Mono - trip - transfer
+	for _, owner := range m.view.Guard.Live[0].Owners(r.partition)[1:] {
+		// The allowance for drift grows with the age of a reading, and shortens the limit.
+		clock := m.contact(owner.Node).voterClock
+		if clock.Remote == 0 || (now.Mono-clock.At)/remoteclock.Drift > slack/2 {
+			return 0, false
+		}
+	}
+	return until, true
+}
+
+// withLimit returns the question of the running short round for a peer, with the limit on its clock.
+func (r *rounds) withLimit(question *core.Accept, to *contact) *core.Accept {
+	limited := *question
+	limited.Start, limited.AcceptBy = to.voterClock.start, to.voterClock.Earliest(r.short.until)
+	return &limited
+}
+
+// isTooLate reports whether the limit of a short round has passed.
+func (m *Machine) isTooLate(now core.Now, q *core.Accept) bool {
+	return q.AcceptBy != 0 && (q.Start != m.config.Start || now.Mono >= q.AcceptBy)
+}
+
+// overduePromise returns the promise for a short round whose writes may have failed, or 0.
+func (s *shortRound) overduePromise(now core.Now) core.Ballot {
+	if !s.undecided || now.Mono < s.until {
+		// No client has an error yet. Reads of a key that is being written would otherwise have to wait for its proposer.
+		return 0
+	}
+	return s.promised
+}
+
+// promiseForReads returns the highest promise for a key that a read must not overlook.
+func (m *Machine) promiseForReads(now core.Now, key kvstore.GuardedKey, own *record) core.Ballot {
+	promised := max(own.promised, m.largePromises[string(key.Data())])
+	if r := m.rounds[string(key.Data())]; r != nil {
+		promised = max(promised, r.short.overduePromise(now))
+	}
+	return promised
+}
+
+// hasHiddenPromise reports whether this node may have a promise in a partition that a scan of its records does not show.
+func (m *Machine) hasHiddenPromise(now core.Now, p ring.Partition, t tenure) bool {
+	for _, r := range m.rounds {
+		// A new owner copies only once, so it must also hear of a round that may fail later.
+		matters := r.short.overduePromise(now) != 0 || r.short.undecided && m.view.Guard.IsChanging()
+		if r.partition == p && matters {
+			return true
+		}
+	}
+	return t.lost != 0
+}
+
+// hasLostPromise reports whether an owner has answered that it may have lost a promise.
+func (p *poll) hasLostPromise() bool {
+	return slices.ContainsFunc(p.voters, func(v voter) bool { return v.lostPromise })
+}
+
+// all reports whether all owners in each live group count.
+func (p *poll) all(counts func(*voter) bool) bool {
+	for _, g := range p.guard.Live {
+		if p.count(g, counts) < len(g.Owners(p.partition)) {
+			return false
+		}
+	}
+	return true
+}
