@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
@@ -13,8 +14,13 @@ import (
 // During the fault Disrupt, further clients use a few guarded keys through all nodes, with short pauses and timeouts. Each fault has
 // new keys, so that it meets other owners, and the histories stay short.
 
-// hotClients is the number of clients of each kind.
-const hotClients = 2
+const (
+	// hotClients is the number of clients of each kind.
+	hotClients = 2
+
+	// readsAfterError is for how long a careful client only reads. An incident and a restart are over by then.
+	readsAfterError = 1500 * time.Millisecond
+)
 
 // hotClient has one request at a time for its key.
 type hotClient struct {
@@ -38,6 +44,7 @@ func (g *guardedRun) beginDisruption(fault int) {
 		g.useHotKey(&hotClient{rng: rng, until: until, key: register, draw: g.drawCall})
 		g.useHotKey(&hotClient{rng: rng, until: until, key: register, draw: newRead})
 		g.useHotKey(&hotClient{rng: rng, until: until, key: lease, draw: g.drawLeaseCall})
+		g.useHotKey(&hotClient{rng: rng, until: until, key: g.newHotKey(false), draw: g.drawCarefulCall})
 	}
 	g.redis.startHotClients(until)
 }
@@ -74,6 +81,17 @@ func newRead(_ *rand.Rand, k *guardedKey, _ clientop.GuardedValue) *guardedCall 
 
 func drawHotPause(rng *rand.Rand) time.Duration {
 	return drawTime(rng, pick(rng, 4*time.Millisecond, 100*time.Millisecond))
+}
+
+// drawCarefulCall draws a request of a key's only client. It writes, but only reads and lists for a while after a write with an unknown outcome,
+// because a further write would outbid that one.
+func (g *guardedRun) drawCarefulCall(rng *rand.Rand, k *guardedKey, _ clientop.GuardedValue) *guardedCall {
+	for _, c := range slices.Backward(k.calls) {
+		if c.result.Outcome == clientop.Unknown && c.op == clientop.OpGuardedWrite && g.w.now < c.ended+readsAfterError {
+			return &guardedCall{key: k, op: pick(rng, clientop.OpGuardedGet, clientop.OpGuardedGet, clientop.OpGuardedList)}
+		}
+	}
+	return &guardedCall{key: k, op: clientop.OpGuardedWrite, write: clientop.GuardedWrite{Value: g.newValue()}}
 }
 
 // drawLeaseCall draws a request for a key whose values end only by their TTLs: a read of the time left, or a create.
