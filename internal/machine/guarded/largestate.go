@@ -19,7 +19,7 @@ func (r *rounds) askOwners(now core.Now, question core.Message, out *core.Out) {
 		if v.answer != spare {
 			continue
 		}
-		if r.short.running {
+		if r.step.isShort() {
 			q = r.withLimit(q, r.m.contact(v.node))
 		}
 		if writer != nil && writer.from.From == v.node {
@@ -34,7 +34,7 @@ func (r *rounds) askOwners(now core.Now, question core.Message, out *core.Out) {
 // writerOfLargeValue returns the peer's proposal from which the next state has a large value, or nil.
 func (r *rounds) writerOfLargeValue() *proposal {
 	data := r.next.value.Data
-	isRepeat := r.tries > 0 || r.short.undecided && !r.short.running // the peer may have refused the round, because its request has ended
+	isRepeat := r.tries > 0 || r.short.undecided && !r.step.isShort() // the peer may have refused the round, because its request has ended
 	if !isLarge(len(data)) || isRepeat {
 		return nil
 	}

@@ -70,7 +70,7 @@ func (r *rounds) agreesOnExpiry(now core.Now) bool {
 		return isExpired(&r.next.value, 0, now.Wall)
 	}
 
-	if r.short.running {
+	if r.step.isShort() {
 		return slices.ContainsFunc(r.voters, r.reportsExpiry) // another owner accepts the round only if it agrees
 	}
 

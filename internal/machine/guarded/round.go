@@ -91,11 +91,16 @@ type rounds struct {
 type step uint8
 
 const (
-	pausing step = iota
-	reading
-	preparing
-	accepting
+	pausing        step = iota
+	reading             // the single question of reads
+	preparing           // the first question of a usual round
+	accepting           // its second question
+	preparingShort      // this node has promised in memory, and executes the proposals; no message arrives meanwhile
+	acceptingShort      // the only question of a short round
 )
+
+func (s step) isShort() bool     { return s == preparingShort || s == acceptingShort }
+func (s step) isAccepting() bool { return s == accepting || s == acceptingShort }
 
 // proposeFor takes the proposal of a peer.
 func (m *Machine) proposeFor(now core.Now, e *core.Envelope, q *core.Propose, out *core.Out) {
@@ -323,7 +328,7 @@ func (r *rounds) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	case *core.Refused:
 		r.noteRefusal(e.From, a, out)
 	case *core.Prepared:
-		if r.step == accepting {
+		if r.step.isAccepting() {
 			return // it answers another question
 		}
 		r.takePrepared(v, a)
@@ -334,7 +339,7 @@ func (r *rounds) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 		r.take(v, a.Granted, a.Disk, a.Promised)
 		v.began, v.lived = r.next.began, a.Lived
 	}
-	if r.short.running {
+	if r.step.isShort() {
 		r.followShort(now, out)
 	}
 	r.settle(now, out)
@@ -379,7 +384,7 @@ func (r *rounds) settle(now core.Now, out *core.Out) {
 	switch won := r.hasWon(); {
 	case won && r.needsAllOwners() && r.has(awaited):
 		r.m.wakeAt(&r.ticket, min(r.due, now.Mono+minPatience+r.m.longestTrip(r.partition)))
-	case won && (r.step == accepting || !r.mayExpire(now)):
+	case won && (r.step.isAccepting() || !r.mayExpire(now)):
 		r.advance(now, out)
 	case !r.majority(mayVote):
 		r.retry(now, out)
@@ -390,7 +395,7 @@ func (r *rounds) settle(now core.Now, out *core.Out) {
 
 // hasWon reports whether the present question has the votes that the round needs.
 func (r *rounds) hasWon() bool {
-	if r.short.running {
+	if r.step.isShort() {
 		return r.majority(r.countsInShortRound)
 	}
 	return r.majority(hasVoted) && !r.awaitsSpace()
@@ -405,15 +410,20 @@ func (r *rounds) advance(now core.Now, out *core.Out) {
 	case preparing:
 		r.execute(now, out)
 	case accepting:
-		if r.short.running {
-			r.m.counters.Short++
-		}
-		r.short.undecided = false
-		result := r.result(now)
-		r.m.eraseLater(now, r, out)
-		r.succeed(now, &result, out)
-	case pausing:
+		r.endDecided(now, out)
+	case acceptingShort:
+		r.m.counters.Short++
+		r.endDecided(now, out)
+	case pausing, preparingShort:
 	}
+}
+
+// endDecided ends a round whose state a majority has accepted.
+func (r *rounds) endDecided(now core.Now, out *core.Out) {
+	r.short.undecided = false
+	result := r.result(now)
+	r.m.eraseLater(now, r, out)
+	r.succeed(now, &result, out)
 }
 
 // decode takes the state that was found as the next one. It ends all proposals if this node cannot judge it.
@@ -459,14 +469,15 @@ func (r *rounds) execute(now core.Now, out *core.Out) {
 		}
 	}
 	r.checkNext(found)
-	r.step, r.running, r.waiting = accepting, r.waiting[:n:n], r.waiting[n:]
+	r.running, r.waiting = r.waiting[:n:n], r.waiting[n:]
 	question := &core.Accept{Guard: r.guard.Name, Key: r.key, Ballot: r.last, State: r.encodeNext(), UsesReserve: r.usesReserve()}
 	question.Lived, _ = r.ages()
-	if r.short.running {
+	if r.step == preparingShort {
 		r.askShort(now, question, out)
-	} else {
-		r.ask(now, question, len(question.State), out)
+		return
 	}
+	r.step = accepting
+	r.ask(now, question, len(question.State), out)
 }
 
 // apply executes a proposal on the next state, and reports whether it has used up a version.
@@ -606,7 +617,7 @@ func (r *rounds) fail(now core.Now, code contract.Code, out *core.Out) {
 // accepted them after all.
 func (r *rounds) retry(now core.Now, out *core.Out) {
 	r.waitedInVain(now)
-	if r.short.running {
+	if r.step.isShort() {
 		r.fallBack(now, out)
 		return
 	}

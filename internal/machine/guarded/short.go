@@ -25,7 +25,6 @@ const (
 
 // shortRound is what the rounds of a key know about their short ones.
 type shortRound struct {
-	running  bool        // the present round is short
 	promised core.Ballot // by this node in memory; 0: no round was short
 
 	until     time.Duration // Mono, from which no peer accepts the question
@@ -97,7 +96,7 @@ func (r *rounds) isBelowCeiling(now core.Now, t tenure, out *core.Out) bool {
 // beginShort gives this node's promise, and executes the waiting proposals on its own state. until is the result of acceptLimit.
 func (r *rounds) beginShort(now core.Now, own *vote, until time.Duration, out *core.Out) {
 	m := r.m
-	r.short = shortRound{running: true, promised: r.last, until: until}
+	r.short = shortRound{promised: r.last, until: until}
 
 	// Each erased record raises the promise for missing keys, at one owner a moment before the others. The next new key must begin
 	// above it.
@@ -107,7 +106,7 @@ func (r *rounds) beginShort(now core.Now, own *vote, until time.Duration, out *c
 		// This node accepts within the step that has a peer's answer, where no prefetch keeps a slow disk from blocking the shard.
 		m.records.pinned[string(r.key.Data())] = own.record
 	}
-	r.step = preparing
+	r.step = preparingShort
 	m.listVoters(now, &r.poll, m.view.Guard.Live)
 	r.takePrepared(r.find(m.config.Self), m.describe(now, r.key, own))
 	r.execute(now, out)
@@ -120,6 +119,7 @@ func (r *rounds) askShort(now core.Now, question *core.Accept, out *core.Out) {
 	base := headOf(r.found.State).value
 	question.First, question.Base = r.first, r.found.Accepted
 	question.Expired = base.TTL != 0 && exceedsTTL(base.TTL, self.lived)
+	r.step = acceptingShort
 	r.short.question = question
 	r.short.undecided = true
 	for _, p := range r.running {
@@ -187,7 +187,7 @@ func (r *rounds) firstAcceptor() id.Node {
 
 // noteWitness handles a further answer of an owner that has voted.
 func (r *rounds) noteWitness(now core.Now, e *core.Envelope, out *core.Out) {
-	if _, answersRead := e.Msg.(*core.Prepared); answersRead && r.short.running {
+	if _, answersRead := e.Msg.(*core.Prepared); answersRead && r.step.isShort() {
 		invariant.Check(r.short.askedToHear, "a short round asks only one read")
 		r.waitedForVote(now, e.From)
 		r.short.heard = true
@@ -213,8 +213,8 @@ func (r *rounds) fallBack(now core.Now, out *core.Out) {
 
 // endShort ends the present round, if it is short.
 func (r *rounds) endShort() {
-	if r.short.running {
-		r.short.running = false
+	if r.step.isShort() {
+		r.step = pausing
 		delete(r.m.records.pinned, string(r.key.Data()))
 	}
 }

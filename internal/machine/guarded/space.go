@@ -137,7 +137,7 @@ func isLarger(next, stored *clientop.GuardedValue) bool {
 
 // hasSpace reports whether the owners that have promised, and whose disks are not full, are a majority.
 func (r *rounds) hasSpace() bool {
-	if r.short.running {
+	if r.step.isShort() {
 		return true // this node has space, and no other owner accepts without it
 	}
 	return r.majority(func(v *voter) bool { return hasVoted(v) && !v.full })
