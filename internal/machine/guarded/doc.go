@@ -6,7 +6,10 @@
 //	patience.go     for how long it waits for that owner
 //	queue.go        how many of these requests run, while the others wait
 //	contact.go      whether a peer answers, and its clock
-//	round.go        the proposer: one round for all requests that wait for a key
+//	proposal.go     the proposer takes and answers requests
+//	round.go        one round for all requests that wait for a key, and its ballots
+//	voting.go       the round counts the votes, and tries again
+//	execute.go      it applies the requests to the state that it has found
 //	read.go         a read asks only a majority, and begins at any owner
 //	short.go        a write at the first owner asks both questions at once
 //	failed.go       a write that has failed stays failed
