@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/machine/forest"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
@@ -16,6 +18,33 @@ import (
 
 // maxScans limits the scans that wait for the disk.
 const maxScans = 1024
+
+// ownerRole is the part of a Machine that stores records, votes, and keeps the records up to date.
+type ownerRole struct {
+	records records
+	trees   *forest.Forest
+	indexer indexer
+	scans   []waitingScan
+	damaged uint64 // see core.GuardedReport
+	copier  copier
+	sweeper sweeper
+	due     dueSweeper
+	catchUp catchUp
+	clock   voteClock
+
+	repeatedHolds map[string]repeatedHold // by store key
+	largePromises map[string]core.Ballot  // by store key; each is above the promise in the record
+	// lostAcceptedUntil is the Mono until which a peer may accept a short round whose promise is lost; see tenure.lost.
+	lostAcceptedUntil time.Duration
+}
+
+// newOwnerRole returns the role without its trees, and without the links of its background work to the Machine.
+func newOwnerRole(c Config, store kvstore.Store, cache Cache) ownerRole {
+	return ownerRole{
+		records: newRecords(store, cache, c.Shards), clock: voteClock{heard: map[id.Node]uint64{}},
+		repeatedHolds: map[string]repeatedHold{}, largePromises: map[string]core.Ballot{},
+	}
+}
 
 // waitingScan is a Scan that waits until the batch with this node's latest vote is durable.
 type waitingScan struct {
@@ -248,12 +277,12 @@ func (m *Machine) erase(now core.Now, e *core.Envelope, q *core.Erase, out *core
 }
 
 // keepPromise makes the promise of a record hold for all keys of its partition that have no record.
-func (m *Machine) keepPromise(p ring.Partition, v *vote, out *core.Out) {
+func (o *ownerRole) keepPromise(p ring.Partition, v *vote, out *core.Out) {
 	// A round may still rely on the promise. If it were erased with the record, this owner would accept a lower
 	// ballot too, and both rounds would win.
 	if v.promised > v.tenure.floor {
 		v.tenure.floor = v.promised
-		m.records.putTenure(p, v.tenure, out)
+		o.records.putTenure(p, v.tenure, out)
 	}
 }
 
@@ -358,8 +387,8 @@ func (m *Machine) planScan(p ring.Partition, q *core.Scan) (ranges []kvstore.Key
 }
 
 // scannedBatch returns the batch that must be durable before the answer to a scan, or 0.
-func (m *Machine) scannedBatch() uint64 {
+func (o *ownerRole) scannedBatch() uint64 {
 	// The scan may have found votes that are not durable yet, and a list counts them. If a power loss undid such a
 	// vote, a key that the list has shown as deleted could return.
-	return m.records.pending()
+	return o.records.pending()
 }

@@ -143,25 +143,25 @@ func comparePriority(a, b *clientop.GuardedStep) int {
 }
 
 // hasReservation reports whether a proposal belongs to the attempt that has reserved its key.
-func (m *Machine) hasReservation(p *proposal) bool {
+func (pr *proposerRole) hasReservation(p *proposal) bool {
 	if p.Step == nil {
 		return false
 	}
-	b := m.blocked[string(p.Key.Data())]
+	b := pr.blocked[string(p.Key.Data())]
 	return b != nil && b.reservedBy != nil && b.reservedBy.ID == p.Step.ID
 }
 
 // endReservation ends a reservation when its attempt has held the key, has committed, has checked its read, or gives up.
-func (m *Machine) endReservation(p *proposal) {
+func (pr *proposerRole) endReservation(p *proposal) {
 	if p.Step == nil || p.Step.Is(clientop.WaitStep) || p.Step.Losses > 0 || p.code == contract.CodeConditionFailed {
 		return
 	}
-	b := m.blocked[string(p.Key.Data())]
+	b := pr.blocked[string(p.Key.Data())]
 	if b == nil {
 		return
 	}
 	b.list.leave(p.Step.ID)
-	if m.hasReservation(p) {
+	if pr.hasReservation(p) {
 		b.reservedBy = nil
 		b.list.busy = false
 	}

@@ -98,8 +98,8 @@ func locate(in merkle.Span, own core.TreeCell, others []treeSums, i int) (places
 }
 
 // sums returns this node's answer to a Scan with parts.
-func (m *Machine) sums(p ring.Partition, spans []core.TreeSpan, parts int) (cells []core.TreeCell, depth uint8) {
-	tree := m.trees.TrustedTree(p)
+func (o *ownerRole) sums(p ring.Partition, spans []core.TreeSpan, parts int) (cells []core.TreeCell, depth uint8) {
+	tree := o.trees.TrustedTree(p)
 	if tree == nil {
 		return nil, 0
 	}

@@ -24,8 +24,8 @@ func (m *Machine) noteHold(now core.Now, key kvstore.GuardedKey, r *record, next
 }
 
 // holdAge returns for how long the hold of an attempt has existed, at least. stateAge is the age of a state with that hold.
-func (m *Machine) holdAge(now core.Now, key kvstore.GuardedKey, attempt uint64, stateAge time.Duration) time.Duration {
-	if repeated, ok := m.repeatedHolds[string(key.Data())]; ok && repeated.id == attempt {
+func (o *ownerRole) holdAge(now core.Now, key kvstore.GuardedKey, attempt uint64, stateAge time.Duration) time.Duration {
+	if repeated, ok := o.repeatedHolds[string(key.Data())]; ok && repeated.id == attempt {
 		return max(stateAge, now.Steady()-repeated.since)
 	}
 	return stateAge

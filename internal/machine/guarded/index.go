@@ -158,18 +158,18 @@ func (m *Machine) indexRecords(from, to []byte, limit kvstore.Limit, out *core.O
 }
 
 // repairIndexes handles records that the disk has lost.
-func (m *Machine) repairIndexes(d core.Damage, out *core.Out) {
+func (o *ownerRole) repairIndexes(d core.Damage, out *core.Out) {
 	if d.More {
-		m.trees.DistrustAll(out)
+		o.trees.DistrustAll(out)
 	}
 	for _, key := range d.Keys {
 		switch p, _, isEntry := kvstore.ParseGuardedDueKey(key); {
-		case isEntry && m.trees.InShard(p): // if its record has changed, the sweeper removes it again
+		case isEntry && o.trees.InShard(p): // if its record has changed, the sweeper removes it again
 			out.Writes = append(out.Writes, kvstore.Write{Key: key})
 		case kvstore.IsGuardedKey(key):
-			m.trees.Distrust(m.trees.PartitionAt(kvstore.DataPosition(key)), out)
+			o.trees.Distrust(o.trees.PartitionAt(kvstore.DataPosition(key)), out)
 		default:
-			m.trees.HandleLostJournal(key, out)
+			o.trees.HandleLostJournal(key, out)
 		}
 	}
 }
@@ -185,8 +185,8 @@ func (m *Machine) Tree(p ring.Partition) *merkle.Tree { return m.trees.TrustedTr
 
 // awaitsTree reports whether the tree of an owned partition is being loaded or built. Comparisons wait for it, because without it all
 // owners would have to read all their records.
-func (m *Machine) awaitsTree(p ring.Partition) bool {
-	return !m.indexer.isIdle() && m.trees.TrustedTree(p) == nil
+func (o *ownerRole) awaitsTree(p ring.Partition) bool {
+	return !o.indexer.isIdle() && o.trees.TrustedTree(p) == nil
 }
 
 // indexer loads or builds the indexes in the background.

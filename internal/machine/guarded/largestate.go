@@ -67,8 +67,8 @@ func (m *Machine) completed(q *core.Accept) (_ *core.Accept, _ stateBuffer, ok b
 }
 
 // takeBuffer returns the buffer of a state that this node has proposed, once. Otherwise it returns nil.
-func (m *Machine) takeBuffer(q *core.Accept) stateBuffer {
-	r := m.rounds[string(q.Key.Data())]
+func (pr *proposerRole) takeBuffer(q *core.Accept) stateBuffer {
+	r := pr.rounds[string(q.Key.Data())]
 	if r == nil || !r.buffer.has(q.State) {
 		return nil
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
-	"github.com/dynamo-kv/dynamo/internal/machine/forest"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -79,45 +78,9 @@ type Machine struct {
 	contacts  map[id.Node]*contact
 	busyUntil time.Duration // Mono; see noteBusy
 
-	// The requests of this node's clients.
-	limiter *admission.RequestLimiter[*request]
-	clients int
-	serial  uint64              // of the latest write
-	open    map[string][]uint64 // the serials of the writes that have not ended, ascending, by store key
-	answers []ownAnswer         // that they get at the end of this step
-	usual   usualTime
-	owners  []id.Node // memory for ownersOf
-	// openSteps counts the requests of transactions that may still hold or reserve a key.
-	openSteps map[attemptAt]int
-
-	// The proposer.
-	rounds    map[string]*rounds             // by store key
-	turns     map[string]*turn               // by store key
-	blocked   map[string]*blockedKey         // by store key
-	promises  map[ring.Partition]core.Ballot // the highest ones of the present guard that owners have reported, or short rounds have used
-	usualRead time.Duration                  // for how long the questions of reads have waited lately
-	proposals int
-	forPeers  int           // the proposals that peers wait for
-	needs     uint64        // see core.GuardedReport
-	needsTill time.Duration // Mono
-
-	// The owner.
-	records records
-	trees   *forest.Forest
-	indexer indexer
-	scans   []waitingScan
-	damaged uint64 // see core.GuardedReport
-	copier  copier
-	sweeper sweeper
-	due     dueSweeper
-	catchUp catchUp
-	clock   voteClock
-
-	repeatedHolds map[string]repeatedHold // by store key
-	largePromises map[string]core.Ballot  // by store key; each is above the promise in the record
-	// lostAcceptedUntil is the Mono until which a peer may accept a short round whose promise is lost; see tenure.lost.
-	lostAcceptedUntil time.Duration
-
+	clientRole
+	proposerRole
+	ownerRole
 	caches
 
 	requests [clientop.Ops][contract.Codes]uint64
@@ -132,10 +95,8 @@ func New(c Config, store kvstore.Store, space Space, cache Cache, pool *admissio
 	m := &Machine{
 		config: c, view: &core.View{Self: c.Self}, space: space, pool: pool, rng: core.Stream(c.Seed, "guarded/"+strconv.Itoa(c.Shard)),
 		sender: peercall.Sender{Caller: peercall.WithoutRetries(), Machine: core.MachineGuarded, Shard: c.Shard, Start: c.Start},
-		tasks:  map[core.ReqID]task{}, open: map[string][]uint64{}, openSteps: map[attemptAt]int{}, contacts: map[id.Node]*contact{},
-		rounds: map[string]*rounds{}, turns: map[string]*turn{}, blocked: map[string]*blockedKey{},
-		promises: map[ring.Partition]core.Ballot{}, repeatedHolds: map[string]repeatedHold{}, largePromises: map[string]core.Ballot{},
-		records: newRecords(store, cache, c.Shards), clock: voteClock{heard: map[id.Node]uint64{}}, limiter: newLimiter(c),
+		tasks:  map[core.ReqID]task{}, contacts: map[id.Node]*contact{},
+		clientRole: newClientRole(c), proposerRole: newProposerRole(), ownerRole: newOwnerRole(c, store, cache),
 	}
 	m.caches = newCaches(m)
 	m.copier.m, m.sweeper.m, m.catchUp.m = m, m, m
@@ -356,8 +317,8 @@ func (m *Machine) Abandon(out *core.Out) {
 }
 
 // need asks for a guard with at least this number.
-func (m *Machine) need(now core.Now, number uint64) {
-	m.needs, m.needsTill = max(m.needs, number), now.Mono+needFor
+func (pr *proposerRole) need(now core.Now, number uint64) {
+	pr.needs, pr.needsTill = max(pr.needs, number), now.Mono+needFor
 }
 
 // disk returns the disk with which this node votes. Its instance is 0 if it must not.

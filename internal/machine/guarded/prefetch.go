@@ -35,13 +35,13 @@ func (m *Machine) PrefetchFor(e *core.Envelope) core.Prefetch {
 }
 
 // prefetchRecords returns what load needs for some keys of a partition.
-func (m *Machine) prefetchRecords(p ring.Partition, keys ...kvstore.GuardedKey) core.Prefetch {
+func (o *ownerRole) prefetchRecords(p ring.Partition, keys ...kvstore.GuardedKey) core.Prefetch {
 	var missing [][]byte
-	if _, found := m.records.tenures[p]; !found {
+	if _, found := o.records.tenures[p]; !found {
 		missing = append(missing, kvstore.TenureKey(p))
 	}
 	for _, key := range keys {
-		if !key.IsZero() && !m.records.isInMemory(key.Data()) {
+		if !key.IsZero() && !o.records.isInMemory(key.Data()) {
 			missing = append(missing, key.Data())
 		}
 	}

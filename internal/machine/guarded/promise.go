@@ -34,8 +34,8 @@ func (m *Machine) promiseInMemory(key kvstore.GuardedKey, t tenure, ballot core.
 }
 
 // dropLargePromise removes the promise in memory for a key, if its record has a ballot that is at least as high.
-func (m *Machine) dropLargePromise(key kvstore.GuardedKey, stored core.Ballot) {
-	if promised, ok := m.largePromises[string(key.Data())]; ok && promised <= stored {
-		delete(m.largePromises, string(key.Data()))
+func (o *ownerRole) dropLargePromise(key kvstore.GuardedKey, stored core.Ballot) {
+	if promised, ok := o.largePromises[string(key.Data())]; ok && promised <= stored {
+		delete(o.largePromises, string(key.Data()))
 	}
 }

@@ -9,7 +9,27 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
+
+// proposerRole is the part of a Machine that runs rounds, for the clients of any node and for background work.
+type proposerRole struct {
+	rounds    map[string]*rounds             // by store key
+	turns     map[string]*turn               // by store key
+	blocked   map[string]*blockedKey         // by store key
+	promises  map[ring.Partition]core.Ballot // the highest ones of the present guard that owners have reported, or short rounds have used
+	usualRead time.Duration                  // for how long the questions of reads have waited lately
+	proposals int
+	forPeers  int           // the proposals that peers wait for
+	needs     uint64        // see core.GuardedReport
+	needsTill time.Duration // Mono
+}
+
+func newProposerRole() proposerRole {
+	return proposerRole{
+		rounds: map[string]*rounds{}, turns: map[string]*turn{}, blocked: map[string]*blockedKey{}, promises: map[ring.Partition]core.Ballot{},
+	}
+}
 
 // proposal is a request that waits for a round.
 type proposal struct {

@@ -54,8 +54,8 @@ func (r *request) begin(now core.Now, out *core.Out) {
 }
 
 // admitNext begins or refuses the first waiting request, if the limiter allows it, and reports whether it did.
-func (m *Machine) admitNext(now core.Now, out *core.Out) bool {
-	r, code, ok := m.limiter.Next(now.Mono)
+func (cr *clientRole) admitNext(now core.Now, out *core.Out) bool {
+	r, code, ok := cr.limiter.Next(now.Mono)
 	switch {
 	case !ok:
 	case code == contract.CodeOK:

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -26,6 +27,23 @@ const (
 	// notReadyPause is the first pause after no node was ready for a request. It doubles up to lastPause.
 	notReadyPause = 5 * time.Millisecond
 )
+
+// clientRole is the part of a Machine that runs the requests of this node's clients.
+type clientRole struct {
+	limiter *admission.RequestLimiter[*request]
+	clients int
+	serial  uint64              // of the latest write
+	open    map[string][]uint64 // the serials of the writes that have not ended, ascending, by store key
+	answers []ownAnswer         // that they get at the end of this step
+	usual   usualTime
+	owners  []id.Node // memory for ownersOf
+	// openSteps counts the requests of transactions that may still hold or reserve a key.
+	openSteps map[attemptAt]int
+}
+
+func newClientRole(c Config) clientRole {
+	return clientRole{limiter: newLimiter(c), open: map[string][]uint64{}, openSteps: map[attemptAt]int{}}
+}
 
 // request is a client's read or write. It asks one node after the other to propose it, until one has the result.
 type request struct {

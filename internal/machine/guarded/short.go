@@ -37,8 +37,8 @@ type shortRound struct {
 }
 
 // promisedInMemory returns the promise for a key's running short rounds, or 0.
-func (m *Machine) promisedInMemory(key kvstore.GuardedKey) core.Ballot {
-	if r := m.rounds[string(key.Data())]; r != nil {
+func (pr *proposerRole) promisedInMemory(key kvstore.GuardedKey) core.Ballot {
+	if r := pr.rounds[string(key.Data())]; r != nil {
 		return r.short.promised
 	}
 	return 0

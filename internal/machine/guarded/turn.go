@@ -52,15 +52,15 @@ func (m *Machine) holds(now core.Now, p *proposal) bool {
 }
 
 // endsTurn reports whether a write is the loser's next try, or has lost even more often.
-func (m *Machine) endsTurn(p *proposal) bool {
-	t := m.turns[string(p.Key.Data())]
+func (pr *proposerRole) endsTurn(p *proposal) bool {
+	t := pr.turns[string(p.Key.Data())]
 	return t != nil && p.losses() > t.losses
 }
 
 // release returns the held writes, if a proposal ends the turn.
-func (m *Machine) release(p *proposal) (held []*proposal) {
-	if m.endsTurn(p) {
-		t := m.turns[string(p.Key.Data())]
+func (pr *proposerRole) release(p *proposal) (held []*proposal) {
+	if pr.endsTurn(p) {
+		t := pr.turns[string(p.Key.Data())]
 		held, t.held, t.until = t.held, nil, 0
 	}
 	return held

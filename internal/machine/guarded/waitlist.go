@@ -75,12 +75,12 @@ func (m *Machine) waitsOnList(now core.Now, p *proposal) bool {
 
 // skipsList reports whether a proposal is the read of an attempt that reserves nothing, while other attempts compete for the key.
 // It would lose against them later, or make them lose.
-func (m *Machine) skipsList(now core.Now, p *proposal) bool {
+func (pr *proposerRole) skipsList(now core.Now, p *proposal) bool {
 	if !p.Step.Is(clientop.ReadStep) || p.Step.Losses > 0 {
 		return false
 	}
-	b := m.blocked[string(p.Key.Data())]
-	return b != nil && !m.hasReservation(p) && b.isContended(now)
+	b := pr.blocked[string(p.Key.Data())]
+	return b != nil && !pr.hasReservation(p) && b.isContended(now)
 }
 
 // isContended reports whether an attempt has reserved the key, or waits on its list.

@@ -120,7 +120,7 @@
 - name: guarded-erase-promise
   mistake: An owner forgets its promise with the record.
   edits:
-    - in: machine/guarded.Machine.keepPromise
+    - in: machine/guarded.ownerRole.keepPromise
       start: return
 
 - name: guarded-erase-early
@@ -159,7 +159,7 @@
 - name: guarded-list-volatile
   mistake: An owner shows a list states that are not durable.
   edits:
-    - in: machine/guarded.Machine.scannedBatch
+    - in: machine/guarded.ownerRole.scannedBatch
       start: return 0
 
 - name: guarded-copy-decides
@@ -307,7 +307,7 @@
 - name: hold-age-anew
   mistake: The age of a hold begins again when an owner accepts it again.
   edits:
-    - in: machine/guarded.Machine.holdAge
+    - in: machine/guarded.ownerRole.holdAge
       start: return stateAge
 
 - name: turn-of-dead-owner
@@ -387,7 +387,7 @@
   mistake: The proposer of a short round votes for lower ballots of other nodes.
   search: {plans: disruptions, seeds: 60, checkers: [promise, agreement]}
   edits:
-    - in: machine/guarded.Machine.promisedInMemory
+    - in: machine/guarded.proposerRole.promisedInMemory
       start: return 0
 
 - name: short-promise-ends
