@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/forest"
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -74,10 +75,10 @@ func (m *Machine) tenure(p ring.Partition, out *core.Out) (t tenure, votes bool)
 	}
 	t, ok := m.records.tenure(p, out)
 	becomesOwner := ok && !g.Live[0].Owns(self, p)
-	if becomesOwner && t.since != g.Name.Number {
+	if becomesOwner && t.Since != g.Name.Number {
 		// A new tenure voids the records from an earlier time as owner. The other owners may have deleted and
 		// erased those keys since, and the old values would come back.
-		t = tenure{since: g.Name.Number}
+		t = tenure{Tenure: keystate.Tenure{Since: g.Name.Number}}
 		m.records.putTenure(p, t, out)
 	}
 	return t, ok
@@ -85,7 +86,7 @@ func (m *Machine) tenure(p ring.Partition, out *core.Out) (t tenure, votes bool)
 
 // vote is an owner's knowledge of a key.
 type vote struct {
-	record
+	keystate.Record
 	tenure tenure
 	batch  uint64 // makes the record durable
 	// inMemory is the highest promise to this node's own short rounds or for a large record, which the record may lack.
@@ -97,8 +98,8 @@ func (m *Machine) load(key kvstore.GuardedKey, out *core.Out) (v vote, votes boo
 	if v.tenure, votes = m.tenure(m.view.Guard.At(key.Position()), out); !votes {
 		return v, false
 	}
-	if v.record, v.batch, votes = m.records.record(key, out); v.since != v.tenure.since {
-		v.record = record{since: v.tenure.since, indexed: v.indexed}
+	if v.Record, v.batch, votes = m.records.record(key, out); v.Since != v.tenure.Since {
+		v.Record = keystate.Record{Since: v.tenure.Since, Indexed: v.Indexed}
 	}
 	v.inMemory = max(v.tenure.forgotten, m.promisedInMemory(key), m.largePromises[string(key.Data())])
 	return v, votes
@@ -108,10 +109,10 @@ func (m *Machine) load(key kvstore.GuardedKey, out *core.Out) (v vote, votes boo
 func (v *vote) highest() core.Ballot { return max(v.highestStored(), v.inMemory) }
 
 func (v *vote) highestStored() core.Ballot {
-	if v.promised == 0 {
-		return v.tenure.floor
+	if v.Promised == 0 {
+		return v.tenure.Floor
 	}
-	return v.promised
+	return v.Promised
 }
 
 // mayPromise reports whether all ballots of a round are higher than those that the owner has promised.
@@ -155,7 +156,7 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 			m.reply(now, e, &core.Prepared{Disk: m.view.Acceptor, Promised: v.highest(), Start: m.config.Start, Clock: now.Mono}, 0, out)
 			return
 		}
-		if m.refusesCacheKey(q.Key, &v.record) && !q.Cleans || !m.reserveForPromise(q, &v.record) {
+		if m.refusesCacheKey(q.Key, &v.Record) && !q.Cleans || !m.reserveForPromise(q, &v.Record) {
 			m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
 			return
 		}
@@ -167,11 +168,11 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 		// lower ballot, and two writes with the same condition could both win.
 		v.batch = promiseBatch
 	} else if !q.Peeks {
-		m.noteCacheRead(now, q.Key, v.state)
+		m.noteCacheRead(now, q.Key, v.State)
 	}
 	invariant.Check(q.Last == 0 || v.batch == m.records.batch, "a promise is durable before its answer")
 	answer := m.describe(now, q.Key, &v)
-	if v.accepted == q.Known {
+	if v.Accepted == q.Known {
 		answer.State = nil
 	}
 	m.reply(now, e, answer, v.batch, out)
@@ -179,19 +180,19 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 
 // promise promises the ballots of a round, and returns the batch that makes this durable.
 func (m *Machine) promise(q *core.Prepare, v *vote, out *core.Out) uint64 {
-	if m.promisesInMemory(q.Key, &v.record) {
+	if m.promisesInMemory(q.Key, &v.Record) {
 		return m.promiseInMemory(q.Key, v.tenure, q.Last, out)
 	}
-	v.promised = q.Last
-	return m.putRecord(q.Key, v.state, &v.record, out)
+	v.Promised = q.Last
+	return m.putRecord(q.Key, v.State, &v.Record, out)
 }
 
 // describe returns this node's answer to a first question that it grants.
 func (m *Machine) describe(now core.Now, key kvstore.GuardedKey, v *vote) *core.Prepared {
-	r := &v.record
+	r := &v.Record
 	return &core.Prepared{
-		Disk: m.view.Acceptor, Granted: true, Promised: m.promiseForReads(now, key, r), Accepted: r.accepted, State: r.state,
-		Age: m.ageOf(now, r), Lived: m.lived(now, r), Full: !m.space.HasSpace(), LostPromise: r.accepted < v.tenure.lost,
+		Disk: m.view.Acceptor, Granted: true, Promised: m.promiseForReads(now, key, r), Accepted: r.Accepted, State: r.State,
+		Age: m.ageOf(now, r), Lived: m.lived(now, r), Full: !m.space.HasSpace(), LostPromise: r.Accepted < v.tenure.lost,
 		Start: m.config.Start, Clock: now.Mono,
 	}
 }
@@ -203,58 +204,58 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 		return
 	}
 	q, buffer, isComplete := m.completed(q)
-	next, err := decodeState(q.State)
+	next, err := keystate.DecodeState(q.State)
 	switch {
 	case !isComplete || err != nil || q.Ballot == 0:
 		m.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
 	case q.Ballot < v.highest(), q.First != 0 && !m.agreesWithShortRound(now, q, &v):
 		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Promised: v.highest(), Start: m.config.Start, Clock: now.Mono}, 0, out)
-	case q.First != 0 && !m.hasSpaceForShortRound(q.Key, &v.record),
-		!m.space.Reserve(q.Key, len(q.State), func() bool { return m.fullDiskAccepts(q, &v.record, &next) }):
+	case q.First != 0 && !m.hasSpaceForShortRound(q.Key, &v.Record),
+		!m.space.Reserve(q.Key, len(q.State), func() bool { return m.fullDiskAccepts(q, &v.Record, &next) }):
 		m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
 	default:
 		if isLarge(len(q.State)) {
 			m.noteBusy(now)
 		}
 		promised := v.highest()
-		m.noteHold(now, q.Key, &v.record, next.hold)
-		v.buffer = buffer
-		batch := m.store(now, &v.record, &core.AcceptedState{Key: q.Key, Ballot: q.Ballot, State: q.State, Lived: q.Lived}, out)
-		invariant.Require(v.accepted >= promised, "an owner accepts no ballot below its promise")
+		m.noteHold(now, q.Key, &v.Record, next.Hold)
+		v.Buffer = buffer
+		batch := m.store(now, &v.Record, &core.AcceptedState{Key: q.Key, Ballot: q.Ballot, State: q.State, Lived: q.Lived}, out)
+		invariant.Require(v.Accepted >= promised, "an owner accepts no ballot below its promise")
 
 		// The answer waits for the batch. After a power loss only a minority might have the decided value otherwise,
 		// and a read of the others would miss it.
 		invariant.Check(batch == m.records.batch && out.Sync, "an accepted state is durable before its answer")
 		m.reply(now, e, &core.Accepted{
-			Disk: m.view.Acceptor, Granted: true, Promised: q.Ballot, Lived: m.lived(now, &v.record), Start: m.config.Start, Clock: now.Mono,
+			Disk: m.view.Acceptor, Granted: true, Promised: q.Ballot, Lived: m.lived(now, &v.Record), Start: m.config.Start, Clock: now.Mono,
 		}, batch, out)
 	}
 }
 
 // store replaces the state in a record, and returns the batch that makes this durable.
-func (m *Machine) store(now core.Now, r *record, s *core.AcceptedState, out *core.Out) uint64 {
+func (m *Machine) store(now core.Now, r *keystate.Record, s *core.AcceptedState, out *core.Out) uint64 {
 	invariant.Check(m.view.Guard.Owns(m.disk(), m.view.Guard.At(s.Key.Position())), "only a disk that the guard names stores a state")
-	old := r.state
-	promised := r.promised
-	head := headOf(s.State)
-	began := head.began
+	old := r.State
+	promised := r.Promised
+	head := keystate.HeadOf(s.State)
+	began := head.Began
 	age := s.Lived
-	if began == headOf(old).began {
+	if began == keystate.HeadOf(old).Began {
 		// Each round accepts the value again, even if its writes fail. If that reset the age, a lock for which other
 		// clients keep asking would never expire.
 		age = m.lived(now, r)
 	}
-	*r = record{
-		since: r.since, promised: max(r.promised, s.Ballot), accepted: s.Ballot, start: m.config.Start, stored: now.Steady(),
-		ages: began != 0, born: m.clockAt(now).Run - age, state: s.State, buffer: r.buffer, indexed: r.indexed,
+	*r = keystate.Record{
+		Since: r.Since, Promised: max(r.Promised, s.Ballot), Accepted: s.Ballot, Start: m.config.Start, Stored: now.Steady(),
+		Ages: began != 0, Born: m.clockAt(now).Run - age, State: s.State, Buffer: r.Buffer, Indexed: r.Indexed,
 	}
-	if !head.value.Exists() {
-		// The due index has the entry at keepOutcomes after born in each release, so a state that may go earlier is born earlier.
-		deleted, _ := decodeState(s.State)
-		r.ages, r.born = true, m.clockAt(now).Run+deleted.keep()-keepOutcomes
+	if !head.Value.Exists() {
+		// The due index has the entry at KeepOutcomes after Born in each release, so a state that may go earlier is born earlier.
+		deleted, _ := keystate.DecodeState(s.State)
+		r.Ages, r.Born = true, m.clockAt(now).Run+deleted.Keep()-keystate.KeepOutcomes
 	}
 	m.noteCacheWrite(now, s.Key, old, r, out)
-	invariant.Require(r.promised >= max(promised, r.accepted), "the promise in a record never falls, and is at least its accepted ballot")
+	invariant.Require(r.Promised >= max(promised, r.Accepted), "the promise in a record never falls, and is at least its accepted ballot")
 	m.saveClock(now, out)
 	return m.putRecord(s.Key, old, r, out)
 }
@@ -262,42 +263,42 @@ func (m *Machine) store(now core.Now, r *record, s *core.AcceptedState, out *cor
 // erase removes a record with an empty state that all owners have. Its promise stays, for the whole partition.
 func (m *Machine) erase(now core.Now, e *core.Envelope, q *core.Erase, out *core.Out) {
 	v, votes := m.loadFor(now, e, q.Guard, q.Key, out)
-	if !votes || v.accepted != q.Ballot || q.Ballot == 0 {
+	if !votes || v.Accepted != q.Ballot || q.Ballot == 0 {
 		return
 	}
-	if v.promised > v.accepted {
+	if v.Promised > v.Accepted {
 		// The write of that later round may fail. Reads do not see the promise for the partition, so they would not outbid it.
 		return
 	}
 	m.keepPromise(e.Partition, &v, out)
-	invariant.Require(m.records.tenures[e.Partition].floor >= v.promised, "the promise of an erased record stays for its partition")
-	m.removeRecord(q.Key, &v.record, out)
+	invariant.Require(m.records.tenures[e.Partition].Floor >= v.Promised, "the promise of an erased record stays for its partition")
+	m.removeRecord(q.Key, &v.Record, out)
 	m.counters.Erased++
-	m.noteCacheWrite(now, q.Key, v.state, &record{since: v.since}, out)
+	m.noteCacheWrite(now, q.Key, v.State, &keystate.Record{Since: v.Since}, out)
 }
 
 // keepPromise makes the promise of a record hold for all keys of its partition that have no record.
 func (o *ownerRole) keepPromise(p ring.Partition, v *vote, out *core.Out) {
 	// A round may still rely on the promise. If it were erased with the record, this owner would accept a lower
 	// ballot too, and both rounds would win.
-	if v.promised > v.tenure.floor {
-		v.tenure.floor = v.promised
+	if v.Promised > v.tenure.Floor {
+		v.tenure.Floor = v.Promised
 		o.records.putTenure(p, v.tenure, out)
 	}
 }
 
 // ageOf returns for how long this node has had the state of a record, at least.
-func (m *Machine) ageOf(now core.Now, r *record) time.Duration {
-	if r.start == m.config.Start {
-		return now.Steady() - r.stored
+func (m *Machine) ageOf(now core.Now, r *keystate.Record) time.Duration {
+	if r.Start == m.config.Start {
+		return now.Steady() - r.Stored
 	}
 	return now.Steady()
 }
 
 // valueIn returns the value in a state that this node has stored, and so has checked.
 func valueIn(encoded []byte) *clientop.GuardedValue {
-	s, _ := decodeState(encoded)
-	return &s.value
+	s, _ := keystate.DecodeState(encoded)
+	return &s.Value
 }
 
 // queueScan answers a Scan when the store has all votes that this node has cast so far.
@@ -350,16 +351,16 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 		answer.Cells, answer.Depth = m.sums(e.Partition, q.Spans, int(q.Parts))
 	}
 	ranges, limit := m.planScan(e.Partition, q)
-	answer.Through = m.records.scanRanges(ranges, limit, out, func(key kvstore.GuardedKey, r record) {
-		pending := m.promiseForReads(now, key, &r) > r.accepted
-		isBlank := r.accepted == 0 && !pending
-		if isBlank || r.since != t.since && !salvages {
+	answer.Through = m.records.scanRanges(ranges, limit, out, func(key kvstore.GuardedKey, r keystate.Record) {
+		pending := m.promiseForReads(now, key, &r) > r.Accepted
+		isBlank := r.Accepted == 0 && !pending
+		if isBlank || r.Since != t.Since && !salvages {
 			return
 		}
 		if !q.Data {
-			r.state = withoutData(r.state)
+			r.State = keystate.WithoutData(r.State)
 		}
-		answer.States = append(answer.States, core.AcceptedState{Key: key, Ballot: r.accepted, State: r.state, Lived: m.lived(now, &r), Pending: pending})
+		answer.States = append(answer.States, core.AcceptedState{Key: key, Ballot: r.Accepted, State: r.State, Lived: m.lived(now, &r), Pending: pending})
 	})
 	answer.Done = answer.Through.IsZero()
 	m.reply(now, e, answer, m.scannedBatch(), out)

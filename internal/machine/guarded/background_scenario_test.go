@@ -95,7 +95,7 @@ func holdAgeAnew(t *testing.T) string {
 	for end := c.Now + 2*sweepPause; c.Now < end; c.run("abc", oldHold/2) {
 		c.at("x").proposeInBackground("b")
 	}
-	if c.stored("a", "x").hold != nil {
+	if c.stored("a", "x").Hold != nil {
 		return "the key is still held"
 	}
 	return ""
@@ -113,7 +113,7 @@ func turnOfDeadOwner(t *testing.T) string {
 	for end := c.Now + 2*sweepTurn; c.Now < end; c.run(others, sweepTurn/4) {
 		c.at("y").set(others, value("busy"))
 	}
-	if len(c.stored(owners[1], "y").receipts) > 0 {
+	if len(c.stored(owners[1], "y").Receipts) > 0 {
 		return "the receipt is still there"
 	}
 	return ""

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -72,26 +73,26 @@ func (b *blockedKey) patience(large bool) time.Duration {
 
 // needsValue reports whether a proposal that a round has handled cannot be answered while the key is held.
 func (p *proposal) needsValue() bool {
-	return p.onlyReads() || p.Step == nil && (p.code == codeHeld || p.code == contract.CodeConditionFailed)
+	return p.onlyReads() || p.Step == nil && (p.code == keystate.CodeHeld || p.code == contract.CodeConditionFailed)
 }
 
 // holdAge returns for how long the hold in the round's state has existed, at least.
 func (r *rounds) holdAge(now core.Now) time.Duration {
-	if !hasHold(r.found.State, r.next.hold.id) {
+	if !hasHold(r.found.State, r.next.Hold.ID) {
 		return 0 // this round has added the hold
 	}
-	return r.m.holdAge(now, r.key, r.next.hold.id, r.found.Age)
+	return r.m.holdAge(now, r.key, r.next.Hold.ID, r.found.Age)
 }
 
 // waitForHold lets a proposal wait for a hold of some age. If the hold has lasted too long, this node has its transaction decided.
-func (b *blockedKey) waitForHold(now core.Now, p *proposal, h *hold, age time.Duration, out *core.Out) {
+func (b *blockedKey) waitForHold(now core.Now, p *proposal, h *keystate.Hold, age time.Duration, out *core.Out) {
 	b.add(now, p)
-	if b.holder != h.id {
+	if b.holder != h.ID {
 		// The time before the first request counts too. Otherwise a client would wait anew at each key of an abandoned attempt.
-		b.holder = h.id
+		b.holder = h.ID
 		b.heldSince = now.Mono - age
 	}
-	if b.deciding || now.Mono < b.heldSince+b.patience(h.large) {
+	if b.deciding || now.Mono < b.heldSince+b.patience(h.Large) {
 		return
 	}
 	b.deciding = true

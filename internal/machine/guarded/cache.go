@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -148,7 +149,7 @@ func (m *Machine) isBehind(p ring.Partition) bool {
 // keepFor returns for how long the owners must keep the outcome of a write.
 func (m *Machine) keepFor(now core.Now, p *proposal) time.Duration {
 	if m.evictorOf(p.Key.Database()) == nil {
-		return keepOutcomes
+		return keystate.KeepOutcomes
 	}
 	// A cache replaces its keys within seconds, and would consist of tombstones. No copy of the write begins after the deadline of its
 	// request. The proposal's own deadline is not enough, because the request may ask other nodes after it.
@@ -156,13 +157,13 @@ func (m *Machine) keepFor(now core.Now, p *proposal) time.Duration {
 	if p.from != nil {
 		deadline = p.from.Deadline
 	}
-	return min(max(deadline-now.Mono, core.MinCacheTombstoneAge)+keepMargin, keepOutcomes)
+	return min(max(deadline-now.Mono, core.MinCacheTombstoneAge)+keepMargin, keystate.KeepOutcomes)
 }
 
 // refusesCacheKey reports whether this node refuses a round that would add a record to a cache with too many tombstones.
-func (m *Machine) refusesCacheKey(key kvstore.GuardedKey, own *record) bool {
+func (m *Machine) refusesCacheKey(key kvstore.GuardedKey, own *keystate.Record) bool {
 	e := m.evictorOf(key.Database())
-	return e != nil && e.target.RefusesKeys && own.promised == 0
+	return e != nil && e.target.RefusesKeys && own.Promised == 0
 }
 
 // sweepsOften reports whether a cache has so many tombstones that they should be erased as soon as they are due.
@@ -172,7 +173,7 @@ func (m *Machine) sweepsOften() bool {
 
 // noteCacheRead records the read of a value.
 func (m *Machine) noteCacheRead(now core.Now, key kvstore.GuardedKey, encodedState []byte) {
-	if headOf(encodedState).value.Version != 0 {
+	if keystate.HeadOf(encodedState).Value.Version != 0 {
 		m.noteCacheUse(now, key)
 	}
 }
@@ -184,7 +185,7 @@ func (m *Machine) noteCacheUse(now core.Now, key kvstore.GuardedKey) {
 }
 
 // noteCacheWrite follows the change of a record whose state was old.
-func (m *Machine) noteCacheWrite(now core.Now, key kvstore.GuardedKey, old []byte, r *record, out *core.Out) {
+func (m *Machine) noteCacheWrite(now core.Now, key kvstore.GuardedKey, old []byte, r *keystate.Record, out *core.Out) {
 	m.cacheIndex.update(now, key, old, r, out)
 	if e := m.evictorOf(key.Database()); e != nil {
 		e.noteWrite(key)

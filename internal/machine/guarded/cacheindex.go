@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -34,23 +35,23 @@ type tally struct {
 
 // encode returns the tenure, the databases, and the bytes, keys and tombstones of each of them.
 func (t *tally) encode() []byte {
-	b := appendNumbers(make([]byte, 0, 32), formatVersion, t.since, uint64(t.databases))
+	b := keystate.AppendNumbers(make([]byte, 0, 32), keystate.FormatVersion, t.since, uint64(t.databases))
 	for database := range t.databases.All() {
 		size := &t.sizes[database]
-		b = appendNumbers(b, size.Bytes, size.Keys, size.Tombstones)
+		b = keystate.AppendNumbers(b, size.Bytes, size.Keys, size.Tombstones)
 	}
 	return b
 }
 
 // decodeTally returns a tally that counts nothing if b is malformed, so the partition is indexed again.
 func decodeTally(b []byte) (*tally, error) {
-	d := newDecoder(b)
+	d := keystate.NewDecoder(b)
 	t := &tally{since: d.Uvarint(math.MaxUint64), databases: kvstore.Databases(d.Uvarint(uint64(kvstore.AllDatabases)))}
 	for database := range t.databases.All() {
 		t.sizes[database] = core.CacheSize{Bytes: d.Uvarint(math.MaxInt64), Keys: d.Uvarint(math.MaxInt64), Tombstones: d.Uvarint(math.MaxInt64)}
 	}
 	if d.End() != nil {
-		return new(tally), errMalformed
+		return new(tally), keystate.ErrMalformed
 	}
 	return t, nil
 }
@@ -62,14 +63,14 @@ type cacheEntry struct {
 }
 
 func (e cacheEntry) encode() []byte {
-	return appendNumbers(make([]byte, 0, 16), formatVersion, uint64(e.written.Milliseconds()), uint64(e.expires.Milliseconds()))
+	return keystate.AppendNumbers(make([]byte, 0, 16), keystate.FormatVersion, uint64(e.written.Milliseconds()), uint64(e.expires.Milliseconds()))
 }
 
 func decodeCacheEntry(b []byte) (cacheEntry, error) {
 	const latest = uint64(core.Never / time.Millisecond)
-	d := newDecoder(b)
+	d := keystate.NewDecoder(b)
 	e := cacheEntry{written: time.Duration(d.Uvarint(latest)) * time.Millisecond, expires: time.Duration(d.Uvarint(latest)) * time.Millisecond}
-	return e, d.malformed()
+	return e, d.Malformed()
 }
 
 // CheckCacheIndex returns an error if a tally or an entry of the cache index cannot be read.
@@ -111,19 +112,19 @@ func (x *cacheIndex) load(out *core.Out) {
 }
 
 // update follows the change of a record whose state was old. An erased record has no state.
-func (x *cacheIndex) update(now core.Now, key kvstore.GuardedKey, old []byte, r *record, out *core.Out) {
+func (x *cacheIndex) update(now core.Now, key kvstore.GuardedKey, old []byte, r *keystate.Record, out *core.Out) {
 	if len(x.tallies) == 0 {
 		return
 	}
 	p, database := x.m.partitionOf(key), key.Database()
 	stored := x.tallies[p]
 	t := cmp.Or(x.m.cacheIndexer.tallyFor(p, key), stored)
-	if t == nil || !t.databases.Has(database) || t.since != r.since {
+	if t == nil || !t.databases.Has(database) || t.since != r.Since {
 		return
 	}
-	before, after := sizeOf(key, old), sizeOf(key, r.state)
+	before, after := sizeOf(key, old), sizeOf(key, r.State)
 	switch {
-	case before == after && headOf(old).value.Version == headOf(r.state).value.Version:
+	case before == after && keystate.HeadOf(old).Value.Version == keystate.HeadOf(r.State).Value.Version:
 		return // a round has accepted the same value again, which is not a use of the key
 	case after.Keys > 0:
 		putCacheEntry(p, key, r, x.m.clockAt(now).Run, out)
@@ -179,10 +180,10 @@ func (x *cacheIndex) replace(p ring.Partition, t *tally, out *core.Out) {
 	putCacheIndex(kvstore.CacheTallyKey(p), t.encode(), out)
 }
 
-func putCacheEntry(p ring.Partition, key kvstore.GuardedKey, r *record, written time.Duration, out *core.Out) {
+func putCacheEntry(p ring.Partition, key kvstore.GuardedKey, r *keystate.Record, written time.Duration, out *core.Out) {
 	e := cacheEntry{written: max(0, written)}
-	if r.ages {
-		e.expires = max(time.Millisecond, r.born+headOf(r.state).value.TTL)
+	if r.Ages {
+		e.expires = max(time.Millisecond, r.Born+keystate.HeadOf(r.State).Value.TTL)
 	}
 	putCacheIndex(kvstore.CacheEntryKey(p, key), e.encode(), out)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -74,7 +75,7 @@ func (b *cacheIndexer) wantedTally(p ring.Partition, out *core.Out) *tally {
 	if !votes {
 		return nil
 	}
-	return &tally{since: t.since, databases: m.cacheIndex.limited}
+	return &tally{since: t.Since, databases: m.cacheIndex.limited}
 }
 
 // damaged indexes the partitions again that have lost a tally or an entry.
@@ -187,11 +188,11 @@ func (b *cacheIndexer) readPage(out *core.Out) map[string][]byte {
 // add indexes a record.
 func (b *cacheIndexer) add(key kvstore.GuardedKey, encoded []byte, out *core.Out) {
 	t := b.partial
-	r, err := decodeRecord(encoded)
-	if fail(err, out) || r.since != t.since || !t.databases.Has(key.Database()) {
+	r, err := keystate.DecodeRecord(encoded)
+	if fail(err, out) || r.Since != t.since || !t.databases.Has(key.Database()) {
 		return
 	}
-	size := sizeOf(key, r.state)
+	size := sizeOf(key, r.State)
 	t.sizes[key.Database()] = t.sizes[key.Database()].Plus(size)
 	if size.Keys > 0 {
 		b.m.space.Reserve(key, 0, func() bool { return true }) // only counts the entry; tick has checked the space

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -330,12 +331,12 @@ func (c *catchUp) missed(out *core.Out) (keys []kvstore.GuardedKey, cost int) {
 	cost = admission.MessageCost
 	for _, s := range c.merged() {
 		own, votes := c.m.load(s.Key, out)
-		cost += len(s.Key.Data()) + len(own.state)
-		newer := headOf(s.State).value.Version
+		cost += len(s.Key.Data()) + len(own.State)
+		newer := keystate.HeadOf(s.State).Value.Version
 		if c.stage == repairing && newer != 0 && c.m.space.IsFull() {
 			continue // the round would use the reserve for its promise, and fail
 		}
-		if votes && s.Ballot > own.accepted && newer != headOf(own.state).value.Version {
+		if votes && s.Ballot > own.Accepted && newer != keystate.HeadOf(own.State).Value.Version {
 			keys = append(keys, s.Key)
 			if s.Ballot <= c.verifies { // it may be a failed write, which a repair must settle first
 				c.verifies = 0

@@ -92,7 +92,7 @@ func releaseOvertakes(t *testing.T) string {
 	if !hold.won() || !release.won() {
 		t.Fatalf("the hold ends with %v, and the release with %v", hold.Code, release.Code)
 	}
-	if c.stored("a", "x").hold != nil {
+	if c.stored("a", "x").Hold != nil {
 		return "the key is held after its release"
 	}
 	return ""

@@ -56,7 +56,7 @@ func (c *copier) restart(now core.Now, out *core.Out) {
 			c.left = nil
 			return
 		}
-		if t.copied != g.Name.Digest {
+		if t.Copied != g.Name.Digest {
 			c.left = append(c.left, position{partition: p})
 		}
 	}
@@ -153,11 +153,11 @@ func (c *copier) store(now core.Now, out *core.Out) {
 	for _, s := range states {
 		v, votes := m.load(s.Key, out)
 		unconfirmed := c.mayBeOutbid(s)
-		isStored := s.Ballot == v.accepted
+		isStored := s.Ballot == v.Accepted
 
 		// This node's promise is no reason to refuse a copy. The round that has asked for it may never finish, and
 		// a majority of the next owners could then lack a decided value.
-		isNeeded := s.Ballot > v.accepted || isStored && unconfirmed
+		isNeeded := s.Ballot > v.Accepted || isStored && unconfirmed
 		if votes && !isNeeded {
 			continue
 		}
@@ -168,9 +168,9 @@ func (c *copier) store(now core.Now, out *core.Out) {
 		if unconfirmed {
 			// A majority of the next owners may have this state, although no round has decided it. With a higher
 			// promise, a read does not count this record, and takes a whole round.
-			v.promised = max(v.promised, min(s.Ballot+1, math.MaxInt64))
+			v.Promised = max(v.Promised, min(s.Ballot+1, math.MaxInt64))
 		}
-		m.store(now, &v.record, &s, out)
+		m.store(now, &v.Record, &s, out)
 		m.counters.Copied++
 		bytes += len(s.Key.Data()) + len(s.State)
 	}
@@ -180,7 +180,7 @@ func (c *copier) store(now core.Now, out *core.Out) {
 	c.fails = 0
 	c.states = nil
 	if t, votes := m.tenure(c.partition, out); votes && c.through.IsZero() {
-		t.copied = c.guard.Name.Digest
+		t.Copied = c.guard.Name.Digest
 		m.records.putTenure(c.partition, t, out)
 		c.left = c.left[1:]
 	}
@@ -202,7 +202,7 @@ func (c *copier) inheritPromises(states []core.AcceptedState, out *core.Out) {
 	// An old owner that has not answered may have a write that has failed. If it stays an owner, a read of the next owners could
 	// overlook the write first, and find it later. The ceiling keeps this knowledge over a restart.
 	if t, votes := m.tenure(c.partition, out); votes && t.lost < m.firstBallot() {
-		t.ceiling, t.lost = max(t.ceiling, m.firstBallot()), m.firstBallot()
+		t.Ceiling, t.lost = max(t.Ceiling, m.firstBallot()), m.firstBallot()
 		m.records.putTenure(c.partition, t, out)
 	}
 }

@@ -1,6 +1,7 @@
 // Package guarded runs the keys on which only one conditional write may win. Each key has a consensus of its own among
 // its owners, without a log or a leader: CASPaxos (arXiv 1802.07000). A Machine belongs to one shard, and has no
-// goroutines, locks, clock or IO. README.md has the protocol and its rules.
+// goroutines, locks, clock or IO. README.md has the protocol and its rules. Package keystate has what a round decides, and how
+// it is stored.
 //
 //	request.go      a client's request, which this node passes to the first live owner
 //	patience.go     for how long it waits for that owner
@@ -18,8 +19,6 @@
 //	largestate.go   rounds send and copy a large value as rarely as possible
 //	turn.go         a write that has lost again and again gets its turn
 //	poll.go         one question to all owners, and the count of their votes
-//	state.go        what a round decides: the value, and the outcomes of recent writes
-//	transaction.go  the stamp, the hold and the receipts in a state
 //	blocked.go      requests that wait for a hold or a reservation
 //	waitlist.go     the order in which competing transactions reserve a key
 //	release.go      a release waits for the earlier requests of its attempt
@@ -29,6 +28,7 @@
 //	promise.go      it keeps the promises for large records in memory
 //	space.go        what rounds and owners do with full disks
 //	records.go      its records on disk
+//	inspect.go      tools and the simulator read these records
 //	clock.go        the clock by which its values age, and the numbers of its votes
 //	page.go         a part of a partition from several owners, for the next three
 //	list.go         a client's list of keys

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -99,20 +100,20 @@ func (s *dueSweeper) handleEntry(now core.Now, entry []byte, out *core.Out) int 
 		return 0
 	}
 	r, _, ok := s.m.records.record(key, out)
-	if ok && !bytes.Equal(entry, r.indexed.due.entry(s.partition, key)) {
+	if ok && !bytes.Equal(entry, r.Indexed.Due.Entry(s.partition, key)) {
 		// The record has changed since the scan, or the disk has lost it.
 		out.Writes = append(out.Writes, kvstore.Write{Key: entry, Delete: true})
 	} else if ok {
 		s.handleRecord(now, key, &r, out)
 	}
-	return len(r.state)
+	return len(r.State)
 }
 
 // dueRanges returns the rest of the entries of the present partition for which it is this node's turn.
 func (s *dueSweeper) dueRanges(now core.Now) (ranges []kvstore.KeyRange) {
 	add := func(kind kvstore.GuardedDueKind, clock time.Duration) {
 		from := kvstore.GuardedDueKey(s.partition, kind, 0, kvstore.GuardedKey{})
-		to := kvstore.GuardedDueKey(s.partition, kind, int64(clock-s.turn()-dueStep), kvstore.GuardedKey{})
+		to := kvstore.GuardedDueKey(s.partition, kind, int64(clock-s.turn()-keystate.DueStep), kvstore.GuardedKey{})
 		if bytes.Compare(s.cursor, from) > 0 {
 			from = s.cursor
 		}

@@ -16,7 +16,7 @@ type erasure struct {
 
 // eraseLater takes over the question of a round that has decided an empty state.
 func (m *Machine) eraseLater(now core.Now, r *rounds, out *core.Out) {
-	if !r.next.isEmpty() || r.guard.IsChanging() {
+	if !r.next.IsEmpty() || r.guard.IsChanging() {
 		return
 	}
 	e := &erasure{ticket: r.ticket, poll: r.poll, m: m, erase: &core.Erase{Guard: r.guard.Name, Key: r.key, Ballot: r.last}}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -55,20 +56,6 @@ type evictor struct {
 type eviction struct {
 	version uint64
 	removed bool // a round has removed the value from its next state
-}
-
-// evict removes the value if it has a version, and reports whether it did. stamp is an unused ballot.
-func (s *state) evict(version, stamp uint64) bool {
-	if s.hold != nil {
-		// A transaction has read the value, and may still commit a change of it. The evicted value would then come back.
-		return false
-	}
-	if s.value.Version != version {
-		// The evicting owner has missed a write, or the write has come since. That value is not the one that went unused.
-		return false
-	}
-	s.remove(stamp)
-	return true
 }
 
 // excess returns by how many bytes the shard should shrink the cache.
@@ -172,7 +159,7 @@ func (e *evictor) begin(now core.Now, v victim, out *core.Out) (cost int) {
 	if !votes {
 		return 0
 	}
-	size := sizeOf(v.key, own.state)
+	size := sizeOf(v.key, own.State)
 	if size.Keys == 0 { // usually another owner was faster; but an entry without a value must not be sampled for ever
 		putCacheIndex(kvstore.CacheEntryKey(m.partitionOf(v.key), v.key), nil, out)
 		return 0
@@ -184,12 +171,12 @@ func (e *evictor) begin(now core.Now, v victim, out *core.Out) (cost int) {
 		// This shard has run out of cold keys, for example because one large value is hot. Its next sample tells Control.
 		return 0
 	}
-	if holdIn(own.state) != nil {
+	if keystate.HoldIn(own.State) != nil {
 		// The round would change nothing, and would compete with those that end the hold.
 		e.noteUse(now, v.key)
 		return 0
 	}
-	ev := &eviction{version: headOf(own.state).value.Version}
+	ev := &eviction{version: keystate.HeadOf(own.State).Value.Version}
 	p := &proposal{Propose: &core.Propose{Key: v.key}, deadline: now.Mono + peercall.AnswerTime, evicts: ev}
 	p.done = func(now core.Now, _ *clientop.GuardedValue) {
 		delete(e.running, name)

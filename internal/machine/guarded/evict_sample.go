@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/recency"
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -113,9 +114,9 @@ func (s *sampler) sampleUnindexed(_ core.Now, out *core.Out) (cost int) {
 	at := s.unindexedPosition()
 	first, last := s.m.view.Guard.Range(at.partition)
 	s.victims = nil
-	at.after = s.m.records.scan(first, last, at.after, s.unindexedLimit(), out, func(key kvstore.GuardedKey, r record) {
-		cost += len(key.Data()) + len(r.state)
-		if sizeOf(key, r.state).Keys > 0 {
+	at.after = s.m.records.scan(first, last, at.after, s.unindexedLimit(), out, func(key kvstore.GuardedKey, r keystate.Record) {
+		cost += len(key.Data()) + len(r.State)
+		if sizeOf(key, r.State).Keys > 0 {
 			s.victims = append(s.victims, victim{key: key, used: -1, read: s.uses.LastUse(uint64(key.Position()))})
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -15,7 +16,7 @@ import (
 const (
 	testCache = 2
 	// soonErased is when the tombstone of a cache is gone, if the sweeper runs often.
-	soonErased = core.MinCacheTombstoneAge + keepMargin + dueStep + 2*shortDuePause
+	soonErased = core.MinCacheTombstoneAge + keepMargin + keystate.DueStep + 2*shortDuePause
 )
 
 // newCache returns a cluster of a, b and c whose requests go to a database with a limit.

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -124,10 +125,10 @@ func TestIndexFollowsTheSetting(t *testing.T) {
 		c.step("a", func(now core.Now, out *core.Out) {
 			for range 10 {
 				added++
-				s := state{value: value("value")}
-				s.value.Version = 1
+				s := keystate.State{Value: value("value")}
+				s.Value.Version = 1
 				key := kvstore.NewGuardedKey(testCache, kvstore.NewKey(fmt.Sprintf("n%04d", added)))
-				a.Machine.store(now, new(record), &core.AcceptedState{Key: key, Ballot: 1, State: s.encode()}, out)
+				a.Machine.store(now, new(keystate.Record), &core.AcceptedState{Key: key, Ballot: 1, State: s.Encode()}, out)
 			}
 			a.Tick(now, out)
 		})
@@ -179,7 +180,7 @@ func TestFullDisksEvictWithoutAnIndex(t *testing.T) {
 		n.full, n.reserveUsed = true, true
 	}
 	c.restartWithLimit("abc", 1<<20)
-	c.run("abc", keepOutcomes+time.Minute) // the tombstones of small values do not fit until their outcomes have expired
+	c.run("abc", keystate.KeepOutcomes+time.Minute) // the tombstones of small values do not fit until their outcomes have expired
 	if records := c.countRecords("a", kvstore.IsGuardedKey); records != 1 {
 		t.Errorf("%d records are left; want only the one of the other database", records)
 	}
@@ -240,7 +241,7 @@ func TestCacheRefusesOnlyNewKeys(t *testing.T) {
 func TestEvictionLeavesTombstoneOnlyWhileOwnerIsDown(t *testing.T) {
 	c := newCache(t)
 	c.putItems(2)
-	c.run("abc", keepOutcomes)
+	c.run("abc", keystate.KeepOutcomes)
 	for want, nodes := range []string{"abc", "ab"} {
 		if c.evictOnce(nodes); c.usage("a").Tombstones != uint64(want) {
 			t.Errorf("after an eviction by %s the cache has %+v", nodes, c.usage("a"))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -14,13 +15,13 @@ import (
 func (r *rounds) decode(now core.Now, out *core.Out) bool {
 	var err error
 	code := contract.CodeOK
-	if r.next, err = decodeState(r.found.State); err != nil {
+	if r.next, err = keystate.DecodeState(r.found.State); err != nil {
 		code = contract.CodeUnsupported
-	} else if r.next.needsWallClock() {
+	} else if r.next.NeedsWallClock() {
 		// The value expires at a point in time. A node whose clock is ahead would end a lock that is still held.
 		code = r.m.clockCode(now)
 	}
-	r.next.deriveStamp(r.found.Accepted)
+	r.next.DeriveStamp(r.found.Accepted)
 	if code != contract.CodeOK {
 		r.fail(now, code, out)
 	}
@@ -38,15 +39,15 @@ func (r *rounds) execute(now core.Now, out *core.Out) {
 	if !r.decode(now, out) {
 		return
 	}
-	r.next.age(r.found.Age)
+	r.next.Age(r.found.Age)
 	r.expire(now)
 	for _, p := range r.waiting {
 		if p.Write != nil {
-			r.next.advance(p.start, p.Open, r.m.keepFor(now, p))
+			r.next.Advance(p.start, p.Open, r.m.keepFor(now, p))
 		}
 	}
 	slices.SortStableFunc(r.waiting, func(a, b *proposal) int { return cmp.Compare(b.rank(), a.rank()) })
-	n, found := 0, r.next.value.Version
+	n, found := 0, r.next.Value.Version
 	for version := uint64(r.first); n < len(r.waiting) && version <= uint64(r.last); n++ {
 		if r.apply(now, r.waiting[n], version) {
 			version++
@@ -68,21 +69,21 @@ func (r *rounds) execute(now core.Now, out *core.Out) {
 func (r *rounds) apply(now core.Now, p *proposal, version uint64) bool {
 	switch {
 	case p.Step.CleansUp():
-		p.code, p.version = r.next.cleanUp(p.Step, version), version
-	case p.evicts != nil && r.next.evict(p.evicts.version, version):
+		p.code, p.version = r.next.CleanUp(p.Step, version), version
+	case p.evicts != nil && r.next.Evict(p.evicts.version, version):
 		p.code, p.version = contract.CodeOK, version
 		p.evicts.removed = true
 	case r.lacksSpaceFor(p):
 		p.code = contract.CodeStorageFull
 		return false
 	case p.Write != nil:
-		p.code, p.version = r.next.write(p.start, p.Propose, version)
+		p.code, p.version = r.next.Write(p.start, p.Propose, version)
 	default:
 		p.code = contract.CodeOK
 		return false
 	}
 	r.expire(now) // the client may have named a time that is past, or a hold may have ended
-	if p.request != nil && p.code != codeHeld {
+	if p.request != nil && p.code != keystate.CodeHeld {
 		p.request.proposed = true
 	}
 	return p.version == version
@@ -91,7 +92,7 @@ func (r *rounds) apply(now core.Now, p *proposal, version uint64) bool {
 // expire removes the next value if it has expired.
 func (r *rounds) expire(now core.Now) {
 	if r.agreesOnExpiry(now) {
-		r.next.remove(uint64(r.last))
+		r.next.Remove(uint64(r.last))
 	}
 }
 
@@ -99,27 +100,27 @@ func (r *rounds) expire(now core.Now) {
 // round's ballot, or 0 if the record may be erased.
 func (r *rounds) encodeNext() []byte {
 	s := &r.next
-	keepsStamp := s.stamp < uint64(r.first) && !s.isEmpty()
-	if !s.value.Exists() && !keepsStamp {
-		s.stamp = 0
+	keepsStamp := s.Stamp < uint64(r.first) && !s.IsEmpty()
+	if !s.Value.Exists() && !keepsStamp {
+		s.Stamp = 0
 	}
 	var encoded []byte
-	if isLarge(len(s.value.Data)) {
-		r.buffer = newStateBuffer(s.appendWithoutData(nil), s.value.Data)
-		encoded = r.buffer.state()
+	if isLarge(len(s.Value.Data)) {
+		r.buffer = keystate.NewBuffer(s.AppendWithoutData(nil), s.Value.Data)
+		encoded = r.buffer.State()
 	} else {
-		encoded = s.encode()
+		encoded = s.Encode()
 	}
-	s.deriveStamp(r.last)
+	s.DeriveStamp(r.last)
 	return encoded
 }
 
 // checkNext asserts what holds for the state that a round proposes. found is the version before its writes.
 func (r *rounds) checkNext(found uint64) {
-	v := &r.next.value
+	v := &r.next.Value
 	reserved := uint64(r.first) <= v.Version && v.Version <= uint64(r.last)
 	invariant.Check(v.Version == found || !v.Exists() || reserved, "a new version is one of the round's ballots")
-	invariant.Check((r.next.began == 0) == (v.TTL == 0), "a value has an age exactly if it has a TTL")
+	invariant.Check((r.next.Began == 0) == (v.TTL == 0), "a value has an age exactly if it has a TTL")
 }
 
 // succeed answers the running proposals, because it is decided that the key has a value.
@@ -127,19 +128,19 @@ func (r *rounds) succeed(now core.Now, value *clientop.GuardedValue, out *core.O
 	m := r.m
 	m.counters.Rounds++
 	for _, p := range r.running {
-		if r.next.hold != nil && p.tentative {
+		if r.next.Hold != nil && p.tentative {
 			m.passOn(now, p, out)
 			continue
 		}
-		if r.next.hold != nil && p.needsValue() {
-			m.block(now, r.key).waitForHold(now, p, r.next.hold, r.holdAge(now), out)
+		if r.next.Hold != nil && p.needsValue() {
+			m.block(now, r.key).waitForHold(now, p, r.next.Hold, r.holdAge(now), out)
 			continue
 		}
 		m.noteOutcome(now, p)
 		m.endReservation(p)
 		m.answer(now, p, r.resultOf(p, value), out)
 	}
-	if r.next.hold == nil {
+	if r.next.Hold == nil {
 		r.unblock()
 	}
 	if !slices.ContainsFunc(r.waiting, m.endsTurn) {
@@ -168,7 +169,7 @@ func (r *rounds) resultOf(p *proposal, value *clientop.GuardedValue) core.Propos
 		a.Value = clientop.GuardedValue{}
 	}
 	if p.Step != nil {
-		a.Value.Stamp = r.next.stamp
+		a.Value.Stamp = r.next.Stamp
 	}
 	return a
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -27,7 +28,7 @@ const maxAcceptTime = 5 * time.Second
 func (r *rounds) acceptLimit(now core.Now, own *vote) (until time.Duration, ok bool) {
 	m := r.m
 	until = now.Mono + maxAcceptTime
-	bytes := len(own.state)
+	bytes := len(own.State)
 	for _, p := range r.waiting {
 		if p.Write != nil {
 			// From its deadline on, the node that has forwarded a write gives an error without asking this one.
@@ -70,8 +71,8 @@ func (s *shortRound) overduePromise(now core.Now) core.Ballot {
 }
 
 // promiseForReads returns the highest promise for a key that a read must not overlook.
-func (m *Machine) promiseForReads(now core.Now, key kvstore.GuardedKey, own *record) core.Ballot {
-	promised := max(own.promised, m.largePromises[string(key.Data())])
+func (m *Machine) promiseForReads(now core.Now, key kvstore.GuardedKey, own *keystate.Record) core.Ballot {
+	promised := max(own.Promised, m.largePromises[string(key.Data())])
 	if r := m.rounds[string(key.Data())]; r != nil {
 		promised = max(promised, r.short.overduePromise(now))
 	}

@@ -3,6 +3,7 @@ package guarded
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
@@ -15,9 +16,9 @@ type repeatedHold struct {
 }
 
 // noteHold is called before the state of a record is replaced by one with the hold next, which may be nil.
-func (m *Machine) noteHold(now core.Now, key kvstore.GuardedKey, r *record, next *hold) {
-	if next != nil && hasHold(r.state, next.id) {
-		m.repeatedHolds[string(key.Data())] = repeatedHold{id: next.id, since: now.Steady() - m.holdAge(now, key, next.id, m.ageOf(now, r))}
+func (m *Machine) noteHold(now core.Now, key kvstore.GuardedKey, r *keystate.Record, next *keystate.Hold) {
+	if next != nil && hasHold(r.State, next.ID) {
+		m.repeatedHolds[string(key.Data())] = repeatedHold{id: next.ID, since: now.Steady() - m.holdAge(now, key, next.ID, m.ageOf(now, r))}
 	} else {
 		delete(m.repeatedHolds, string(key.Data()))
 	}
@@ -33,6 +34,6 @@ func (o *ownerRole) holdAge(now core.Now, key kvstore.GuardedKey, attempt uint64
 
 // hasHold reports whether an encoded state has the hold of an attempt.
 func hasHold(encoded []byte, attempt uint64) bool {
-	h := holdIn(encoded)
-	return h != nil && h.id == attempt
+	h := keystate.HoldIn(encoded)
+	return h != nil && h.ID == attempt
 }

@@ -1,12 +1,11 @@
 package guarded
 
 import (
-	"encoding/binary"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
-	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/machine/forest"
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -24,70 +23,10 @@ import (
 // partition's due index is complete if it has a tree.
 
 const (
-	// dueStep is the precision of the due index. A key that is written all the time changes its entry only so often.
-	dueStep = 8 * time.Second
-
 	// buildKeys and buildBytes limit one step of building the indexes.
 	buildKeys  = 256
 	buildBytes = 256 << 10
 )
-
-// indexed is what the indexes have for a record. It is zero for a missing record.
-type indexed struct {
-	version uint64 // of the value; 0: there is none
-	due     dueTime
-}
-
-// dueTime is when a record can be removed, rounded down. The zero value means never.
-type dueTime struct {
-	kind kvstore.GuardedDueKind
-	at   time.Duration
-}
-
-// index returns what the indexes must have for the record. The result is stored, so it must be the same in each release.
-func (r *record) index() indexed {
-	v := headOf(r.state).value
-	var due dueTime
-	switch {
-	case r.accepted == 0:
-	case !v.Exists() && !r.ages: // release 0.7 or older has stored the delete
-		due = dueTime{kvstore.GuardedDueDeleted, 0}
-	case !v.Exists():
-		due = dueTime{kvstore.GuardedDueDeleted, r.born + keepOutcomes}
-	case v.TTL != 0:
-		due = dueTime{kvstore.GuardedDueTTL, r.born + v.TTL + v.TTL/remoteclock.Drift}
-	case v.Expires != 0:
-		due = dueTime{kvstore.GuardedDueExpiry, time.Duration(v.Expires)}
-	}
-	due.at = max(0, due.at).Truncate(dueStep)
-	return indexed{v.Version, due}
-}
-
-func (r *record) hasDueEntry() bool { return r.index().due.kind != 0 }
-
-// hash returns the hash of a key in the tree. A deleted key has none, because some owners may have erased it already.
-func (x indexed) hash(key kvstore.GuardedKey) merkle.Hash {
-	if x.version == 0 {
-		return merkle.Hash{}
-	}
-	var memory [128]byte
-	return merkle.HashOf(append(binary.BigEndian.AppendUint64(memory[:0], x.version), key.Data()...))
-}
-
-// entry returns the store key of a key's entry in the due index, or nil if it has none.
-func (d dueTime) entry(p ring.Partition, key kvstore.GuardedKey) []byte {
-	if d.kind == 0 {
-		return nil
-	}
-	return kvstore.GuardedDueKey(p, d.kind, int64(d.at), key)
-}
-
-// IndexOf returns the hash of a stored record and its entry in the due index or nil, for the simulator.
-func IndexOf(p ring.Partition, key kvstore.GuardedKey, value []byte) (hash merkle.Hash, entry []byte) {
-	r, _ := decodeRecord(value)
-	x := r.index()
-	return x.hash(key), x.due.entry(p, key)
-}
 
 func (m *Machine) newForest(store kvstore.Store) *forest.Forest {
 	c := &m.config
@@ -106,39 +45,39 @@ func (m *Machine) planTrees() {
 }
 
 // putRecord stores a record that was loaded with the state old, and returns the batch that makes this durable.
-func (m *Machine) putRecord(key kvstore.GuardedKey, old []byte, r *record, out *core.Out) uint64 {
-	after := r.index()
-	m.updateIndexes(key, r.indexed, after, out)
-	r.indexed = after
-	m.dropLargePromise(key, r.promised)
-	batch := m.records.replace(key, old, r.encode(), out)
+func (m *Machine) putRecord(key kvstore.GuardedKey, old []byte, r *keystate.Record, out *core.Out) uint64 {
+	after := r.Index()
+	m.updateIndexes(key, r.Indexed, after, out)
+	r.Indexed = after
+	m.dropLargePromise(key, r.Promised)
+	batch := m.records.replace(key, old, r.Encode(), out)
 	out.Writes[len(out.Writes)-1].Headroom = m.headroom(key, r)
 	return batch
 }
 
 // removeRecord removes a record that was loaded.
-func (m *Machine) removeRecord(key kvstore.GuardedKey, r *record, out *core.Out) {
-	m.updateIndexes(key, r.indexed, indexed{}, out)
-	m.records.replace(key, r.state, nil, out)
+func (m *Machine) removeRecord(key kvstore.GuardedKey, r *keystate.Record, out *core.Out) {
+	m.updateIndexes(key, r.Indexed, keystate.Indexed{}, out)
+	m.records.replace(key, r.State, nil, out)
 	delete(m.repeatedHolds, string(key.Data()))
 }
 
-func (m *Machine) updateIndexes(key kvstore.GuardedKey, before, after indexed, out *core.Out) {
-	if before.version != after.version {
-		m.trees.Update(key.Data(), out, func() (_, _ merkle.Hash) { return before.hash(key), after.hash(key) })
+func (m *Machine) updateIndexes(key kvstore.GuardedKey, before, after keystate.Indexed, out *core.Out) {
+	if before.Version != after.Version {
+		m.trees.Update(key.Data(), out, func() (_, _ merkle.Hash) { return before.Hash(key), after.Hash(key) })
 	}
-	if before.due != after.due {
-		m.moveEntry(key, before.due, after.due, out)
+	if before.Due != after.Due {
+		m.moveEntry(key, before.Due, after.Due, out)
 	}
 }
 
 // moveEntry replaces the entry of a key in the due index.
-func (m *Machine) moveEntry(key kvstore.GuardedKey, from, to dueTime, out *core.Out) {
+func (m *Machine) moveEntry(key kvstore.GuardedKey, from, to keystate.DueTime, out *core.Out) {
 	p := m.partitionOf(key)
-	if entry := from.entry(p, key); entry != nil {
+	if entry := from.Entry(p, key); entry != nil {
 		out.Writes = append(out.Writes, kvstore.Write{Key: entry, Delete: true})
 	}
-	if entry := to.entry(p, key); entry != nil {
+	if entry := to.Entry(p, key); entry != nil {
 		out.Writes = append(out.Writes, kvstore.Write{Key: entry})
 	}
 }
@@ -146,12 +85,12 @@ func (m *Machine) moveEntry(key kvstore.GuardedKey, from, to dueTime, out *core.
 // indexRecords is the forest.Scan of guarded keys. It also adds the records to the due index.
 func (m *Machine) indexRecords(from, to []byte, limit kvstore.Limit, out *core.Out) (found []forest.Record, next []byte) {
 	hasEntries := m.trees.TrustedTree(m.trees.PartitionAt(kvstore.DataPosition(from))) != nil
-	next = m.records.scanLatest(from, to, limit, out, func(key kvstore.GuardedKey, r record) {
-		x := r.index()
-		found = append(found, forest.Record{Key: key.Data(), Hash: x.hash(key), Bytes: len(r.state)})
-		m.indexer.bytes += len(key.Data()) + len(r.state)
+	next = m.records.scanLatest(from, to, limit, out, func(key kvstore.GuardedKey, r keystate.Record) {
+		x := r.Index()
+		found = append(found, forest.Record{Key: key.Data(), Hash: x.Hash(key), Bytes: len(r.State)})
+		m.indexer.bytes += len(key.Data()) + len(r.State)
 		if !hasEntries {
-			m.moveEntry(key, dueTime{}, x.due, out)
+			m.moveEntry(key, keystate.DueTime{}, x.Due, out)
 		}
 	})
 	return found, next

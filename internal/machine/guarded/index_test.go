@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -114,7 +115,7 @@ func TestCatchUpReadsWhatWasMissed(t *testing.T) {
 		c.run("abc", 10*time.Second)
 		c.requireCaughtUp("c")
 		for key, want := range map[string]string{"old0": "", "old59": "y", "old60": "x", "new39": "z"} {
-			if got := c.stored("c", key).value.Data; string(got) != want {
+			if got := c.stored("c", key).Value.Data; string(got) != want {
 				t.Errorf("c has %q for %s; want %q", got, key, want)
 			}
 		}
@@ -178,9 +179,9 @@ func (c *cluster) removeIndexes(name id.Node) {
 	_, err := disk.Scan([]byte{0}, []byte{0xff}, kvstore.Limit{Keys: math.MaxInt, Bytes: math.MaxInt}, func(key, stored []byte) bool {
 		if kvstore.IsGuardedIndexKey(key) {
 			out.Writes = append(out.Writes, kvstore.Write{Key: key, Delete: true})
-		} else if r, _ := decodeRecord(stored); kvstore.IsGuardedKey(key) && !valueIn(r.state).Exists() {
-			head := appendNumbers(nil, formatVersion, 0, r.since, uint64(r.promised), uint64(r.accepted), r.start, uint64(r.stored))
-			out.Writes = append(out.Writes, kvstore.Write{Key: key, Value: append(head, r.state...)})
+		} else if r, _ := keystate.DecodeRecord(stored); kvstore.IsGuardedKey(key) && !valueIn(r.State).Exists() {
+			head := keystate.AppendNumbers(nil, keystate.FormatVersion, 0, r.Since, uint64(r.Promised), uint64(r.Accepted), r.Start, uint64(r.Stored))
+			out.Writes = append(out.Writes, kvstore.Write{Key: key, Value: append(head, r.State...)})
 		}
 		return true
 	})

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -104,17 +105,17 @@ func TestForwardedValueIsNotSentBack(t *testing.T) {
 }
 
 func TestRecordIsMadeOfItsBufferOnce(t *testing.T) {
-	buffer := newStateBuffer([]byte{formatVersion}, []byte("data"))
-	r := record{
-		since: math.MaxUint64, promised: math.MaxInt64, accepted: math.MaxInt64, start: math.MaxUint64, stored: math.MaxInt64,
-		ages: true, born: -1, state: buffer.state(),
+	buffer := keystate.NewBuffer([]byte{keystate.FormatVersion}, []byte("data"))
+	r := keystate.Record{
+		Since: math.MaxUint64, Promised: math.MaxInt64, Accepted: math.MaxInt64, Start: math.MaxUint64, Stored: math.MaxInt64,
+		Ages: true, Born: -1, State: buffer.State(),
 	}
-	want := r.encode()
-	r.buffer = buffer
-	first := r.encode()
-	r.promised = 1
-	r.encode()
-	if !bytes.Equal(first, want) || !buffer.has(first[len(first)-len(r.state):]) {
+	want := r.Encode()
+	r.Buffer = buffer
+	first := r.Encode()
+	r.Promised = 1
+	r.Encode()
+	if !bytes.Equal(first, want) || !buffer.Has(first[len(first)-len(r.State):]) {
 		t.Errorf("the record is %x, or a copy; want %x", first, want)
 	}
 }

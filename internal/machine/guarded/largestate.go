@@ -1,8 +1,7 @@
 package guarded
 
 import (
-	"slices"
-
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -24,7 +23,7 @@ func (r *rounds) askOwners(now core.Now, question core.Message, out *core.Out) {
 		}
 		if writer != nil && writer.from.From == v.node {
 			q = new(*q)
-			q.State = q.State[:len(q.State)-len(r.next.value.Data)]
+			q.State = q.State[:len(q.State)-len(r.next.Value.Data)]
 			q.DataOf, q.DataStart = writer.from.Req, writer.start
 		}
 		r.m.askVoter(now, &r.ticket, &r.poll, v, q, out)
@@ -33,13 +32,13 @@ func (r *rounds) askOwners(now core.Now, question core.Message, out *core.Out) {
 
 // writerOfLargeValue returns the peer's proposal from which the next state has a large value, or nil.
 func (r *rounds) writerOfLargeValue() *proposal {
-	data := r.next.value.Data
+	data := r.next.Value.Data
 	isRepeat := r.tries > 0 || r.short.undecided && !r.step.isShort() // the peer may have refused the round, because its request has ended
 	if !isLarge(len(data)) || isRepeat {
 		return nil
 	}
 	for _, p := range r.running {
-		if p.from != nil && p.Write != nil && isSameMemory(p.Write.Value.Data, data) {
+		if p.from != nil && p.Write != nil && keystate.IsSameMemory(p.Write.Value.Data, data) {
 			return p
 		}
 	}
@@ -48,7 +47,7 @@ func (r *rounds) writerOfLargeValue() *proposal {
 
 // completed returns an Accept with the data that it has left out, and the buffer of its state if this node has one. ok is false if this
 // node no longer has the request with that data.
-func (m *Machine) completed(q *core.Accept) (_ *core.Accept, _ stateBuffer, ok bool) {
+func (m *Machine) completed(q *core.Accept) (_ *core.Accept, _ keystate.Buffer, ok bool) {
 	if q.DataOf == 0 {
 		return q, m.takeBuffer(q), true
 	}
@@ -60,40 +59,19 @@ func (m *Machine) completed(q *core.Accept) (_ *core.Accept, _ stateBuffer, ok b
 	if !ok || r.key.Compare(q.Key) != 0 {
 		return q, nil, false
 	}
-	buffer := newStateBuffer(q.State, r.Guarded.Write.Value.Data)
+	buffer := keystate.NewBuffer(q.State, r.Guarded.Write.Value.Data)
 	whole := *q
-	whole.State = buffer.state()
+	whole.State = buffer.State()
 	return &whole, buffer, true
 }
 
 // takeBuffer returns the buffer of a state that this node has proposed, once. Otherwise it returns nil.
-func (pr *proposerRole) takeBuffer(q *core.Accept) stateBuffer {
+func (pr *proposerRole) takeBuffer(q *core.Accept) keystate.Buffer {
 	r := pr.rounds[string(q.Key.Data())]
-	if r == nil || !r.buffer.has(q.State) {
+	if r == nil || !r.buffer.Has(q.State) {
 		return nil
 	}
 	buffer := r.buffer
 	r.buffer = nil
 	return buffer
 }
-
-// stateBuffer has a large state behind maxHeadBytes that are free, so that one record can be made of it without a copy.
-type stateBuffer []byte
-
-func newStateBuffer(withoutData, data []byte) stateBuffer {
-	return slices.Concat(make([]byte, maxHeadBytes), withoutData, data)
-}
-
-func (b stateBuffer) state() []byte { return b[maxHeadBytes:] }
-
-// has reports whether a state is in the memory of b, which may be nil.
-func (b stateBuffer) has(state []byte) bool { return b != nil && isSameMemory(b.state(), state) }
-
-// withHead writes the head of a record before the state, and returns that record.
-func (b stateBuffer) withHead(head []byte) []byte {
-	encoded := b[maxHeadBytes-len(head):]
-	copy(encoded, head)
-	return encoded
-}
-
-func isSameMemory(a, b []byte) bool { return len(a) > 0 && len(a) == len(b) && &a[0] == &b[0] }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -26,20 +27,17 @@ func isExpired(v *clientop.GuardedValue, age, wall time.Duration) bool {
 	return v.Expires != 0 && v.Expires <= int64(wall)
 }
 
-// needsWallClock reports whether a value expires at a point in time.
-func needsWallClock(v *clientop.GuardedValue) bool { return v.Expires != 0 && v.TTL == 0 }
-
 // lived returns the age of the value in a record, or 0 if it has no TTL.
-func (m *Machine) lived(now core.Now, r *record) time.Duration {
-	if !r.ages || headOf(r.state).began == 0 {
+func (m *Machine) lived(now core.Now, r *keystate.Record) time.Duration {
+	if !r.Ages || keystate.HeadOf(r.State).Began == 0 {
 		return 0
 	}
-	return max(0, m.clockAt(now).Run-r.born)
+	return max(0, m.clockAt(now).Run-r.Born)
 }
 
 // hasOutlivedTTL reports whether the value in a record has a TTL that is over, by this node's age.
-func (m *Machine) hasOutlivedTTL(now core.Now, r *record) bool {
-	ttl := headOf(r.state).value.TTL
+func (m *Machine) hasOutlivedTTL(now core.Now, r *keystate.Record) bool {
+	ttl := keystate.HeadOf(r.State).Value.TTL
 	return ttl != 0 && exceedsTTL(ttl, m.lived(now, r))
 }
 
@@ -47,7 +45,7 @@ func (m *Machine) hasOutlivedTTL(now core.Now, r *record) bool {
 func (r *rounds) ages() (lowest, highest time.Duration) {
 	lowest = core.Never
 	for i := range r.voters {
-		if v := &r.voters[i]; hasVoted(v) && v.began == r.next.began {
+		if v := &r.voters[i]; hasVoted(v) && v.began == r.next.Began {
 			lowest, highest = min(lowest, v.lived), max(highest, v.lived)
 		}
 	}
@@ -56,18 +54,18 @@ func (r *rounds) ages() (lowest, highest time.Duration) {
 
 // reportsExpiry reports whether a voter has the next value, and reports that its TTL is over.
 func (r *rounds) reportsExpiry(v voter) bool {
-	return r.next.began != 0 && hasVoted(&v) && v.began == r.next.began && exceedsTTL(r.next.value.TTL, v.lived)
+	return r.next.Began != 0 && hasVoted(&v) && v.began == r.next.Began && exceedsTTL(r.next.Value.TTL, v.lived)
 }
 
 // agreesOnExpiry reports whether the answers prove that the value has expired.
 func (r *rounds) agreesOnExpiry(now core.Now) bool {
-	if r.next.hold != nil {
+	if r.next.Hold != nil {
 		// A transaction has read the value, and may still commit a change of it. If the value expired meanwhile, it
 		// would come back without its TTL.
 		return false
 	}
-	if r.next.began == 0 {
-		return isExpired(&r.next.value, 0, now.Wall)
+	if r.next.Began == 0 {
+		return isExpired(&r.next.Value, 0, now.Wall)
 	}
 
 	if r.step.isShort() {
@@ -76,7 +74,7 @@ func (r *rounds) agreesOnExpiry(now core.Now) bool {
 
 	// One owner's age is not enough. The others may have been down, and have told a client that more time is left:
 	// its lock would expire early. A voter that lacks the value agrees, because it would take the others' age.
-	agrees := func(v *voter) bool { return r.reportsExpiry(*v) || hasVoted(v) && v.began != r.next.began }
+	agrees := func(v *voter) bool { return r.reportsExpiry(*v) || hasVoted(v) && v.began != r.next.Began }
 	return slices.ContainsFunc(r.voters, r.reportsExpiry) && r.majority(agrees)
 }
 
@@ -87,7 +85,7 @@ func (r *rounds) mayExpire(now core.Now) bool {
 
 // result returns the next value for clients, with its time left.
 func (r *rounds) result(now core.Now) clientop.GuardedValue {
-	v := r.next.value
+	v := r.next.Value
 	switch _, age := r.ages(); {
 	case v.TTL != 0:
 		v.Left = max(1, v.TTL-age)

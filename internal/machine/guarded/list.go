@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -175,9 +176,9 @@ func (l *listing) collect(now core.Now, states []core.AcceptedState, out *core.O
 	l.m.wakeAt(&l.ticket, l.request.Deadline)
 	for _, s := range states {
 		switch v := valueIn(s.State); {
-		case holdIn(s.State) != nil: // its transaction may have committed
+		case keystate.HoldIn(s.State) != nil: // its transaction may have committed
 			l.read(now, s.Key, out)
-		case needsWallClock(v) && l.m.clockCode(now) == contract.CodeWrongClock:
+		case keystate.NeedsWallClock(v) && l.m.clockCode(now) == contract.CodeWrongClock:
 			l.end(clientop.Result{Code: contract.CodeWrongClock}, out)
 			return
 		case l.needsDecision(now, s, v):
@@ -196,7 +197,7 @@ func (l *listing) collect(now core.Now, states []core.AcceptedState, out *core.O
 // needsDecision reports whether a later read could contradict the newest state of a key, whose value is v. A flush would skip a key
 // that only looks deleted or expired, and its value could return.
 func (l *listing) needsDecision(now core.Now, s core.AcceptedState, v *clientop.GuardedValue) bool {
-	if needsWallClock(v) && l.m.clockCode(now) != contract.CodeOK { // this node cannot tell whether the value has expired
+	if keystate.NeedsWallClock(v) && l.m.clockCode(now) != contract.CodeOK { // this node cannot tell whether the value has expired
 		return true
 	}
 	return l.isUndecided(s) || isExpired(v, l.highestAge(s), now.Wall)

@@ -345,24 +345,3 @@ func TestListAndCopyGoPageByPage(t *testing.T) {
 		t.Errorf("%d keys in %d pages; want %d in several", found, pages, keys-1)
 	}
 }
-
-func FuzzRecord(f *testing.F) {
-	s := state{value: value("x"), senders: []sender{{start: 7, open: 3, keep: time.Minute, outcomes: []outcome{{3, 0}, {5, 9}}}}}
-	f.Add((&record{since: 1, promised: 9, accepted: 9, start: 7, stored: time.Second, state: s.encode()}).encode())
-	s.began, s.value.TTL = 9, time.Minute
-	f.Add((&record{promised: 9, accepted: 9, ages: true, born: -time.Second, state: s.encode()}).encode())
-	s.stamp, s.aborted, s.receipts = 11, time.Minute, []receipt{{id: 1, held: []kvstore.Key{kvstore.NewKey("held")}}}
-	s.hold = &hold{id: 2, last: kvstore.NewKey("last"), lastStamp: 3, value: new(value("y"))}
-	f.Add((&record{promised: 11, accepted: 11, state: s.encode()}).encode())
-	f.Add((&tenure{since: 1, floor: 2, copied: 3}).encode())
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if _, _, _, err := Inspect(b); CheckTenure(b) == nil || err != nil {
-			return
-		}
-		r, _ := decodeRecord(b)
-		first, _ := decodeState(r.state)
-		if second, err := decodeState(first.encode()); err != nil || !bytes.Equal(second.encode(), first.encode()) {
-			t.Errorf("%+v is decoded as %+v, %v", first, second, err)
-		}
-	})
-}

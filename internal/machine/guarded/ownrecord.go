@@ -3,6 +3,7 @@ package guarded
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -47,13 +48,13 @@ func (m *Machine) guess(now core.Now, key kvstore.GuardedKey, out *core.Out) (v 
 		return v, false
 	}
 	own, votes := m.load(key, out)
-	s, _ := decodeState(own.state)
+	s, _ := keystate.DecodeState(own.State)
 	switch {
-	case !votes || s.hold != nil:
+	case !votes || s.Hold != nil:
 		return v, false
-	case isExpired(&s.value, m.lived(now, &own.record), now.Wall):
+	case isExpired(&s.Value, m.lived(now, &own.Record), now.Wall):
 		return v, true
 	}
-	s.value.TTL = 0
-	return s.value, true
+	s.Value.TTL = 0
+	return s.Value, true
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -74,7 +75,7 @@ func (p *page) isValid(a *core.Scanned) bool {
 		return key.Compare(p.after) > 0 && p.guard.At(key.Position()) == p.partition
 	}
 	return (a.Done || follows(a.Through)) && !slices.ContainsFunc(a.States, func(s core.AcceptedState) bool {
-		_, err := decodeState(s.State)
+		_, err := keystate.DecodeState(s.State)
 		return err != nil || !follows(s.Key)
 	})
 }
@@ -92,7 +93,7 @@ func (p *page) merged() []core.AcceptedState {
 	for i, first := 1, 0; i < len(states); i++ {
 		if states[i].Key.Compare(states[first].Key) != 0 {
 			first = i
-		} else if headOf(states[i].State).began == headOf(states[first].State).began {
+		} else if keystate.HeadOf(states[i].State).Began == keystate.HeadOf(states[first].State).Began {
 			states[first].Lived = min(states[first].Lived, states[i].Lived)
 		}
 	}

@@ -1,6 +1,7 @@
 package guarded
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
@@ -12,8 +13,8 @@ import (
 const maxLargePromises = 1024
 
 // promisesInMemory reports whether this node keeps its next promise for a key out of the record own.
-func (m *Machine) promisesInMemory(key kvstore.GuardedKey, own *record) bool {
-	if !isLarge(len(own.state)) || len(m.largePromises) >= maxLargePromises {
+func (m *Machine) promisesInMemory(key kvstore.GuardedKey, own *keystate.Record) bool {
+	if !isLarge(len(own.State)) || len(m.largePromises) >= maxLargePromises {
 		return false
 	}
 	// A restart loses promises in memory. With an even number of owners, the sources of a copy are no majority, so only their promises
@@ -25,9 +26,9 @@ func (m *Machine) promisesInMemory(key kvstore.GuardedKey, own *record) bool {
 // promiseInMemory promises a ballot for a key, and returns the batch that makes this durable. t is the tenure of its partition.
 func (m *Machine) promiseInMemory(key kvstore.GuardedKey, t tenure, ballot core.Ballot, out *core.Out) uint64 {
 	m.largePromises[string(key.Data())] = ballot
-	if ballot > t.ceiling {
+	if ballot > t.Ceiling {
 		// After a restart, the ceiling is a promise for all keys. Without it, this owner would accept a lower ballot.
-		t.ceiling, t.ceilingBatch = ballot, m.records.batch
+		t.Ceiling, t.ceilingBatch = ballot, m.records.batch
 	}
 	m.records.putTenure(m.partitionOf(key), t, out)
 	return m.records.batch

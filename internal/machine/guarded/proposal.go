@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -123,7 +124,7 @@ func (m *Machine) mayPropose(now core.Now, p *proposal) contract.Code {
 		return contract.CodeNotReady
 	case m.proposals > maxRequests:
 		return contract.CodeOverloaded
-	case p.Write != nil && needsWallClock(&p.Write.Value):
+	case p.Write != nil && keystate.NeedsWallClock(&p.Write.Value):
 		return m.clockCode(now)
 	}
 	return contract.CodeOK

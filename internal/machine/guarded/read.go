@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -71,9 +72,9 @@ func (r *rounds) spareDelay() time.Duration {
 
 // looksUnsettled reports whether this node's record shows that a single question will probably not answer a read.
 func (m *Machine) looksUnsettled(now core.Now, own *vote) bool {
-	value := headOf(own.state).value
-	isBeingWritten := own.batch != 0 || own.promised > own.accepted
-	return isBeingWritten || holdIn(own.state) != nil || isExpired(&value, m.lived(now, &own.record), now.Wall)
+	value := keystate.HeadOf(own.State).Value
+	isBeingWritten := own.batch != 0 || own.Promised > own.Accepted
+	return isBeingWritten || keystate.HoldIn(own.State) != nil || isExpired(&value, m.lived(now, &own.Record), now.Wall)
 }
 
 // chooseReaders returns the peers that form a majority with this node. ok is false if a read must ask all owners.
@@ -113,7 +114,7 @@ func (r *rounds) readOwn(now core.Now, own *vote, votes bool, out *core.Out) {
 	}
 	r.takePrepared(self, m.describe(now, r.key, own))
 	if !r.question.Peeks {
-		m.noteCacheRead(now, r.key, own.state)
+		m.noteCacheRead(now, r.key, own.State)
 	}
 }
 
@@ -179,7 +180,7 @@ func (r *rounds) endRead(now core.Now, out *core.Out) {
 // reportUse tells the owners that a read has not asked about the use of a cache's value. They would evict the hottest keys otherwise.
 func (r *rounds) reportUse(now core.Now, out *core.Out) {
 	m := r.m
-	if r.question.Peeks || !r.next.value.Exists() || m.evictorOf(r.key.Database()) == nil {
+	if r.question.Peeks || !r.next.Value.Exists() || m.evictorOf(r.key.Database()) == nil {
 		return
 	}
 	for _, v := range r.voters {

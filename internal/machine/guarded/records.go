@@ -4,141 +4,25 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
-	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// record is what an owner stores for a key. The zero record means that it has none.
-type record struct {
-	since    uint64      // as in tenure; a record from another tenure is void
-	promised core.Ballot // at least accepted
-	accepted core.Ballot // of state; 0: there is none
-	// start is the process that has stored the state, and stored its core.Now.Steady then.
-	start  uint64
-	stored time.Duration
-	// born is the core.VoteClock.Run at which the value had the age 0, if ages says that it has a TTL. It may be negative.
-	// Without a value, it is keepOutcomes before the state may be erased, if the node had a due index.
-	ages  bool
-	born  time.Duration
-	state []byte
-	// buffer may have that state. It is not encoded.
-	buffer stateBuffer
-
-	// indexed is what the indexes have for the key, even if its record is void. It is not encoded, and scans do not set it.
-	indexed indexed
-}
-
-// encode returns the record for the store. Its second byte is 0, where package compressed puts the kind of compression.
-// born follows a 0, with which no state begins.
-func (r *record) encode() []byte {
-	if r.buffer.has(r.state) {
-		buffer := r.buffer
-		r.buffer = nil // a second head would change the stored record
-		return buffer.withHead(r.appendHead(nil))
-	}
-	return append(r.appendHead(make([]byte, 0, maxHeadBytes+len(r.state))), r.state...)
-}
-
-// maxHeadBytes limits the part of a record before its state.
-const maxHeadBytes = 64
-
-func (r *record) appendHead(b []byte) []byte {
-	b = appendNumbers(b, formatVersion, 0, r.since, uint64(r.promised), uint64(r.accepted), r.start, uint64(r.stored))
-	if r.ages {
-		b = appendNumbers(b, 0, uint64(r.born))
-	}
-	return b
-}
-
-func decodeRecord(b []byte) (record, error) {
-	d := newDecoder(b)
-	d.Uvarint(0)
-	r := record{
-		since: d.Uvarint(math.MaxUint64), promised: core.Ballot(d.Uvarint(math.MaxInt64)), accepted: core.Ballot(d.Uvarint(math.MaxInt64)),
-		start: d.Uvarint(math.MaxUint64), stored: time.Duration(d.Uvarint(math.MaxInt64)),
-	}
-	if r.ages = d.Len() > 0 && d.Rest()[0] == 0; r.ages {
-		d.Uvarint(0)
-		r.born = time.Duration(d.Uvarint(math.MaxUint64))
-	}
-	if d.Len() > 0 {
-		r.state = d.Rest()
-	}
-	return r, d.malformed()
-}
-
-// tenure is what an owner stores for a partition.
+// tenure is what an owner knows of a partition. Only its first part is stored.
 type tenure struct {
-	// since is the number of the guard by which this disk last became an owner, or 0 for the first guard. It has missed
-	// rounds before that.
-	since  uint64
-	floor  core.Ballot // the highest promise of the erased records, which holds for all keys without one
-	copied uint64      // digest of the guard for which the partition was copied
-	// ceiling is at least each ballot that this disk has promised in memory. It is 0 if there was none, and is then not stored.
-	ceiling core.Ballot
+	keystate.Tenure
 
-	// These fields are not stored.
 	ceilingBatch uint64      // makes the ceiling durable
 	forgotten    core.Ballot // a promise to a short round whose key is not known any more, so it holds for all keys
 	// lost is at least each promise for a write that may have failed, and of which the record of its key shows nothing. It is 0
 	// when catch-up has found that no owner has such a write.
 	lost core.Ballot
-}
-
-func (t *tenure) encode() []byte {
-	b := appendNumbers(nil, formatVersion, t.since, uint64(t.floor), t.copied)
-	if t.ceiling != 0 {
-		b = appendNumbers(b, uint64(t.ceiling))
-	}
-	return b
-}
-
-func decodeTenure(b []byte) (tenure, error) {
-	d := newDecoder(b)
-	t := tenure{since: d.Uvarint(math.MaxUint64), floor: core.Ballot(d.Uvarint(math.MaxInt64)), copied: d.Uvarint(math.MaxUint64)}
-	if d.Len() > 0 {
-		t.ceiling = core.Ballot(d.Uvarint(math.MaxInt64))
-	}
-	if d.End() != nil {
-		return t, errMalformed
-	}
-	return t, nil
-}
-
-// Inspect returns the content of a guarded key's record, for tools.
-func Inspect(value []byte) (promised, accepted core.Ballot, v clientop.GuardedValue, err error) {
-	r, err := decodeRecord(value)
-	if err != nil {
-		return 0, 0, v, err
-	}
-	s, err := decodeState(r.state)
-	return r.promised, r.accepted, s.value, err
-}
-
-// Wins calls f with each successful write whose outcome is in an encoded state, for the simulator.
-func Wins(encoded []byte, f func(start, serial, version uint64)) {
-	s, _ := decodeState(encoded)
-	for _, from := range s.senders {
-		for _, o := range from.outcomes {
-			if o.version != 0 {
-				f(from.start, o.serial, o.version)
-			}
-		}
-	}
-}
-
-// CheckTenure returns an error if the record at a kvstore.TenureKey cannot be read.
-func CheckTenure(value []byte) error {
-	_, err := decodeTenure(value)
-	return err
 }
 
 const (
@@ -164,14 +48,14 @@ type Cache interface {
 // records shows the store with the recent writes, also those that are not durable yet.
 type records struct {
 	base    kvstore.Store
-	cache   Cache                  // it may have an old record of a key that is in recent
-	batch   uint64                 // which will contain the next write
-	synced  uint64                 // the latest batch that is known to be durable
-	recent  map[string]recentWrite // by store key
-	order   []recentKey            // in the order of their batches
-	bytes   int                    // of the writes in order
-	limit   int                    // of bytes, for durable writes
-	pinned  map[string]record      // durable records, also missing ones, that a running round will need again; by store key
+	cache   Cache                      // it may have an old record of a key that is in recent
+	batch   uint64                     // which will contain the next write
+	synced  uint64                     // the latest batch that is known to be durable
+	recent  map[string]recentWrite     // by store key
+	order   []recentKey                // in the order of their batches
+	bytes   int                        // of the writes in order
+	limit   int                        // of bytes, for durable writes
+	pinned  map[string]keystate.Record // durable records, also missing ones, that a running round will need again; by store key
 	tenures map[ring.Partition]tenure
 	damaged [][]byte // store keys of records that the disk has lost
 }
@@ -191,7 +75,7 @@ func newRecords(base kvstore.Store, cache Cache, shards int) records {
 	limit := max(minRecentBytes, share.Of(recentBytes, shards))
 	return records{
 		base: base, cache: cache, batch: 1, limit: limit,
-		recent: map[string]recentWrite{}, pinned: map[string]record{}, tenures: map[ring.Partition]tenure{},
+		recent: map[string]recentWrite{}, pinned: map[string]keystate.Record{}, tenures: map[ring.Partition]tenure{},
 	}
 }
 
@@ -287,7 +171,7 @@ func (s *records) evict(keep int) {
 }
 
 // record returns the record of a key, whatever its tenure is.
-func (s *records) record(key kvstore.GuardedKey, out *core.Out) (r record, batch uint64, ok bool) {
+func (s *records) record(key kvstore.GuardedKey, out *core.Out) (r keystate.Record, batch uint64, ok bool) {
 	if r, ok = s.pinned[string(key.Data())]; ok {
 		return r, 0, true
 	}
@@ -295,8 +179,8 @@ func (s *records) record(key kvstore.GuardedKey, out *core.Out) (r record, batch
 	if value == nil {
 		return r, batch, ok
 	}
-	r, err := decodeRecord(value)
-	r.indexed = r.index()
+	r, err := keystate.DecodeRecord(value)
+	r.Indexed = r.Index()
 	return r, batch, !fail(err, out)
 }
 
@@ -307,15 +191,15 @@ func (s *records) tenure(p ring.Partition, out *core.Out) (t tenure, ok bool) {
 	value, _, ok := s.get(kvstore.TenureKey(p), out)
 	if value != nil {
 		var err error
-		t, err = decodeTenure(value)
+		t.Tenure, err = keystate.DecodeTenure(value)
 		ok = !fail(err, out)
 
 		// An earlier process may have promised any ballot up to the ceiling in memory. If this one voted for a lower ballot, the
 		// state of that short round could replace a value that was decided without it.
-		t.forgotten = t.ceiling
+		t.forgotten = t.Ceiling
 
 		// One of these rounds may have left a failed write at a single peer, which reads must not overlook.
-		t.lost = t.ceiling
+		t.lost = t.Ceiling
 	}
 	if ok {
 		s.tenures[p] = t
@@ -325,14 +209,14 @@ func (s *records) tenure(p ring.Partition, out *core.Out) (t tenure, ok bool) {
 
 func (s *records) putTenure(p ring.Partition, t tenure, out *core.Out) {
 	old := s.tenures[p]
-	invariant.Require(t.since != old.since || t.floor >= old.floor && t.ceiling >= old.ceiling, "the promise for a partition never falls within a tenure")
+	invariant.Require(t.Since != old.Since || t.Floor >= old.Floor && t.Ceiling >= old.Ceiling, "the promise for a partition never falls within a tenure")
 	s.tenures[p] = t
-	s.put(kvstore.TenureKey(p), t.encode(), out)
+	s.put(kvstore.TenureKey(p), t.Encode(), out)
 }
 
 // scan calls f with the records at the positions first to last that follow a key, up to the limit. It may miss writes that
 // are not durable. through is the last key that it has read, or zero if no more follow.
-func (s *records) scan(first, last ring.Position, after kvstore.GuardedKey, limit kvstore.Limit, out *core.Out, f func(kvstore.GuardedKey, record)) (through kvstore.GuardedKey) {
+func (s *records) scan(first, last ring.Position, after kvstore.GuardedKey, limit kvstore.Limit, out *core.Out, f func(kvstore.GuardedKey, keystate.Record)) (through kvstore.GuardedKey) {
 	return s.scanRange(rangeAfter(first, last, after), limit, out, f)
 }
 
@@ -343,23 +227,23 @@ func rangeAfter(first, last ring.Position, after kvstore.GuardedKey) kvstore.Key
 }
 
 // scanRanges is scan for ascending ranges of store keys, which share the limit.
-func (s *records) scanRanges(ranges []kvstore.KeyRange, limit kvstore.Limit, out *core.Out, f func(kvstore.GuardedKey, record)) (through kvstore.GuardedKey) {
+func (s *records) scanRanges(ranges []kvstore.KeyRange, limit kvstore.Limit, out *core.Out, f func(kvstore.GuardedKey, keystate.Record)) (through kvstore.GuardedKey) {
 	var last kvstore.GuardedKey
 	for i := 0; i < len(ranges) && through.IsZero(); i++ {
 		if limit.Keys <= 0 || limit.Bytes <= 0 {
 			return last
 		}
-		through = s.scanRange(ranges[i], limit, out, func(key kvstore.GuardedKey, r record) {
+		through = s.scanRange(ranges[i], limit, out, func(key kvstore.GuardedKey, r keystate.Record) {
 			last = key
 			limit.Keys--
-			limit.Bytes -= len(key.Data()) + len(r.state)
+			limit.Bytes -= len(key.Data()) + len(r.State)
 			f(key, r)
 		})
 	}
 	return through
 }
 
-func (s *records) scanRange(keys kvstore.KeyRange, limit kvstore.Limit, out *core.Out, f func(kvstore.GuardedKey, record)) (through kvstore.GuardedKey) {
+func (s *records) scanRange(keys kvstore.KeyRange, limit kvstore.Limit, out *core.Out, f func(kvstore.GuardedKey, keystate.Record)) (through kvstore.GuardedKey) {
 	from, to := keys.From, keys.To
 	for from != nil && through.IsZero() && out.Failed == nil { // a scan may find only damaged records
 		var err error
@@ -368,7 +252,7 @@ func (s *records) scanRange(keys kvstore.KeyRange, limit kvstore.Limit, out *cor
 			if !limit.Only.Matches(key) {
 				return true
 			}
-			r, err := decodeRecord(value)
+			r, err := keystate.DecodeRecord(value)
 			if fail(err, out) {
 				return false
 			}
@@ -384,7 +268,7 @@ func (s *records) scanRange(keys kvstore.KeyRange, limit kvstore.Limit, out *cor
 }
 
 // scanLatest calls f with the records in [from, next), including the writes that are not durable. next is nil if it has reached to.
-func (s *records) scanLatest(from, to []byte, limit kvstore.Limit, out *core.Out, f func(kvstore.GuardedKey, record)) (next []byte) {
+func (s *records) scanLatest(from, to []byte, limit kvstore.Limit, out *core.Out, f func(kvstore.GuardedKey, keystate.Record)) (next []byte) {
 	values := map[string][]byte{}
 	next, err := s.base.Scan(from, to, limit, func(key, value []byte) bool {
 		values[string(key)] = value
@@ -405,7 +289,7 @@ func (s *records) scanLatest(from, to []byte, limit kvstore.Limit, out *core.Out
 		if values[key] == nil {
 			continue // its removal is pending
 		}
-		r, err := decodeRecord(values[key])
+		r, err := keystate.DecodeRecord(values[key])
 		if fail(err, out) {
 			return nil
 		}

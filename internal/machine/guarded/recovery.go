@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -21,14 +22,14 @@ const noStamp = math.MaxInt64
 type onAnswer func(core.Now, *core.Proposed, *core.Out)
 
 // endHold asks the last key of a transaction to decide it, and ends one of its holds accordingly.
-func (m *Machine) endHold(now core.Now, key kvstore.GuardedKey, h *hold, out *core.Out, done onAnswer) {
-	decide := &clientop.GuardedStep{Kind: clientop.DecideStep, ID: h.id, Stamp: h.lastStamp}
-	m.request(now, kvstore.NewGuardedKey(key.Database(), h.last), decide, out, func(now core.Now, a *core.Proposed, out *core.Out) {
+func (m *Machine) endHold(now core.Now, key kvstore.GuardedKey, h *keystate.Hold, out *core.Out, done onAnswer) {
+	decide := &clientop.GuardedStep{Kind: clientop.DecideStep, ID: h.ID, Stamp: h.LastStamp}
+	m.request(now, kvstore.NewGuardedKey(key.Database(), h.Last), decide, out, func(now core.Now, a *core.Proposed, out *core.Out) {
 		switch a.Code {
 		case contract.CodeOK:
-			m.request(now, key, &clientop.GuardedStep{Kind: clientop.InstallStep, ID: h.id}, out, done)
+			m.request(now, key, &clientop.GuardedStep{Kind: clientop.InstallStep, ID: h.ID}, out, done)
 		case contract.CodeConditionFailed:
-			m.request(now, key, &clientop.GuardedStep{Kind: clientop.ReleaseStep, ID: h.id}, out, done)
+			m.request(now, key, &clientop.GuardedStep{Kind: clientop.ReleaseStep, ID: h.ID}, out, done)
 		default:
 			done(now, a, out)
 		}
@@ -42,25 +43,25 @@ func (m *Machine) endHold(now core.Now, key kvstore.GuardedKey, h *hold, out *co
 //     accepted it, and then the transaction can still abort.
 //  2. Install the new value in each held key.
 //  3. Drop the receipt.
-func (m *Machine) endReceipt(now core.Now, key kvstore.GuardedKey, r receipt, out *core.Out, done onAnswer) {
-	confirm := &clientop.GuardedStep{Kind: clientop.DecideStep, ID: r.id, Stamp: noStamp}
+func (m *Machine) endReceipt(now core.Now, key kvstore.GuardedKey, r keystate.Receipt, out *core.Out, done onAnswer) {
+	confirm := &clientop.GuardedStep{Kind: clientop.DecideStep, ID: r.ID, Stamp: noStamp}
 	m.request(now, key, confirm, out, onSuccess(done, func(now core.Now, out *core.Out) {
 		m.installHolds(now, key, r, out, done)
 	}))
 }
 
 // installHolds installs the values of r.held in turn, and then drops the receipt.
-func (m *Machine) installHolds(now core.Now, key kvstore.GuardedKey, r receipt, out *core.Out, done onAnswer) {
-	if len(r.held) == 0 {
+func (m *Machine) installHolds(now core.Now, key kvstore.GuardedKey, r keystate.Receipt, out *core.Out, done onAnswer) {
+	if len(r.Held) == 0 {
 		// The receipt is the only proof of the commit, so it must go last. A
 		// hold that outlived it would be rolled back, leaving half a transaction.
-		m.request(now, key, &clientop.GuardedStep{Kind: clientop.DropReceiptStep, ID: r.id}, out, done)
+		m.request(now, key, &clientop.GuardedStep{Kind: clientop.DropReceiptStep, ID: r.ID}, out, done)
 		return
 	}
-	first := kvstore.NewGuardedKey(key.Database(), r.held[0])
-	install := &clientop.GuardedStep{Kind: clientop.InstallStep, ID: r.id}
+	first := kvstore.NewGuardedKey(key.Database(), r.Held[0])
+	install := &clientop.GuardedStep{Kind: clientop.InstallStep, ID: r.ID}
 	m.request(now, first, install, out, onSuccess(done, func(now core.Now, out *core.Out) {
-		m.installHolds(now, key, receipt{id: r.id, held: r.held[1:]}, out, done)
+		m.installHolds(now, key, keystate.Receipt{ID: r.ID, Held: r.Held[1:]}, out, done)
 	}))
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -40,14 +41,14 @@ type rounds struct {
 	prefetched bool
 	short      shortRound
 
-	question    *core.Prepare  // the latest first question
-	known       []byte         // this node's state when that was asked
-	highest     core.Ballot    // the highest promise that this node knows
-	first, last core.Ballot    // of the present round, which proposes with the last one
-	found       *core.Prepared // the answer with the highest accepted ballot
-	exists      bool           // an owner has had a record of the key
-	next        state          // which the round proposes
-	buffer      stateBuffer    // has next if its value is large, until this node has accepted it
+	question    *core.Prepare   // the latest first question
+	known       []byte          // this node's state when that was asked
+	highest     core.Ballot     // the highest promise that this node knows
+	first, last core.Ballot     // of the present round, which proposes with the last one
+	found       *core.Prepared  // the answer with the highest accepted ballot
+	exists      bool            // an owner has had a record of the key
+	next        keystate.State  // which the round proposes
+	buffer      keystate.Buffer // has next if its value is large, until this node has accepted it
 }
 
 type step uint8
@@ -94,7 +95,7 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	if !ready {
 		return
 	}
-	r.question, r.known = &core.Prepare{Guard: m.view.Guard.Name, Key: r.key, Known: own.accepted}, own.state
+	r.question, r.known = &core.Prepare{Guard: m.view.Guard.Name, Key: r.key, Known: own.Accepted}, own.State
 	switch {
 	case onlyReads:
 		r.beginRead(now, &own, votes, out)
@@ -115,7 +116,7 @@ func (r *rounds) beginVote(now core.Now, own *vote, votes bool, out *core.Out) {
 	}
 	r.step = preparing
 	r.question.First, r.question.Last, r.question.Cleans = r.first, r.last, r.cleans(own)
-	r.ask(now, r.question, len(own.state), out)
+	r.ask(now, r.question, len(own.State), out)
 }
 
 // chooseBallots chooses the range of ballots of a round. It reports false if the guard has too few left.
@@ -137,15 +138,15 @@ func (r *rounds) chooseBallots(now core.Now, own *vote) bool {
 
 // cleans reports whether a full disk should promise even if it has no value of the key. own is this node's record.
 func (r *rounds) cleans(own *vote) bool {
-	stored := headOf(own.state).value
+	stored := keystate.HeadOf(own.State).Value
 	if r.needsFullDisk && stored.Exists() {
 		// The full disk may have missed a lock, which its holder wants to renew. But a full proposer asks for no change that it
 		// would refuse itself.
-		if r.m.space.HasSpace() || r.m.mayChange(&own.record) {
+		if r.m.space.HasSpace() || r.m.mayChange(&own.Record) {
 			return true
 		}
 	}
-	hasRecord := r.exists || own.promised != 0
+	hasRecord := r.exists || own.Promised != 0
 	return slices.ContainsFunc(r.waiting, func(p *proposal) bool {
 		addsNothing := hasRecord && (p.Write == nil || !p.Write.Value.Exists() || stored.Exists() && p.loses(&stored))
 		return p.isBackground() || p.Step.CleansUp() || addsNothing

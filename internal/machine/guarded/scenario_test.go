@@ -264,7 +264,7 @@ func forgetPromise(t *testing.T) string {
 			c.set("dabc", value(data))
 		}
 		v, _ := c.nodes[ahead].load(kvstore.NewGuardedKey(1, kvstore.NewKey(c.key)), new(core.Out))
-		if string(valueIn(v.state).Data) != "y" {
+		if string(valueIn(v.State).Data) != "y" {
 			return string(ahead) + " misses each write, although it answers"
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -57,7 +58,7 @@ func (r *rounds) mayBeShort(now core.Now, own *vote, out *core.Out) bool {
 		// short round has changed the key again before a loser is back, so that loser could fail for good.
 		return false
 	}
-	return r.leadsHealthyOwners() && m.hasSpaceForShortRound(r.key, &own.record) && r.isBelowCeiling(now, own.tenure, out)
+	return r.leadsHealthyOwners() && m.hasSpaceForShortRound(r.key, &own.Record) && r.isBelowCeiling(now, own.tenure, out)
 }
 
 // leadsHealthyOwners reports whether this node is the first of three owners, and the others will probably accept.
@@ -75,22 +76,22 @@ func (r *rounds) leadsHealthyOwners() bool {
 }
 
 // hasSpaceForShortRound reports whether this node would give any promise for a key, and accept any state.
-func (m *Machine) hasSpaceForShortRound(key kvstore.GuardedKey, own *record) bool {
+func (m *Machine) hasSpaceForShortRound(key kvstore.GuardedKey, own *keystate.Record) bool {
 	return m.space.HasSpace() && !m.refusesCacheKey(key, own)
 }
 
 // isBelowCeiling reports whether the durable ceiling covers the ballots of the round. It raises a ceiling that is too low.
 func (r *rounds) isBelowCeiling(now core.Now, t tenure, out *core.Out) bool {
 	m := r.m
-	if r.last > t.ceiling && r.last-m.firstBallot() < renewAt {
-		t.ceiling, t.ceilingBatch = r.last+ceilingStep, m.records.batch
+	if r.last > t.Ceiling && r.last-m.firstBallot() < renewAt {
+		t.Ceiling, t.ceilingBatch = r.last+ceilingStep, m.records.batch
 		m.saveClock(now, out) // it is a vote, so peers can recognize a copy of the disk that lacks it
 		m.records.putTenure(r.partition, t, out)
 	}
 
 	// A promise in memory is lost in a crash. The next process keeps it only if the disk has a ceiling above it.
 	isDurable := t.ceilingBatch <= m.records.synced
-	return r.last <= t.ceiling && isDurable
+	return r.last <= t.Ceiling && isDurable
 }
 
 // beginShort gives this node's promise, and executes the waiting proposals on its own state. until is the result of acceptLimit.
@@ -104,7 +105,7 @@ func (r *rounds) beginShort(now core.Now, own *vote, until time.Duration, out *c
 
 	if own.batch == 0 {
 		// This node accepts within the step that has a peer's answer, where no prefetch keeps a slow disk from blocking the shard.
-		m.records.pinned[string(r.key.Data())] = own.record
+		m.records.pinned[string(r.key.Data())] = own.Record
 	}
 	r.step = preparingShort
 	m.listVoters(now, &r.poll, m.view.Guard.Live)
@@ -116,7 +117,7 @@ func (r *rounds) beginShort(now core.Now, own *vote, until time.Duration, out *c
 func (r *rounds) askShort(now core.Now, question *core.Accept, out *core.Out) {
 	m := r.m
 	self := r.find(m.config.Self)
-	base := headOf(r.found.State).value
+	base := keystate.HeadOf(r.found.State).Value
 	question.First, question.Base = r.first, r.found.Accepted
 	question.Expired = base.TTL != 0 && exceedsTTL(base.TTL, self.lived)
 	r.step = acceptingShort
@@ -143,12 +144,12 @@ func (m *Machine) agreesWithShortRound(now core.Now, q *core.Accept, v *vote) bo
 		// Another round may have one of these ballots. Two values would get the same ballot or version.
 		return false
 	}
-	if v.accepted > q.Base {
+	if v.Accepted > q.Base {
 		// The proposer has missed a state, which may be decided. The round would undo it.
 		return false
 	}
 	// One owner's age neither ends a value nor keeps it, because that owner or the others may have been down.
-	return q.Expired == m.hasOutlivedTTL(now, &v.record)
+	return q.Expired == m.hasOutlivedTTL(now, &v.Record)
 }
 
 // followShort takes this node's next step in a short round.
@@ -226,7 +227,7 @@ func (r *rounds) keepOwnPromise(out *core.Out) {
 		return
 	}
 	if m.view.Guard != nil {
-		if own, votes := m.load(r.key, out); votes && own.promised >= promised {
+		if own, votes := m.load(r.key, out); votes && own.Promised >= promised {
 			return
 		}
 	}

@@ -3,6 +3,7 @@ package guarded
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -31,41 +32,41 @@ const (
 )
 
 // reserveForPromise reports whether this node has the space to promise for a key of which it has the record own.
-func (m *Machine) reserveForPromise(q *core.Prepare, own *record) bool {
+func (m *Machine) reserveForPromise(q *core.Prepare, own *keystate.Record) bool {
 	if m.promisesInMemory(q.Key, own) {
 		return m.space.Reserve(q.Key, 0, func() bool { return q.Cleans || m.mayChange(own) })
 	}
-	return m.space.Reserve(q.Key, len(own.state), func() bool { return m.fullDiskPromises(q, own) })
+	return m.space.Reserve(q.Key, len(own.State), func() bool { return m.fullDiskPromises(q, own) })
 }
 
 // fullDiskPromises reports whether a full disk gives its promise for a key of which it has the record own.
-func (m *Machine) fullDiskPromises(q *core.Prepare, own *record) bool {
-	if own.promised == 0 {
+func (m *Machine) fullDiskPromises(q *core.Prepare, own *keystate.Record) bool {
+	if own.Promised == 0 {
 		// The promise needs a new record. A node that has missed many keys would stop when clients delete them.
 		return q.Cleans && m.space.FitsReserve(recordBytes(q.Key))
 	}
 	// A promise writes the whole record again.
-	return (q.Cleans || m.mayChange(own)) && m.space.MayRewrite(len(own.state), false)
+	return (q.Cleans || m.mayChange(own)) && m.space.MayRewrite(len(own.State), false)
 }
 
 // mayChange reports whether a full disk has the space to change a record's value without deleting it.
-func (m *Machine) mayChange(own *record) bool {
+func (m *Machine) mayChange(own *keystate.Record) bool {
 	// Without this test, clients that give many keys a TTL would use up the space that is needed to delete them.
-	mayBeLock := len(own.state) <= lockBytes && own.hasDueEntry()
-	return valueIn(own.state).Exists() && (m.space.KeepsHeadroom() || mayBeLock || m.space.CanSpare(len(own.state)))
+	mayBeLock := len(own.State) <= lockBytes && own.HasDueEntry()
+	return valueIn(own.State).Exists() && (m.space.KeepsHeadroom() || mayBeLock || m.space.CanSpare(len(own.State)))
 }
 
 // fullDiskAccepts reports whether a full disk accepts the next state in place of its record own.
-func (m *Machine) fullDiskAccepts(q *core.Accept, own *record, next *state) bool {
+func (m *Machine) fullDiskAccepts(q *core.Accept, own *keystate.Record, next *keystate.State) bool {
 	switch {
-	case next.isEmpty():
+	case next.IsEmpty():
 		// The owners erase it next, which is the only way in which the delete of a small value frees space. An owner that has
 		// missed the key gets a record until then, so the rounds that run at one time limit the space.
 		return true
-	case addsNoData(own.state, next):
+	case addsNoData(own.State, next):
 		// Even a delete or a new TTL adds an outcome and a due entry. Without this limit, enough of them would stop the node.
 		growth := m.growth(q, own) - numberGrowth
-		if !next.value.Exists() {
+		if !next.Value.Exists() {
 			return m.space.FitsReserve(growth)
 		}
 		// A client that waits may only want to read a state that a minority has stored.
@@ -76,18 +77,18 @@ func (m *Machine) fullDiskAccepts(q *core.Accept, own *record, next *state) bool
 }
 
 // growth returns by how many bytes the free space shrinks if a state replaces that of a record. It may be negative.
-func (m *Machine) growth(q *core.Accept, own *record) int {
-	next := &record{promised: q.Ballot, accepted: q.Ballot, state: q.State}
+func (m *Machine) growth(q *core.Accept, own *keystate.Record) int {
+	next := &keystate.Record{Promised: q.Ballot, Accepted: q.Ballot, State: q.State}
 	return m.spaceOf(q.Key, next) - m.spaceOf(q.Key, own)
 }
 
 // spaceOf returns the space that a record takes, with its due entry and its headroom.
-func (m *Machine) spaceOf(key kvstore.GuardedKey, r *record) int {
-	if r.promised == 0 {
+func (m *Machine) spaceOf(key kvstore.GuardedKey, r *keystate.Record) int {
+	if r.Promised == 0 {
 		return 0
 	}
-	bytes := recordBytes(key) + len(r.state) + m.headroom(key, r)
-	if r.hasDueEntry() {
+	bytes := recordBytes(key) + len(r.State) + m.headroom(key, r)
+	if r.HasDueEntry() {
 		bytes += kvstore.DueEntryBytes(key.Data())
 	}
 	return bytes
@@ -98,15 +99,15 @@ func recordBytes(key kvstore.GuardedKey) int { return kvstore.PairBytes + len(ke
 
 // headroom returns the kvstore.Write.Headroom of a record. It covers a change of the TTL through another node, and then a delete
 // through any node.
-func (m *Machine) headroom(key kvstore.GuardedKey, r *record) int {
+func (m *Machine) headroom(key kvstore.GuardedKey, r *keystate.Record) int {
 	if !m.space.KeepsHeadroom() {
 		return 0
 	}
-	bytes := senderBytes * max(0, usualSenders-countSenders(r.state))
-	if headOf(r.state).value.Version != 0 {
+	bytes := senderBytes * max(0, usualSenders-keystate.CountSenders(r.State))
+	if keystate.HeadOf(r.State).Value.Version != 0 {
 		bytes += senderBytes
 	}
-	if !r.hasDueEntry() {
+	if !r.HasDueEntry() {
 		bytes += kvstore.DueEntryBytes(key.Data()) + ttlBytes
 	}
 	return bytes
@@ -114,15 +115,15 @@ func (m *Machine) headroom(key kvstore.GuardedKey, r *record) int {
 
 // addsNoData reports whether the next state is a delete, a value that is no larger than the stored one, or the end of a hold, but
 // not a new hold.
-func addsNoData(stored []byte, next *state) bool {
-	own, _ := decodeState(stored)
+func addsNoData(stored []byte, next *keystate.State) bool {
+	own, _ := keystate.DecodeState(stored)
 	switch {
-	case own.hold != nil && next.hold == nil:
+	case own.Hold != nil && next.Hold == nil:
 		return true
-	case next.hold != nil && (own.hold == nil || own.hold.id != next.hold.id):
+	case next.Hold != nil && (own.Hold == nil || own.Hold.ID != next.Hold.ID):
 		return false
 	}
-	return !isLarger(&next.value, &own.value)
+	return !isLarger(&next.Value, &own.Value)
 }
 
 // needsSpace reports whether a full disk that stores a value would refuse the result of the proposal.
@@ -163,7 +164,7 @@ func (r *rounds) lacksSpaceFor(p *proposal) bool {
 	if p.Write == nil || r.hasSpace() {
 		return false
 	}
-	return !p.loses(&r.next.value) && p.needsSpace(valueIn(r.found.State))
+	return !p.loses(&r.next.Value) && p.needsSpace(valueIn(r.found.State))
 }
 
 // loses reports whether the proposal is a write whose condition does not hold for a value. It then only reads.
@@ -173,7 +174,7 @@ func (p *proposal) loses(v *clientop.GuardedValue) bool { return p.isPlainWrite(
 // have shared the round with a write, or need the reserve.
 func (r *rounds) refuseForSpace(now core.Now, out *core.Out) {
 	own, _ := r.m.load(r.key, out)
-	stored := valueIn(own.state)
+	stored := valueIn(own.State)
 	proposals := slices.Concat(r.running, r.waiting)
 	r.running = nil
 	r.waiting = nil

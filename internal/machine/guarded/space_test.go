@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -94,7 +95,7 @@ func TestFullOwnerKeepsItsReserveBesideAMajority(t *testing.T) {
 		t.Error("the value is not shown")
 	}
 	c.run("ab", 2*time.Minute) // b tries to catch up
-	if got := c.stored("b", c.key).value.Data; string(got) != "x" {
+	if got := c.stored("b", c.key).Value.Data; string(got) != "x" {
 		t.Errorf("the full disk has stored %s", got)
 	}
 }
@@ -163,7 +164,7 @@ func TestFullOwnerStoresNoTombstoneForKeyThatItHasMissed(t *testing.T) {
 	if n := c.countRecords("b", kvstore.IsGuardedKey); n != 0 {
 		t.Errorf("the full disk has %d records", n)
 	}
-	if c.run("abc", keepOutcomes+2*duePause); c.countRecords("a", kvstore.IsGuardedKey) != 0 {
+	if c.run("abc", keystate.KeepOutcomes+2*duePause); c.countRecords("a", kvstore.IsGuardedKey) != 0 {
 		t.Error("the full disk keeps the others from erasing the key")
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -78,9 +79,9 @@ func (s *sweep) sweepRecords(now core.Now, out *core.Out) (read, found, bytes in
 	var keys []kvstore.GuardedKey
 	turn := s.turn()
 	first, last := s.m.view.Guard.Range(s.partition)
-	s.after = s.m.records.scan(first, last, s.after, sweepLimit(), out, func(key kvstore.GuardedKey, r record) {
+	s.after = s.m.records.scan(first, last, s.after, sweepLimit(), out, func(key kvstore.GuardedKey, r keystate.Record) {
 		read++
-		bytes += len(key.Data()) + len(r.state)
+		bytes += len(key.Data()) + len(r.State)
 		if s.isVoid(&r, out) || s.isDue(now, key, &r, turn) {
 			keys = append(keys, key)
 		}
@@ -176,41 +177,41 @@ func (s *sweep) turn() (turn time.Duration) {
 
 // isVoid reports whether a record is from an earlier tenure. A disk that has lost its vote keeps its records until it has a
 // new one, in case an operator needs them.
-func (s *sweep) isVoid(r *record, out *core.Out) bool {
+func (s *sweep) isVoid(r *keystate.Record, out *core.Out) bool {
 	t, votes := s.m.tenure(s.partition, out)
-	return votes && r.since != t.since || s.rank() < 0
+	return votes && r.Since != t.Since || s.rank() < 0
 }
 
 // isDue reports whether this node should start a round for a record, which it leaves to other owners for a turn.
-func (s *sweep) isDue(now core.Now, key kvstore.GuardedKey, r *record, turn time.Duration) bool {
-	found, _ := decodeState(r.state)
+func (s *sweep) isDue(now core.Now, key kvstore.GuardedKey, r *keystate.Record, turn time.Duration) bool {
+	found, _ := keystate.DecodeState(r.State)
 	age := s.m.ageOf(now, r)
 	switch {
-	case len(found.receipts) > 0: // the record of a busy key never gets old
+	case len(found.Receipts) > 0: // the record of a busy key never gets old
 		return age >= turn
-	case found.hold != nil:
-		return s.m.holdAge(now, key, found.hold.id, age) >= oldHold+turn
-	case found.value.Exists():
+	case found.Hold != nil:
+		return s.m.holdAge(now, key, found.Hold.ID, age) >= oldHold+turn
+	case found.Value.Exists():
 		late := core.MaxClockError + turn
-		return isExpired(&found.value, s.m.lived(now, r)-late, now.Wall-late) && (r.ages || s.m.clockCode(now) == contract.CodeOK)
+		return isExpired(&found.Value, s.m.lived(now, r)-late, now.Wall-late) && (r.Ages || s.m.clockCode(now) == contract.CodeOK)
 	}
-	found.age(age - turn)
-	return found.isEmpty() && age >= turn
+	found.Age(age - turn)
+	return found.IsEmpty() && age >= turn
 }
 
 // handleRecord removes a record or starts a round for it, if that is due.
-func (s *sweep) handleRecord(now core.Now, key kvstore.GuardedKey, r *record, out *core.Out) {
+func (s *sweep) handleRecord(now core.Now, key kvstore.GuardedKey, r *keystate.Record, out *core.Out) {
 	m := s.m
-	found, _ := decodeState(r.state)
+	found, _ := keystate.DecodeState(r.State)
 	switch {
-	case r.promised == 0:
+	case r.Promised == 0:
 	case s.isVoid(r, out):
 		invariant.Require(!m.view.Guard.IsChanging(), "no record is removed while new owners copy")
 		m.removeRecord(key, r, out)
 	case !s.isDue(now, key, r, s.turn()):
-	case found.hold != nil || len(found.receipts) > 0:
+	case found.Hold != nil || len(found.Receipts) > 0:
 		s.endTransactions(now, key, &found, out)
-	case m.reachesAllOwners(s.partition) || found.value.Exists():
+	case m.reachesAllOwners(s.partition) || found.Value.Exists():
 		s.running++
 		m.propose(now, &proposal{Propose: &core.Propose{Key: key}, deadline: now.Mono + peercall.AnswerTime, done: s.swept}, out)
 	}
@@ -230,15 +231,15 @@ func (m *Machine) reachedOwners(p ring.Partition) int {
 }
 
 // endTransactions ends the receipts in a state, or else its hold.
-func (s *sweep) endTransactions(now core.Now, key kvstore.GuardedKey, found *state, out *core.Out) {
+func (s *sweep) endTransactions(now core.Now, key kvstore.GuardedKey, found *keystate.State, out *core.Out) {
 	done := func(core.Now, *core.Proposed, *core.Out) { s.running-- }
-	for _, r := range found.receipts[:min(len(found.receipts), sweepReceipts)] {
+	for _, r := range found.Receipts[:min(len(found.Receipts), sweepReceipts)] {
 		s.running++
 		s.m.endReceipt(now, key, r, out, done)
 	}
-	if len(found.receipts) == 0 {
+	if len(found.Receipts) == 0 {
 		s.running++
-		s.m.endHold(now, key, found.hold, out, done)
+		s.m.endHold(now, key, found.Hold, out, done)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -141,9 +142,9 @@ func (c *cluster) mustHave(x, y string) string {
 }
 
 // stored returns the state of a key at a node.
-func (c *cluster) stored(name id.Node, key string) state {
+func (c *cluster) stored(name id.Node, key string) keystate.State {
 	v, _ := c.nodes[name].load(kvstore.NewGuardedKey(1, kvstore.NewKey(key)), new(core.Out))
-	s, _ := decodeState(v.state)
+	s, _ := keystate.DecodeState(v.State)
 	return s
 }
 
@@ -188,7 +189,9 @@ func commitAfterAbort(t *testing.T, delay time.Duration) string {
 
 func abortKeepsStamp(t *testing.T) string { return commitAfterAbort(t, 0) }
 func abortErased(t *testing.T) string     { return commitAfterAbort(t, id.MaxMessageAge/2) }
-func commitAnyTime(t *testing.T) string   { return commitAfterAbort(t, keepOutcomes+2*sweepPause) }
+func commitAnyTime(t *testing.T) string {
+	return commitAfterAbort(t, keystate.KeepOutcomes+2*sweepPause)
+}
 
 func receiptDroppedEarly(t *testing.T) string {
 	c := newCluster(t, "abc")

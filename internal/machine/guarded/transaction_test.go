@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -37,7 +38,7 @@ func TestRequestsWaitForAHold(t *testing.T) {
 	if !read.won() || string(read.Guarded.Data) != "1" || create.Code != contract.CodeConditionFailed || c.nodes["a"].counters.Rounds != rounds+1 {
 		t.Errorf("the round that ends the hold answers %+v and %+v", read, create)
 	}
-	if x.finish(); len(c.stored("a", "y").receipts) > 0 {
+	if x.finish(); len(c.stored("a", "y").Receipts) > 0 {
 		t.Error("the receipt stays")
 	}
 }
@@ -53,7 +54,7 @@ func TestAbandonedTransaction(t *testing.T) {
 		}
 		c := abandon()
 		c.run("abc", 2*sweepPause)
-		if c.stored("b", "x").hold != nil || len(c.stored("b", "y").receipts) > 0 {
+		if c.stored("b", "x").Hold != nil || len(c.stored("b", "y").Receipts) > 0 {
 			t.Errorf("step %d: the sweeper leaves a hold or a receipt", kind)
 		}
 		c.want(want, want)
@@ -80,7 +81,7 @@ func TestHoldOutlastsAFailedDecision(t *testing.T) {
 	var code contract.Code
 	c.step("a", func(now core.Now, out *core.Out) {
 		key := kvstore.NewGuardedKey(1, kvstore.NewKey("x"))
-		a.endHold(now, key, c.stored("a", "x").hold, out, func(_ core.Now, answer *core.Proposed, _ *core.Out) { code = answer.Code })
+		a.endHold(now, key, c.stored("a", "x").Hold, out, func(_ core.Now, answer *core.Proposed, _ *core.Out) { code = answer.Code })
 	})
 	c.Queue = nil
 	c.run("abc", peercall.AnswerTime+time.Second)
@@ -95,11 +96,11 @@ func TestLateStepLeavesAnotherHold(t *testing.T) {
 	for _, kind := range []clientop.StepKind{clientop.InstallStep, clientop.ReleaseStep} {
 		c := newCluster(t, "abc")
 		first := c.begin(incrementBoth).before(clientop.InstallStep)
-		late := &clientop.GuardedStep{Kind: kind, ID: c.stored("a", "x").hold.id}
+		late := &clientop.GuardedStep{Kind: kind, ID: c.stored("a", "x").Hold.ID}
 		first.finish()
 		second := c.begin(incrementBoth).before(clientop.CommitStep)
 		c.await(c.at("x").submit("a", &clientop.Request{Op: clientop.OpGuardedWrite, Guarded: &clientop.Guarded{Step: late}}))
-		if c.stored("a", "x").hold == nil {
+		if c.stored("a", "x").Hold == nil {
 			t.Errorf("step %d has ended the hold of another transaction", kind)
 		}
 		second.finish()
@@ -223,7 +224,7 @@ func TestReceiptsAreLimited(t *testing.T) {
 			t.Fatalf("commit %d ends with %v", i, r.Code)
 		}
 	}
-	if r := c.begin(incrementBoth).finish(); r.Code != contract.CodeOverloaded || r.Outcome != clientop.NotWritten || c.stored("a", "x").hold != nil {
+	if r := c.begin(incrementBoth).finish(); r.Code != contract.CodeOverloaded || r.Outcome != clientop.NotWritten || c.stored("a", "x").Hold != nil {
 		t.Errorf("a transaction ends with %v, %v, or leaves its hold", r.Code, r.Outcome)
 	}
 }
@@ -234,7 +235,7 @@ func TestPlainWritesChangeTheStamp(t *testing.T) {
 	x := c.begin(incrementBoth).before(clientop.CommitStep)
 	c.at("y").set("bac", value("1"))
 	c.set("bac", clientop.GuardedValue{})
-	if s := c.stored("b", "y"); s.format() != formatVersion {
+	if s := c.stored("b", "y"); s.Format() != keystate.FormatVersion {
 		t.Errorf("the delete is stored as %+v", s)
 	}
 	if r := x.do(0); r.Code != contract.CodeConditionFailed {

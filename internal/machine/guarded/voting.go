@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -42,7 +43,7 @@ func (r *rounds) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 			return // it has no state, so it is no promise
 		}
 		r.take(v, a.Granted, a.Disk, a.Promised)
-		v.began, v.lived = r.next.began, a.Lived
+		v.began, v.lived = r.next.Began, a.Lived
 	}
 	if r.step.isShort() {
 		r.followShort(now, out)
@@ -60,8 +61,8 @@ func (r *rounds) takePrepared(v *voter, a *core.Prepared) {
 	if a.Accepted == r.question.Known && a.Accepted != 0 {
 		state = r.known
 	}
-	head := headOf(state)
-	v.ballot, v.quiet, v.began, v.lived = a.Accepted, a.Promised <= a.Accepted, head.began, a.Lived
+	head := keystate.HeadOf(state)
+	v.ballot, v.quiet, v.began, v.lived = a.Accepted, a.Promised <= a.Accepted, head.Began, a.Lived
 	v.full, v.lostPromise = a.Full, a.LostPromise
 	if r.found == nil || cmp.Or(cmp.Compare(a.Accepted, r.found.Accepted), cmp.Compare(a.Age, r.found.Age)) > 0 {
 		r.found, r.next = &core.Prepared{Accepted: a.Accepted, State: state, Age: a.Age}, head

@@ -56,7 +56,7 @@
   edits:
     - in: machine/guarded.copier.store
       after: isNeeded :=
-      code: isNeeded = isNeeded && s.Ballot >= v.promised
+      code: isNeeded = isNeeded && s.Ballot >= v.Promised
 
 - name: guarded-stay-uncopied
   mistake: An owner that stays among fewer owners copies nothing.
@@ -96,7 +96,7 @@
   mistake: The age of a value begins again when an owner accepts it again.
   edits:
     - in: machine/guarded.Machine.store
-      before: '*r = record'
+      before: '*r = keystate.Record'
       code: age = 0
 
 - name: guarded-late-write
@@ -133,13 +133,13 @@
   mistake: A repeated write of a guarded key is executed again.
   search: {plans: guarded, seeds: 20, checkers: [linearizable]}
   edits:
-    - in: machine/guarded.state.write
+    - in: machine/guarded/keystate.State.Write
       skip: return from.outcomes[i]
 
 - name: guarded-loss-unstored
   mistake: The outcome of a failed condition is not stored.
   edits:
-    - in: machine/guarded.state.write
+    - in: machine/guarded/keystate.State.Write
       after: if s.tryWrite
       code: if done.version == 0 { return done.result() }
 
@@ -178,8 +178,8 @@
 - name: missing-without-stamp
   mistake: Each missing guarded key has the stamp 0.
   edits:
-    - in: machine/guarded.state.deriveStamp
-      start: if !s.value.Exists() { s.stamp = 0; return }
+    - in: machine/guarded/keystate.State.DeriveStamp
+      start: if !s.Value.Exists() { s.Stamp = 0; return }
 
 - name: read-keys-not-held
   mistake: A transaction checks the guarded keys that it has only read, and does not hold them.
@@ -193,7 +193,7 @@
 - name: abort-keeps-stamp
   mistake: The abort of a transaction leaves the stamp of its last key unchanged.
   edits:
-    - in: machine/guarded.state.abort
+    - in: machine/guarded/keystate.State.abort
       start: return
 
 - name: receipt-dropped-early
@@ -206,19 +206,19 @@
   mistake: A guarded value expires while a transaction holds it.
   edits:
     - in: machine/guarded.rounds.agreesOnExpiry
-      skip: if r.next.hold
+      skip: if r.next.Hold
 
 - name: cache-evicts-newer
   mistake: An eviction removes whatever version the key has.
   edits:
-    - in: machine/guarded.state.evict
-      skip: if s.value.Version
+    - in: machine/guarded/keystate.State.Evict
+      skip: if s.Value.Version
 
 - name: cache-evicts-held
   mistake: An eviction removes a value that a transaction holds.
   edits:
-    - in: machine/guarded.state.evict
-      skip: if s.hold
+    - in: machine/guarded/keystate.State.Evict
+      skip: if s.Hold
 
 - name: cache-evicts-locally
   mistake: An owner evicts a key by removing its own record.
@@ -226,13 +226,13 @@
   edits:
     - in: machine/guarded.evictor.begin
       before: ev :=
-      code: 'm.noteCacheWrite(now, v.key, own.state, &record{since: own.since}, out); m.records.put(v.key.Data(), nil, out); return 0'
+      code: 'm.noteCacheWrite(now, v.key, own.State, &keystate.Record{Since: own.Since}, out); m.records.put(v.key.Data(), nil, out); return 0'
 
 - name: cache-keeps-stamp
   mistake: An eviction leaves the stamp of its key unchanged.
   edits:
-    - in: machine/guarded.state.evict
-      start: stamp = s.stamp
+    - in: machine/guarded/keystate.State.Evict
+      start: stamp = s.Stamp
 
 - name: cache-evicts-behind
   mistake: An owner that was down evicts before it has caught up.
@@ -269,7 +269,7 @@
 - name: abort-erased
   mistake: The record of a missing key is erased while an aborted transaction can still send its commit.
   edits:
-    - in: machine/guarded.state.abort
+    - in: machine/guarded/keystate.State.abort
       skip: s.aborted =
 
 - name: commit-any-time
@@ -289,14 +289,14 @@
   mistake: A proposer with a wrong clock judges whether a value has expired.
   edits:
     - in: machine/guarded.rounds.decode
-      condition: r.next.needsWallClock()
+      condition: r.next.NeedsWallClock()
       code: 'false'
 
 - name: cache-retries-held
   mistake: An owner runs rounds to evict a key that a transaction holds.
   edits:
     - in: machine/guarded.evictor.begin
-      skip: if holdIn(own.state)
+      skip: if keystate.HoldIn(own.State)
 
 - name: cache-retries-at-once
   mistake: The pause after a failed eviction never grows.
@@ -368,8 +368,8 @@
 - name: cache-abort-erased
   mistake: An abort keeps the record of the last key only if it has changed the stamp itself.
   edits:
-    - in: machine/guarded.state.abort
-      start: if s.stamp != expected { return }
+    - in: machine/guarded/keystate.State.abort
+      start: if s.Stamp != expected { return }
 
 - name: large-promise-ignored
   mistake: An owner votes for ballots below its promise for a large record.
@@ -417,7 +417,7 @@
   search: {plans: disruptions, seeds: 60, checkers: [agreement]}
   edits:
     - in: machine/guarded.Machine.agreesWithShortRound
-      skip: if v.accepted >
+      skip: if v.Accepted >
 
 - name: short-same-ballot
   mistake: An owner accepts a short round with ballots that it has promised already.
@@ -523,7 +523,7 @@
   edits:
     - in: machine/guarded.Machine.promiseForReads
       after: promised :=
-      code: promised = own.promised
+      code: promised = own.Promised
 
 - name: failed-round-ends
   mistake: Reads trust the proposer's record after a short round has ended without a stored promise.
@@ -572,4 +572,4 @@
   mistake: An owner erases a record that has the promise for a later round.
   edits:
     - in: machine/guarded.Machine.erase
-      skip: if v.promised > v.accepted
+      skip: if v.Promised > v.Accepted

@@ -1,0 +1,101 @@
+package keystate
+
+import (
+	"math"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// Record is what an owner stores for a key. The zero record means that it has none.
+type Record struct {
+	Since    uint64      // as in Tenure; a record from another tenure is void
+	Promised core.Ballot // at least Accepted
+	Accepted core.Ballot // of State; 0: there is none
+	// Start is the process that has stored the state, and stored its core.Now.Steady then.
+	Start  uint64
+	Stored time.Duration
+	// Born is the core.VoteClock.Run at which the value had the age 0, if Ages says that it has a TTL. It may be negative.
+	// Without a value, it is KeepOutcomes before the state may be erased, if the node had a due index.
+	Ages  bool
+	Born  time.Duration
+	State []byte
+	// Buffer may have that state. It is not encoded.
+	Buffer Buffer
+
+	// Indexed is what the indexes have for the key, even if its record is void. It is not encoded, and scans do not set it.
+	Indexed Indexed
+}
+
+// Encode returns the record for the store. Its second byte is 0, where package compressed puts the kind of compression.
+// Born follows a 0, with which no state begins.
+func (r *Record) Encode() []byte {
+	if r.Buffer.Has(r.State) {
+		buffer := r.Buffer
+		r.Buffer = nil // a second head would change the stored record
+		return buffer.withHead(r.appendHead(nil))
+	}
+	return append(r.appendHead(make([]byte, 0, maxHeadBytes+len(r.State))), r.State...)
+}
+
+// maxHeadBytes limits the part of a record before its state.
+const maxHeadBytes = 64
+
+func (r *Record) appendHead(b []byte) []byte {
+	b = AppendNumbers(b, FormatVersion, 0, r.Since, uint64(r.Promised), uint64(r.Accepted), r.Start, uint64(r.Stored))
+	if r.Ages {
+		b = AppendNumbers(b, 0, uint64(r.Born))
+	}
+	return b
+}
+
+// DecodeRecord decodes a record. Its state shares the memory of b, and is not checked.
+func DecodeRecord(b []byte) (Record, error) {
+	d := NewDecoder(b)
+	d.Uvarint(0)
+	r := Record{
+		Since: d.Uvarint(math.MaxUint64), Promised: core.Ballot(d.Uvarint(math.MaxInt64)), Accepted: core.Ballot(d.Uvarint(math.MaxInt64)),
+		Start: d.Uvarint(math.MaxUint64), Stored: time.Duration(d.Uvarint(math.MaxInt64)),
+	}
+	if r.Ages = d.Len() > 0 && d.Rest()[0] == 0; r.Ages {
+		d.Uvarint(0)
+		r.Born = time.Duration(d.Uvarint(math.MaxUint64))
+	}
+	if d.Len() > 0 {
+		r.State = d.Rest()
+	}
+	return r, d.Malformed()
+}
+
+// Tenure is what an owner stores for a partition.
+type Tenure struct {
+	// Since is the number of the guard by which this disk last became an owner, or 0 for the first guard. It has missed
+	// rounds before that.
+	Since  uint64
+	Floor  core.Ballot // the highest promise of the erased records, which holds for all keys without one
+	Copied uint64      // digest of the guard for which the partition was copied
+	// Ceiling is at least each ballot that this disk has promised in memory. It is 0 if there was none, and is then not stored.
+	Ceiling core.Ballot
+}
+
+// Encode returns the tenure for the store.
+func (t *Tenure) Encode() []byte {
+	b := AppendNumbers(nil, FormatVersion, t.Since, uint64(t.Floor), t.Copied)
+	if t.Ceiling != 0 {
+		b = AppendNumbers(b, uint64(t.Ceiling))
+	}
+	return b
+}
+
+// DecodeTenure decodes a tenure.
+func DecodeTenure(b []byte) (Tenure, error) {
+	d := NewDecoder(b)
+	t := Tenure{Since: d.Uvarint(math.MaxUint64), Floor: core.Ballot(d.Uvarint(math.MaxInt64)), Copied: d.Uvarint(math.MaxUint64)}
+	if d.Len() > 0 {
+		t.Ceiling = core.Ballot(d.Uvarint(math.MaxInt64))
+	}
+	if d.End() != nil {
+		return t, ErrMalformed
+	}
+	return t, nil
+}
