@@ -6107,7 +6107,10 @@ type Scanned struct {
 	// is not ready or not deep enough.
 	Cells *CellsReply `protobuf:"bytes,6,opt,name=cells,proto3" json:"cells,omitempty"`
 	// Lost_promise says that the owner may have a promise in the partition which the states do not show.
-	LostPromise   bool `protobuf:"varint,7,opt,name=lost_promise,json=lostPromise,proto3" json:"lost_promise,omitempty"`
+	LostPromise bool `protobuf:"varint,7,opt,name=lost_promise,json=lostPromise,proto3" json:"lost_promise,omitempty"`
+	// Start and clock are the same as in Prepared.
+	Start         uint64 `protobuf:"fixed64,8,opt,name=start,proto3" json:"start,omitempty"`
+	Clock         uint64 `protobuf:"varint,9,opt,name=clock,proto3" json:"clock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6189,6 +6192,20 @@ func (x *Scanned) GetLostPromise() bool {
 		return x.LostPromise
 	}
 	return false
+}
+
+func (x *Scanned) GetStart() uint64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *Scanned) GetClock() uint64 {
+	if x != nil {
+		return x.Clock
+	}
+	return 0
 }
 
 // AcceptedState is the latest state of a guarded key that an owner has accepted.
@@ -8253,7 +8270,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05bytes\x18\b \x01(\rR\x05bytes\x12\x14\n" +
 	"\x05spans\x18\t \x03(\rR\x05spans\x12\x14\n" +
 	"\x05parts\x18\n" +
-	" \x01(\rR\x05parts\"\xf8\x01\n" +
+	" \x01(\rR\x05parts\"\xa4\x02\n" +
 	"\aScanned\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x120\n" +
 	"\x06states\x18\x02 \x03(\v2\x18.dynamo.v1.AcceptedStateR\x06states\x12)\n" +
@@ -8261,7 +8278,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\athrough\x18\x04 \x01(\fR\athrough\x12\x12\n" +
 	"\x04done\x18\x05 \x01(\bR\x04done\x12+\n" +
 	"\x05cells\x18\x06 \x01(\v2\x15.dynamo.v1.CellsReplyR\x05cells\x12!\n" +
-	"\flost_promise\x18\a \x01(\bR\vlostPromise\"\x9b\x01\n" +
+	"\flost_promise\x18\a \x01(\bR\vlostPromise\x12\x14\n" +
+	"\x05start\x18\b \x01(\x06R\x05start\x12\x14\n" +
+	"\x05clock\x18\t \x01(\x04R\x05clock\"\x9b\x01\n" +
 	"\rAcceptedState\x12\x1a\n" +
 	"\bdatabase\x18\x01 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x16\n" +

@@ -346,7 +346,7 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 		m.reply(now, e, &core.Refused{Why: core.RefusedOverloaded}, 0, out)
 		return
 	}
-	answer := &core.Scanned{Disk: m.view.Acceptor, LostPromise: m.hasHiddenPromise(now, e.Partition, t)}
+	answer := &core.Scanned{Disk: m.view.Acceptor, LostPromise: m.hasHiddenPromise(now, e.Partition, t), Start: m.config.Start, Clock: now.Mono}
 	if q.Parts != 0 {
 		answer.Cells, answer.Depth = m.sums(e.Partition, q.Spans, int(q.Parts))
 	}

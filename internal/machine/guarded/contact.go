@@ -112,6 +112,8 @@ func (c *contact) hear(now core.Now, e *core.Envelope) {
 		c.voterClock.read(now, a.Start, a.Clock)
 	case *core.Accepted:
 		c.voterClock.read(now, a.Start, a.Clock)
+	case *core.Scanned: // catch-up keeps the reading fresh while no client writes
+		c.voterClock.read(now, a.Start, a.Clock)
 	case *core.Refused:
 		c.full = c.full || a.Why == core.RefusedStorageFull
 	}

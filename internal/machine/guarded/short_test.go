@@ -50,10 +50,14 @@ func TestRoundTripsOfAWrite(t *testing.T) {
 			c.exchange(c.write(id.Node(first), clientop.GuardedWrite{If: clientop.IfExists, Losses: manyLosses}))
 		}, 2},
 		"after an idle half minute": {func(c *cluster, _, _ string) { c.Now += 30 * time.Second }, 1},
-		"after an idle hour":        {func(c *cluster, _, _ string) { c.Now += time.Hour }, 2},
-		"with a suspected owner":    {func(c *cluster, first, third string) { c.judge(id.Node(first), third, core.Suspected) }, 2},
-		"with a full proposer":      {func(c *cluster, first, _ string) { c.nodes[id.Node(first)].full = true }, 2},
-		"first after a restart":     {func(c *cluster, first, _ string) { c.restart(id.Node(first)) }, 2},
+		"after an idle hour with catch-up": {func(c *cluster, first, _ string) {
+			c.nodes[id.Node(first)].config.CompareInterval = 30 * time.Second
+			c.run("abc", time.Hour)
+		}, 1},
+		"after an idle hour without catch-up": {func(c *cluster, _, _ string) { c.Now += time.Hour }, 2},
+		"with a suspected owner":              {func(c *cluster, first, third string) { c.judge(id.Node(first), third, core.Suspected) }, 2},
+		"with a full proposer":                {func(c *cluster, first, _ string) { c.nodes[id.Node(first)].full = true }, 2},
+		"first after a restart":               {func(c *cluster, first, _ string) { c.restart(id.Node(first)) }, 2},
 		"second after a restart": {func(c *cluster, first, _ string) {
 			c.restart(id.Node(first))
 			c.set(first+"abc", clientop.GuardedValue{})

@@ -164,6 +164,9 @@ type (
 		Depth uint8 // of that tree
 		// LostPromise says that the owner may have a promise in the partition which States does not show.
 		LostPromise bool
+		// Start and Clock are as in Prepared.
+		Start uint64
+		Clock time.Duration
 	}
 )
 

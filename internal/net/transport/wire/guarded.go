@@ -59,7 +59,7 @@ func guardedSize(m core.Message) int {
 		spans := fieldBytes + 2*varintBytes*len(m.Spans)
 		return guardBytes + guardedKeyBytes + len(m.After.Bytes()) + 3*flagBytes + 2*varintBytes + fieldBytes + len(m.Prefix) + spans
 	case *core.Scanned:
-		size := fixedBytes + guardedKeyBytes + len(m.Through.Bytes()) + 3*flagBytes + 2*fieldBytes + len(m.Cells)*merkle.CellBytes
+		size := 2*fixedBytes + varintBytes + guardedKeyBytes + len(m.Through.Bytes()) + 3*flagBytes + 2*fieldBytes + len(m.Cells)*merkle.CellBytes
 		for _, s := range m.States {
 			size += 2*fieldBytes + guardedKeyBytes + len(s.Key.Bytes()) + 2*varintBytes + flagBytes + len(s.State)
 		}
@@ -158,7 +158,8 @@ func encodeStep(s *clientop.GuardedStep) *dynamov1.ProposedStep {
 func encodeScanned(m *core.Scanned) *dynamov1.Scanned {
 	out := &dynamov1.Scanned{
 		Disk: m.Disk, States: make([]*dynamov1.AcceptedState, len(m.States)),
-		ThroughDatabase: uint32(m.Through.Database()), Through: m.Through.Bytes(), Done: m.Done, LostPromise: m.LostPromise,
+		ThroughDatabase: uint32(m.Through.Database()), Through: m.Through.Bytes(), Done: m.Done,
+		LostPromise: m.LostPromise, Start: m.Start, Clock: uint64(m.Clock),
 	}
 	if m.Depth != 0 {
 		out.Cells = encodeCellsReply(&core.CellsReply{Depth: m.Depth, Cells: m.Cells}).CellsReply
@@ -358,7 +359,9 @@ func scanned(in *dynamov1.Scanned) (core.Message, error) {
 			Key: key, Ballot: core.Ballot(s.Ballot), State: bytesOrNil(s.State), Lived: nanoseconds(s.Lived), Pending: s.Pending,
 		}, nil
 	})
-	m := &core.Scanned{Disk: in.Disk, States: states, Through: through, Done: in.Done, LostPromise: in.LostPromise}
+	m := &core.Scanned{
+		Disk: in.Disk, States: states, Through: through, Done: in.Done, LostPromise: in.LostPromise, Start: in.Start, Clock: nanoseconds(in.Clock),
+	}
 	if in.Cells.GetDepth() != 0 {
 		tree, err := cellsReply(in.Cells)
 		if err != nil {

@@ -129,7 +129,7 @@ func guardedSamples() []core.Message {
 		},
 		&core.Scanned{
 			Disk: 1, States: []core.AcceptedState{{Key: key, Ballot: 2, State: state, Lived: 3, Pending: true}}, Through: key, Done: true,
-			Cells: []core.TreeCell{{Sum: 1, Weighted: 2}}, Depth: 1, LostPromise: true,
+			Cells: []core.TreeCell{{Sum: 1, Weighted: 2}}, Depth: 1, LostPromise: true, Start: 4, Clock: 5,
 		},
 	}
 }
