@@ -495,7 +495,7 @@
 
 - name: failed-late-accept
   mistake: An owner accepts a short round that the network has delayed beyond its limit.
-  search: {plans: disruptions, seeds: 60, checkers: [failed write]}
+  search: {plans: disruptions, seeds: 300, checkers: [failed write]}
   edits:
     - in: machine/guarded.Machine.isTooLate
       start: return false
@@ -533,7 +533,7 @@
 
 - name: failed-restart
   mistake: Reads trust the records of a restarted owner, which has lost its promises in memory.
-  search: {plans: disruptions, seeds: 60, checkers: [failed write]}
+  search: {plans: disruptions, seeds: 300, checkers: [failed write]}
   edits:
     - in: machine/guarded.records.tenure
       skip: t.lost =
