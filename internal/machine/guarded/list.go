@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -111,7 +112,7 @@ func (l *listing) settleFew(now core.Now, out *core.Out) {
 		return
 	}
 	states := l.merged()
-	if slices.ContainsFunc(states, l.isUndecided) {
+	if l.needsFurtherOwners(states) {
 		l.scan(now, out)
 		return
 	}
@@ -149,13 +150,22 @@ func (l *listing) settle(now core.Now, out *core.Out) {
 // collectOrWait goes on after a majority has answered the scan.
 func (l *listing) collectOrWait(now core.Now, out *core.Out) {
 	states := l.merged()
-	if l.has(awaited) && slices.ContainsFunc(states, l.isUndecided) {
-		// One of the answers may come from an owner that has missed many writes. A further answer saves a round for each.
+	if l.has(awaited) && l.needsFurtherOwners(states) {
 		l.awaitsRest = true
 		l.m.wakeAt(&l.ticket, min(l.due, now.Mono+minPatience+l.m.longestTrip(l.partition)))
 		return
 	}
 	l.collect(now, states, out)
+}
+
+// needsFurtherOwners reports whether the list should also hear the owners beyond a majority. states are the newest ones so far.
+func (l *listing) needsFurtherOwners(states []core.AcceptedState) bool {
+	if l.hasLostPromise() {
+		// A write that has failed may be at one of these owners alone, and no other answer names its key.
+		return true
+	}
+	// One of the answers may come from an owner that has missed many writes. A further answer saves a round for each.
+	return slices.ContainsFunc(states, l.isUndecided)
 }
 
 // collect takes the items from the newest states, and starts the reads.
@@ -166,9 +176,9 @@ func (l *listing) collect(now core.Now, states []core.AcceptedState, out *core.O
 	l.m.wakeAt(&l.ticket, l.request.Deadline)
 	for _, s := range states {
 		switch v := valueIn(s.State); {
-		case holdIn(s.State) != nil: // its transaction may have committed
+		case keystate.HoldIn(s.State) != nil: // its transaction may have committed
 			l.read(now, s.Key, out)
-		case needsWallClock(v) && l.m.clockCode(now) == contract.CodeWrongClock:
+		case keystate.NeedsWallClock(v) && l.m.clockCode(now) == contract.CodeWrongClock:
 			l.end(clientop.Result{Code: contract.CodeWrongClock}, out)
 			return
 		case l.needsDecision(now, s, v):
@@ -187,7 +197,7 @@ func (l *listing) collect(now core.Now, states []core.AcceptedState, out *core.O
 // needsDecision reports whether a later read could contradict the newest state of a key, whose value is v. A flush would skip a key
 // that only looks deleted or expired, and its value could return.
 func (l *listing) needsDecision(now core.Now, s core.AcceptedState, v *clientop.GuardedValue) bool {
-	if needsWallClock(v) && l.m.clockCode(now) != contract.CodeOK { // this node cannot tell whether the value has expired
+	if keystate.NeedsWallClock(v) && l.m.clockCode(now) != contract.CodeOK { // this node cannot tell whether the value has expired
 		return true
 	}
 	return l.isUndecided(s) || isExpired(v, l.highestAge(s), now.Wall)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -71,9 +72,9 @@ func (r *rounds) spareDelay() time.Duration {
 
 // looksUnsettled reports whether this node's record shows that a single question will probably not answer a read.
 func (m *Machine) looksUnsettled(now core.Now, own *vote) bool {
-	value := headOf(own.state).value
-	isBeingWritten := own.batch != 0 || own.promised > own.accepted
-	return isBeingWritten || holdIn(own.state) != nil || isExpired(&value, m.lived(now, &own.record), now.Wall)
+	value := keystate.HeadOf(own.State).Value
+	isBeingWritten := own.batch != 0 || own.Promised > own.Accepted
+	return isBeingWritten || keystate.HoldIn(own.State) != nil || isExpired(&value, m.lived(now, &own.Record), now.Wall)
 }
 
 // chooseReaders returns the peers that form a majority with this node. ok is false if a read must ask all owners.
@@ -111,16 +112,30 @@ func (r *rounds) readOwn(now core.Now, own *vote, votes bool, out *core.Out) {
 		m.askVoter(now, &r.ticket, &r.poll, self, r.question, out)
 		return
 	}
-	r.takePrepared(self, m.describe(now, &own.record))
+	r.takePrepared(self, m.describe(now, r.key, own))
 	if !r.question.Peeks {
-		m.noteCacheRead(now, r.key, own.state)
+		m.noteCacheRead(now, r.key, own.State)
 	}
 }
 
 // needsSpares reports whether the chosen owners cannot answer a read alone.
 func (r *rounds) needsSpares() bool {
 	// One owner's age does not decide on an expiry, so a further answer may be needed.
-	return r.has(spare) && (!r.majority(mayVote) || slices.ContainsFunc(r.voters, r.reportsExpiry))
+	return r.has(spare) && (!r.majority(mayVote) || slices.ContainsFunc(r.voters, r.reportsExpiry) || r.needsAllOwners())
+}
+
+// needsAllOwners reports whether a majority agrees on the answer to a read, but only with an owner that may have lost a promise.
+func (r *rounds) needsAllOwners() bool {
+	return r.step == reading && r.hasLostPromise() && r.majority(r.agrees) && !r.isSettled()
+}
+
+// agrees reports whether an owner has the newest state that a read has found, and knows of no later round.
+func (r *rounds) agrees(v *voter) bool { return hasVoted(v) && v.ballot == r.found.Accepted && v.quiet }
+
+// isSettled reports whether the newest state that a read has found is decided, and no write that has failed can replace it.
+func (r *rounds) isSettled() bool {
+	// The lost promise may be that of a short round which only one peer has accepted, so the read needs each peer.
+	return r.majority(func(v *voter) bool { return r.agrees(v) && !v.lostPromise }) || r.all(r.agrees)
 }
 
 // noteLatePeers lets the next reads avoid the peers that have not answered this one yet.
@@ -143,8 +158,7 @@ func (r *rounds) askSpares(now core.Now, out *core.Out) {
 func (r *rounds) endRead(now core.Now, out *core.Out) {
 	invariant.Check(!slices.ContainsFunc(r.running, func(p *proposal) bool { return p.Write != nil }), "a single question answers only reads")
 	r.m.usualRead += (min(now.Mono-r.asked, minPatience) - r.m.usualRead) / 16
-	agrees := func(v *voter) bool { return hasVoted(v) && v.ballot == r.found.Accepted && v.quiet }
-	if !r.majority(agrees) {
+	if !r.isSettled() {
 		// The newest state may be undecided. If this read showed it, the next one could ask other owners, and show
 		// the older state again.
 		r.begin(now, false, out)
@@ -166,7 +180,7 @@ func (r *rounds) endRead(now core.Now, out *core.Out) {
 // reportUse tells the owners that a read has not asked about the use of a cache's value. They would evict the hottest keys otherwise.
 func (r *rounds) reportUse(now core.Now, out *core.Out) {
 	m := r.m
-	if r.question.Peeks || !r.next.value.Exists() || m.evictorOf(r.key.Database()) == nil {
+	if r.question.Peeks || !r.next.Value.Exists() || m.evictorOf(r.key.Database()) == nil {
 		return
 	}
 	for _, v := range r.voters {

@@ -2,7 +2,9 @@ package guarded
 
 import (
 	"slices"
+	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -24,9 +26,10 @@ const (
 
 // shortRound is what the rounds of a key know about their short ones.
 type shortRound struct {
-	running  bool        // the present round is short
-	failed   bool        // the latest one has failed, so the same proposals get a usual round
 	promised core.Ballot // by this node in memory; 0: no round was short
+
+	until     time.Duration // Mono, from which no peer accepts the question
+	undecided bool          // the question was sent, and no round has been decided since; until then, rounds are not short
 
 	question    *core.Accept
 	askedSelf   bool // this node has answered the question too
@@ -35,8 +38,8 @@ type shortRound struct {
 }
 
 // promisedInMemory returns the promise for a key's running short rounds, or 0.
-func (m *Machine) promisedInMemory(key kvstore.GuardedKey) core.Ballot {
-	if r := m.rounds[string(key.Data())]; r != nil {
+func (pr *proposerRole) promisedInMemory(key kvstore.GuardedKey) core.Ballot {
+	if r := pr.rounds[string(key.Data())]; r != nil {
 		return r.short.promised
 	}
 	return 0
@@ -47,7 +50,7 @@ func (r *rounds) mayBeShort(now core.Now, own *vote, out *core.Out) bool {
 	m := r.m
 	// A read or background work needs a round because the owners disagree, or have to be asked in any case.
 	hasChange := slices.ContainsFunc(r.waiting, func(p *proposal) bool { return !p.isBackground() && !p.onlyReads() })
-	if !hasChange || r.short.failed || r.tries > 0 || r.needsFullDisk || slices.ContainsFunc(r.waiting, (*proposal).isBackground) {
+	if !hasChange || r.short.undecided || r.tries > 0 || r.needsFullDisk || slices.ContainsFunc(r.waiting, (*proposal).isBackground) {
 		return false
 	}
 	if t := m.turns[string(r.key.Data())]; t != nil && now.Mono < t.crowdedUntil {
@@ -55,7 +58,7 @@ func (r *rounds) mayBeShort(now core.Now, own *vote, out *core.Out) bool {
 		// short round has changed the key again before a loser is back, so that loser could fail for good.
 		return false
 	}
-	return r.leadsHealthyOwners() && m.hasSpaceForShortRound(r.key, &own.record) && r.isBelowCeiling(now, own.tenure, out)
+	return r.leadsHealthyOwners() && m.hasSpaceForShortRound(r.key, &own.Record) && r.isBelowCeiling(now, own.tenure, out)
 }
 
 // leadsHealthyOwners reports whether this node is the first of three owners, and the others will probably accept.
@@ -73,28 +76,28 @@ func (r *rounds) leadsHealthyOwners() bool {
 }
 
 // hasSpaceForShortRound reports whether this node would give any promise for a key, and accept any state.
-func (m *Machine) hasSpaceForShortRound(key kvstore.GuardedKey, own *record) bool {
+func (m *Machine) hasSpaceForShortRound(key kvstore.GuardedKey, own *keystate.Record) bool {
 	return m.space.HasSpace() && !m.refusesCacheKey(key, own)
 }
 
 // isBelowCeiling reports whether the durable ceiling covers the ballots of the round. It raises a ceiling that is too low.
 func (r *rounds) isBelowCeiling(now core.Now, t tenure, out *core.Out) bool {
 	m := r.m
-	if r.last > t.ceiling && r.last-m.firstBallot() < renewAt {
-		t.ceiling, t.ceilingBatch = r.last+ceilingStep, m.records.batch
+	if r.last > t.Ceiling && r.last-m.firstBallot() < renewAt {
+		t.Ceiling, t.ceilingBatch = r.last+ceilingStep, m.records.batch
 		m.saveClock(now, out) // it is a vote, so peers can recognize a copy of the disk that lacks it
 		m.records.putTenure(r.partition, t, out)
 	}
 
 	// A promise in memory is lost in a crash. The next process keeps it only if the disk has a ceiling above it.
 	isDurable := t.ceilingBatch <= m.records.synced
-	return r.last <= t.ceiling && isDurable
+	return r.last <= t.Ceiling && isDurable
 }
 
-// beginShort gives this node's promise, and executes the waiting proposals on its own state.
-func (r *rounds) beginShort(now core.Now, own *vote, out *core.Out) {
+// beginShort gives this node's promise, and executes the waiting proposals on its own state. until is the result of acceptLimit.
+func (r *rounds) beginShort(now core.Now, own *vote, until time.Duration, out *core.Out) {
 	m := r.m
-	r.short = shortRound{running: true, promised: r.last}
+	r.short = shortRound{promised: r.last, until: until}
 
 	// Each erased record raises the promise for missing keys, at one owner a moment before the others. The next new key must begin
 	// above it.
@@ -102,11 +105,11 @@ func (r *rounds) beginShort(now core.Now, own *vote, out *core.Out) {
 
 	if own.batch == 0 {
 		// This node accepts within the step that has a peer's answer, where no prefetch keeps a slow disk from blocking the shard.
-		m.records.pinned[string(r.key.Data())] = own.record
+		m.records.pinned[string(r.key.Data())] = own.Record
 	}
-	r.step = preparing
+	r.step = preparingShort
 	m.listVoters(now, &r.poll, m.view.Guard.Live)
-	r.takePrepared(r.find(m.config.Self), m.describe(now, &own.record))
+	r.takePrepared(r.find(m.config.Self), m.describe(now, r.key, own))
 	r.execute(now, out)
 }
 
@@ -114,10 +117,15 @@ func (r *rounds) beginShort(now core.Now, own *vote, out *core.Out) {
 func (r *rounds) askShort(now core.Now, question *core.Accept, out *core.Out) {
 	m := r.m
 	self := r.find(m.config.Self)
-	base := headOf(r.found.State).value
+	base := keystate.HeadOf(r.found.State).Value
 	question.First, question.Base = r.first, r.found.Accepted
 	question.Expired = base.TTL != 0 && exceedsTTL(base.TTL, self.lived)
+	r.step = acceptingShort
 	r.short.question = question
+	r.short.undecided = true
+	for _, p := range r.running {
+		p.acceptedUntil = r.short.until
+	}
 	*self = voter{node: self.node, answer: awaited}
 	m.start(r)
 	r.askOwners(now, question, out)
@@ -128,16 +136,20 @@ func (r *rounds) askShort(now core.Now, question *core.Accept, out *core.Out) {
 
 // agreesWithShortRound reports whether a usual round with only the proposer and this owner would have proposed the same state.
 func (m *Machine) agreesWithShortRound(now core.Now, q *core.Accept, v *vote) bool {
+	if m.isTooLate(now, q) {
+		// A client may have an error for one of the writes, and may have found since that it has had no effect.
+		return false
+	}
 	if q.First <= v.highest() {
 		// Another round may have one of these ballots. Two values would get the same ballot or version.
 		return false
 	}
-	if v.accepted > q.Base {
+	if v.Accepted > q.Base {
 		// The proposer has missed a state, which may be decided. The round would undo it.
 		return false
 	}
 	// One owner's age neither ends a value nor keeps it, because that owner or the others may have been down.
-	return q.Expired == m.hasOutlivedTTL(now, &v.record)
+	return q.Expired == m.hasOutlivedTTL(now, &v.Record)
 }
 
 // followShort takes this node's next step in a short round.
@@ -176,7 +188,7 @@ func (r *rounds) firstAcceptor() id.Node {
 
 // noteWitness handles a further answer of an owner that has voted.
 func (r *rounds) noteWitness(now core.Now, e *core.Envelope, out *core.Out) {
-	if _, answersRead := e.Msg.(*core.Prepared); answersRead && r.short.running {
+	if _, answersRead := e.Msg.(*core.Prepared); answersRead && r.step.isShort() {
 		invariant.Check(r.short.askedToHear, "a short round asks only one read")
 		r.waitedForVote(now, e.From)
 		r.short.heard = true
@@ -197,14 +209,13 @@ func (r *rounds) countsInShortRound(v *voter) bool {
 // fallBack repeats the proposals of a short round in a usual one.
 func (r *rounds) fallBack(now core.Now, out *core.Out) {
 	r.m.counters.FellBack++
-	r.short.failed = true
 	r.begin(now, true, out)
 }
 
 // endShort ends the present round, if it is short.
 func (r *rounds) endShort() {
-	if r.short.running {
-		r.short.running = false
+	if r.step.isShort() {
+		r.step = pausing
 		delete(r.m.records.pinned, string(r.key.Data()))
 	}
 }
@@ -216,12 +227,17 @@ func (r *rounds) keepOwnPromise(out *core.Out) {
 		return
 	}
 	if m.view.Guard != nil {
-		if own, votes := m.load(r.key, out); votes && own.highestStored() >= promised {
+		if own, votes := m.load(r.key, out); votes && own.Promised >= promised {
 			return
 		}
 	}
 	// The question may still reach a peer, which then relies on this promise.
 	t := m.records.tenures[r.partition]
 	t.forgotten = max(t.forgotten, promised)
+	if r.short.undecided {
+		// One peer may have accepted a write that has failed. Reads that do not ask this peer must not trust this node's record.
+		t.lost = max(t.lost, promised)
+		m.lostAcceptedUntil = max(m.lostAcceptedUntil, r.short.until)
+	}
 	m.records.tenures[r.partition] = t
 }

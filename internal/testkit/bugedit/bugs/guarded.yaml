@@ -56,7 +56,7 @@
   edits:
     - in: machine/guarded.copier.store
       after: isNeeded :=
-      code: isNeeded = isNeeded && s.Ballot >= v.promised
+      code: isNeeded = isNeeded && s.Ballot >= v.Promised
 
 - name: guarded-stay-uncopied
   mistake: An owner that stays among fewer owners copies nothing.
@@ -96,7 +96,7 @@
   mistake: The age of a value begins again when an owner accepts it again.
   edits:
     - in: machine/guarded.Machine.store
-      before: '*r = record'
+      before: '*r = keystate.Record'
       code: age = 0
 
 - name: guarded-late-write
@@ -120,7 +120,7 @@
 - name: guarded-erase-promise
   mistake: An owner forgets its promise with the record.
   edits:
-    - in: machine/guarded.Machine.keepPromise
+    - in: machine/guarded.ownerRole.keepPromise
       start: return
 
 - name: guarded-erase-early
@@ -133,13 +133,13 @@
   mistake: A repeated write of a guarded key is executed again.
   search: {plans: guarded, seeds: 20, checkers: [linearizable]}
   edits:
-    - in: machine/guarded.state.write
+    - in: machine/guarded/keystate.State.Write
       skip: return from.outcomes[i]
 
 - name: guarded-loss-unstored
   mistake: The outcome of a failed condition is not stored.
   edits:
-    - in: machine/guarded.state.write
+    - in: machine/guarded/keystate.State.Write
       after: if s.tryWrite
       code: if done.version == 0 { return done.result() }
 
@@ -147,7 +147,7 @@
   mistake: A read answers with the newest state although no majority has it.
   edits:
     - in: machine/guarded.rounds.endRead
-      skip: if !r.majority
+      skip: if !r.isSettled
 
 - name: guarded-list-undecided
   mistake: A list shows or omits a key by its newest state, although no majority has decided that.
@@ -159,7 +159,7 @@
 - name: guarded-list-volatile
   mistake: An owner shows a list states that are not durable.
   edits:
-    - in: machine/guarded.Machine.scannedBatch
+    - in: machine/guarded.ownerRole.scannedBatch
       start: return 0
 
 - name: guarded-copy-decides
@@ -178,8 +178,8 @@
 - name: missing-without-stamp
   mistake: Each missing guarded key has the stamp 0.
   edits:
-    - in: machine/guarded.state.deriveStamp
-      start: if !s.value.Exists() { s.stamp = 0; return }
+    - in: machine/guarded/keystate.State.DeriveStamp
+      start: if !s.Value.Exists() { s.Stamp = 0; return }
 
 - name: read-keys-not-held
   mistake: A transaction checks the guarded keys that it has only read, and does not hold them.
@@ -193,7 +193,7 @@
 - name: abort-keeps-stamp
   mistake: The abort of a transaction leaves the stamp of its last key unchanged.
   edits:
-    - in: machine/guarded.state.abort
+    - in: machine/guarded/keystate.State.abort
       start: return
 
 - name: receipt-dropped-early
@@ -206,19 +206,19 @@
   mistake: A guarded value expires while a transaction holds it.
   edits:
     - in: machine/guarded.rounds.agreesOnExpiry
-      skip: if r.next.hold
+      skip: if r.next.Hold
 
 - name: cache-evicts-newer
   mistake: An eviction removes whatever version the key has.
   edits:
-    - in: machine/guarded.state.evict
-      skip: if s.value.Version
+    - in: machine/guarded/keystate.State.Evict
+      skip: if s.Value.Version
 
 - name: cache-evicts-held
   mistake: An eviction removes a value that a transaction holds.
   edits:
-    - in: machine/guarded.state.evict
-      skip: if s.hold
+    - in: machine/guarded/keystate.State.Evict
+      skip: if s.Hold
 
 - name: cache-evicts-locally
   mistake: An owner evicts a key by removing its own record.
@@ -226,13 +226,13 @@
   edits:
     - in: machine/guarded.evictor.begin
       before: ev :=
-      code: 'm.noteCacheWrite(now, v.key, own.state, &record{since: own.since}, out); m.records.put(v.key.Data(), nil, out); return 0'
+      code: 'm.noteCacheWrite(now, v.key, own.State, &keystate.Record{Since: own.Since}, out); m.records.put(v.key.Data(), nil, out); return 0'
 
 - name: cache-keeps-stamp
   mistake: An eviction leaves the stamp of its key unchanged.
   edits:
-    - in: machine/guarded.state.evict
-      start: stamp = s.stamp
+    - in: machine/guarded/keystate.State.Evict
+      start: stamp = s.Stamp
 
 - name: cache-evicts-behind
   mistake: An owner that was down evicts before it has caught up.
@@ -269,7 +269,7 @@
 - name: abort-erased
   mistake: The record of a missing key is erased while an aborted transaction can still send its commit.
   edits:
-    - in: machine/guarded.state.abort
+    - in: machine/guarded/keystate.State.abort
       skip: s.aborted =
 
 - name: commit-any-time
@@ -289,14 +289,14 @@
   mistake: A proposer with a wrong clock judges whether a value has expired.
   edits:
     - in: machine/guarded.rounds.decode
-      condition: r.next.needsWallClock()
+      condition: r.next.NeedsWallClock()
       code: 'false'
 
 - name: cache-retries-held
   mistake: An owner runs rounds to evict a key that a transaction holds.
   edits:
     - in: machine/guarded.evictor.begin
-      skip: if holdIn(own.state)
+      skip: if keystate.HoldIn(own.State)
 
 - name: cache-retries-at-once
   mistake: The pause after a failed eviction never grows.
@@ -307,7 +307,7 @@
 - name: hold-age-anew
   mistake: The age of a hold begins again when an owner accepts it again.
   edits:
-    - in: machine/guarded.Machine.holdAge
+    - in: machine/guarded.ownerRole.holdAge
       start: return stateAge
 
 - name: turn-of-dead-owner
@@ -368,8 +368,8 @@
 - name: cache-abort-erased
   mistake: An abort keeps the record of the last key only if it has changed the stamp itself.
   edits:
-    - in: machine/guarded.state.abort
-      start: if s.stamp != expected { return }
+    - in: machine/guarded/keystate.State.abort
+      start: if s.Stamp != expected { return }
 
 - name: large-promise-ignored
   mistake: An owner votes for ballots below its promise for a large record.
@@ -387,7 +387,7 @@
   mistake: The proposer of a short round votes for lower ballots of other nodes.
   search: {plans: disruptions, seeds: 60, checkers: [promise, agreement]}
   edits:
-    - in: machine/guarded.Machine.promisedInMemory
+    - in: machine/guarded.proposerRole.promisedInMemory
       start: return 0
 
 - name: short-promise-ends
@@ -417,7 +417,7 @@
   search: {plans: disruptions, seeds: 60, checkers: [agreement]}
   edits:
     - in: machine/guarded.Machine.agreesWithShortRound
-      skip: if v.accepted >
+      skip: if v.Accepted >
 
 - name: short-same-ballot
   mistake: An owner accepts a short round with ballots that it has promised already.
@@ -492,3 +492,84 @@
     - in: server/redis/script.run.apply
       after: reply, ok :=
       code: r.unread = nil
+
+- name: failed-late-accept
+  mistake: An owner accepts a short round that the network has delayed beyond its limit.
+  search: {plans: disruptions, seeds: 300, checkers: [failed write]}
+  edits:
+    - in: machine/guarded.Machine.isTooLate
+      start: return false
+
+- name: failed-after-deadline
+  mistake: The limit of a short round may be later than the deadline of a write.
+  edits:
+    - in: machine/guarded.rounds.acceptLimit
+      skip: until = min(until, p.deadline)
+
+- name: failed-before-limit
+  mistake: A client gets an error while an owner may still accept its short round.
+  edits:
+    - in: machine/guarded.request.fail
+      skip: if r.acceptedUntil >
+
+- name: failed-round-unread
+  mistake: Reads ignore the promise for a short round whose limit has passed.
+  edits:
+    - in: machine/guarded.shortRound.overduePromise
+      start: return 0
+
+- name: failed-large-unread
+  mistake: Reads ignore the promise for a large record.
+  edits:
+    - in: machine/guarded.Machine.promiseForReads
+      after: promised :=
+      code: promised = own.Promised
+
+- name: failed-round-ends
+  mistake: Reads trust the proposer's record after a short round has ended without a stored promise.
+  edits:
+    - in: machine/guarded.rounds.keepOwnPromise
+      skip: if r.short.undecided
+
+- name: failed-restart
+  mistake: Reads trust the records of a restarted owner, which has lost its promises in memory.
+  search: {plans: disruptions, seeds: 300, checkers: [failed write]}
+  edits:
+    - in: machine/guarded.records.tenure
+      skip: t.lost =
+
+- name: failed-verified-early
+  mistake: Catch-up looks for failed writes while peers may still accept them.
+  edits:
+    - in: machine/guarded.catchUp.beginVerification
+      skip: if now.Mono <
+
+- name: failed-verified-by-majority
+  mistake: Catch-up looks for failed writes at a majority of the owners only.
+  edits:
+    - in: machine/guarded.catchUp.compare
+      skip: if !c.all(hasVoted)
+
+- name: failed-verified-unrepaired
+  mistake: Reads trust an owner's records again, although catch-up has found a state that it could not repair.
+  edits:
+    - in: machine/guarded.catchUp.missed
+      skip: if s.Ballot <= c.verifies
+
+- name: failed-scan-hides
+  mistake: A scan says nothing about the promises that are in no record.
+  edits:
+    - in: machine/guarded.Machine.hasHiddenPromise
+      start: return false
+
+- name: failed-copy
+  mistake: A new owner ignores the promises of the old owners that its copies do not show.
+  edits:
+    - in: machine/guarded.copier.inheritPromises
+      start: return
+
+- name: failed-erased
+  mistake: An owner erases a record that has the promise for a later round.
+  edits:
+    - in: machine/guarded.Machine.erase
+      skip: if v.Promised > v.Accepted
