@@ -73,7 +73,7 @@ func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 	c.reply = func(_ *call, w *writer) { w.reply(reply) }
 	c.atomic = true
 	if cmd.Branches || c.command.Name == "exec" {
-		cmd = c.collectEffects().Collect(cmd)
+		cmd = c.collectEffects().Collect(cmd.Repeatable())
 		cmd.Apply = c.timed(cmd.Apply)
 	}
 	keep := func(r onekey.Reply) {

@@ -108,3 +108,19 @@ func TestDiscardedRunPublishesNothing(t *testing.T) {
 		t.Errorf("the first message is %s", got)
 	}
 }
+
+func TestScriptsNameKeysAtRandom(t *testing.T) {
+	c := connectGuarded(t, startNode(t, nil))
+	c.tag("pool", 200)
+	for _, name := range []string{
+		"math.random(1e9)", "redis.call('spop', 'pool')", "redis.call('srandmember', 'pool')", "table.concat(redis.call('time'))",
+	} {
+		script := "return redis.call('incr', 'count/' .. tostring(" + name + ")) > 0"
+		c.want(":1", "EVAL", script, "0")
+		c.want(":1", "EVAL", script, "1", "pool")
+		c.want("+OK", "MULTI")
+		c.want("+QUEUED", "EVAL", script, "0")
+		c.want("+QUEUED", "EVAL", script, "1", "pool")
+		c.want("[:1 :1]", "EXEC")
+	}
+}

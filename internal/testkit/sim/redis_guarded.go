@@ -370,7 +370,7 @@ func (r *redisRun) script(k *redisKey, source string, keys, args [][]byte) oneke
 func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) {
 	w := r.w
 	call.began, k.calls = w.now, append(k.calls, call)
-	job := &batch.Job{Command: r.parse(k, call), Database: k.database(), Patient: r.rng.IntN(2) == 0}
+	job := &batch.Job{Command: r.parse(k, call).Repeatable(), Database: k.database(), Patient: r.rng.IntN(2) == 0}
 	job.Connection = clientop.Connection(len(k.calls)) // no client has two calls in flight
 	finish := func(result batch.Result) {
 		if call.ended == 0 {

@@ -15,6 +15,8 @@ type Env struct {
 	Now      int64 // Unix nanoseconds
 	MaxBytes int   // largest value
 	Random   *rand.Rand
+	// FirstRun is the Now of the first run of a script or transaction; see Repeatable. 0: this is that run.
+	FirstRun int64
 	// Recording gets the writes of commands in database 0. It is nil for guarded keys.
 	Recording  *Recording
 	onlyRecord bool // commands do not run
@@ -24,7 +26,7 @@ type Env struct {
 	Values Values
 	// Work adds up the scripts of a transaction. It is nil outside of one.
 	Work *Work
-	// Clock returns the TIME of scripts in database 0, in Unix nanoseconds. If it is nil, they use Now.
+	// Clock returns the TIME of scripts in database 0, in Unix nanoseconds. If it is nil, they use FirstRun.
 	Clock func() int64
 }
 

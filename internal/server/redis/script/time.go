@@ -1,6 +1,7 @@
 package script
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 
 // loadTime sets the time of the run before any command, which could delete a key with its time.
 func (r *run) loadTime() {
-	r.time = r.env.Now
+	r.time = cmp.Or(r.env.FirstRun, r.env.Now)
 	for i := range r.values {
 		r.time = max(r.time, r.values[i].Time)
 	}
@@ -22,6 +23,7 @@ func (r *run) loadTime() {
 func (r *run) timeReply() onekey.Reply {
 	r.sawTime = true
 	if r.env.Clock != nil {
+		// A key of database 0 stores no time. With the time of its first run, a script that has lost would go back behind the winner.
 		return formatTime(r.env.Clock())
 	}
 	return formatTime(r.time)

@@ -2,8 +2,11 @@ package script
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -42,5 +45,28 @@ func TestScriptsOfATransactionShareTheirWork(t *testing.T) {
 		if tooMany := count > transactionRuns; refused != tooMany || v.Exists() == tooMany {
 			t.Errorf("%d scripts leave the value %q, and reply %q", count, v.Data, reply.Data)
 		}
+	}
+}
+
+func TestRunsOfOneCallAreAlike(t *testing.T) {
+	e := NewEngine(onekey.NewTable())
+	script := commandOf(t, e, `for i = 1, 100 do redis.call('sadd', KEYS[1], i) end
+		return math.random(1e9) .. ' ' .. redis.call('spop', KEYS[1]) .. ' ' .. redis.call('time')[1]`)
+	env := onekey.Env{MaxBytes: 1 << 20, Random: rand.New(rand.NewPCG(1, 2))}
+	run := func(c onekey.Command, stored clientop.GuardedValue) []string {
+		env.Now += int64(time.Second)
+		_, reply := c.Apply(stored, env)
+		return strings.Fields(string(reply.Data))
+	}
+	call := script.Repeatable()
+	first := run(call, clientop.GuardedValue{})
+	if second := run(call, clientop.GuardedValue{}); !slices.Equal(first, second) {
+		t.Errorf("the first run replies %q, and the second one %q", first, second)
+	}
+	if raised := run(call, clientop.GuardedValue{Time: int64(time.Minute)}); raised[2] != "60" {
+		t.Errorf("a run replies %q after a script with the time 60 has written its key", raised)
+	}
+	if other := run(script.Repeatable(), clientop.GuardedValue{}); other[0] == first[0] || other[2] == first[2] {
+		t.Errorf("one call replies %q, and the next one %q", first, other)
 	}
 }
