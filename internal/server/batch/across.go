@@ -19,15 +19,18 @@ const maxSharedReceipt = clientop.MaxReceiptBytes / 8
 // package guarded has the protocol. A Scheduler creates it, and says how to run it.
 type Across struct {
 	backlog
-	queues  []*keyQueue // of the keys of the jobs
+	queues  []*keyQueue // of the keys of the jobs, also those that previews have found
 	attempt attempt
 	indexes map[*keyQueue]int // in attempt.keys
 	ran     int               // the number of jobs at the front that have run
+	rounds  int               // how often they have run with previews, which made the attempt read further keys
 	sentAt  time.Duration     // Mono of the latest requests
 
 	// These count jobs for each key of attempt.keys.
 	sharers []int // of this attempt
 	waiters []int // in the Scheduler
+
+	undeclared int // the sum of the undeclared keys with which the jobs have joined
 
 	isProbe bool               // see stalled.go; immutable
 	stalled map[*keyQueue]bool // the keys whose jobs must wait for a probe
@@ -76,7 +79,7 @@ func (q *Across) hasLateJob(now core.Now) bool {
 
 // dropLateJobs ends the jobs that have too little time left.
 func (q *Across) dropLateJobs(now core.Now) {
-	if q.isLate(now) {
+	if len(q.jobs) > 0 && q.isLate(now) {
 		q.noteTimeout(now)
 	}
 	for q.hasLateJob(now) {
@@ -226,12 +229,27 @@ func (q *Across) run(clock func() core.Now, now core.Now) {
 	a := &q.attempt
 	env := newEnv(now.Wall, q.limits.MaxBytes, q.random)
 	a.prepareValues(now)
-	for _, j := range q.jobs {
-		q.runJob(j, env)
+	jobs := q.jobs
+	if q.rounds > 0 {
+		jobs = jobs[:q.ran] // a further job would need further keys
+	}
+	q.ran = 0
+	hasPreview := false
+	for _, j := range jobs {
+		outcome := q.runJob(j, env)
+		if outcome == postponed {
+			break
+		}
+		hasPreview = hasPreview || outcome == previewed
 		q.ran++
 		if clock().Mono-now.Mono > maxApplyTime || a.writtenBytes() > maxWrittenBytes {
 			break
 		}
+	}
+	if hasPreview {
+		q.rounds++
+		a.enter(reading)
+		return
 	}
 	q.unused = map[name]bool{}
 	for i, k := range q.queues {
@@ -246,27 +264,45 @@ func (q *Across) run(clock func() core.Now, now core.Now) {
 	}
 }
 
+// runOutcome says what the run of a job means for its attempt.
+type runOutcome uint8
+
+const (
+	replied   runOutcome = iota // the job has its reply, which may be that of a discarded run
+	previewed                   // all jobs must run again, when the attempt has read further keys
+	postponed                   // the job has changed nothing; it and those behind it wait for the next attempt
+)
+
 // runJob runs a job on its own keys alone. The keys of other jobs must not count for its limits, nor for the TIME of its scripts.
-func (q *Across) runJob(j *Job, env onekey.Env) {
+func (q *Across) runJob(j *Job, env onekey.Env) runOutcome {
 	j.needs = needs{space: !j.ReadOnly} // each hold needs space
-	own := make(onekey.Values, len(j.queues))
-	for i, k := range j.queues {
+	queues := j.present()
+	own := make(onekey.Values, len(queues))
+	for i, k := range queues {
 		own[i] = q.attempt.values[q.indexes[k]]
+		own[i].Used = false // by this job
 	}
 	if own.Size() > onekey.MaxValuesBytes {
 		j.reply = onekey.TooLargeValues()
-		return
+		return replied
 	}
+	env.Previews = true
 	j.reply = own.Run(&j.Command, env)
-	if j.reply.Kind == onekey.KindDiscarded { // nothing depends on its keys, so the attempt need not hold or check them
-		j.noteIdleKeys(own)
-		return
+	outcome := replied
+	if j.reply.Kind == onekey.KindDiscarded {
+		outcome = q.findKeys(j, own)
+		if outcome != previewed { // nothing depends on its keys, so the attempt need not hold or check them
+			j.noteIdleKeys(own)
+			return outcome
+		}
 	}
-	for i, k := range j.queues {
+	for i, k := range queues {
 		v := &q.attempt.values[q.indexes[k]]
 		j.needs.add(&v.GuardedValue, &own[i].GuardedValue)
-		*v = own[i]
+		v.GuardedValue = own[i].GuardedValue
+		v.Used = v.Used || own[i].Used
 	}
+	return outcome
 }
 
 // Finish takes the results of the requests in their order, and ends the jobs that they decide. It returns the pause before the
@@ -346,6 +382,9 @@ func (q *Across) proceed(results []clientop.Result) {
 
 // reply ends the jobs that have run with their replies.
 func (q *Across) reply(r clientop.Result) {
+	for _, j := range q.jobs[:q.ran] {
+		j.keepFoundKeys()
+	}
 	q.end(q.ran, Result{Result: r})
 	q.handover = handover{}
 }
@@ -371,6 +410,7 @@ func (q *Across) lose(now core.Now, keys []int) {
 		j.losses++
 	}
 	q.handover = handover{lost: q.queuesAt(keys)}
+	q.loseFoundKeys()
 	q.dropLateJobs(now)
 	q.handOver()
 }

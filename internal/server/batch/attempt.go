@@ -66,7 +66,7 @@ const (
 	probing          // it waits until a stalled key answers
 	waiting          // after a loss, it waits for its turn at one key, and then begins again
 	reserving        // after a further loss, it keeps others from its keys, and waits for their holds
-	reading          // all keys
+	reading          // all keys, and after previews those that they have found
 	running          // the jobs
 	checking         // the jobs have written nothing, so it only reads the stamps again
 	holding          // the used keys but the last one
@@ -101,8 +101,19 @@ func (a *attempt) writtenBytes() (n int) {
 	return n
 }
 
+// addKey adds a key that the next phase of reading reads, and returns its index.
+func (a *attempt) addKey(key kvstore.Key) int {
+	i := len(a.keys)
+	a.keys = append(a.keys, key)
+	if a.losses > 0 {
+		a.reserved = append(a.reserved, i)
+	}
+	return i
+}
+
 // prepareValues sets the values on which the jobs run. Reserved keys count as used, because the next step ends their reservation.
 func (a *attempt) prepareValues(now core.Now) {
+	a.values = a.values[:0]
 	for i, v := range a.read {
 		if v.Left != 0 {
 			v.Left = max(1, v.Left-(now.Mono-a.began))
@@ -159,7 +170,7 @@ func (a *attempt) advance() {
 func (a *attempt) targets() (keys []int) {
 	switch a.phase {
 	case probing, reading:
-		for i := range a.keys {
+		for i := len(a.read); i < len(a.keys); i++ {
 			keys = append(keys, i)
 		}
 	case waiting, reserving:

@@ -142,8 +142,12 @@ func (q *backlog) endLate(r clientop.Result) { q.end(1, Result{Result: r, Delay:
 // end ends the first n jobs.
 func (q *backlog) end(n int, r Result) {
 	for _, j := range q.jobs[:n] {
-		r.Reply = j.reply
-		j.Done(r)
+		own := r
+		own.Reply = j.reply
+		if j.wasRerunTooOften(q.limits.Timeout) {
+			own.Delay = Reruns
+		}
+		j.Done(own)
 	}
 	clear(q.jobs[:n])
 	q.jobs, q.fresh = q.jobs[n:], max(0, q.fresh-n)

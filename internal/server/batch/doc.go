@@ -14,7 +14,8 @@
 // Commands with several guarded keys wait in the Scheduler. It combines those with common keys, and an Across runs them as one
 // transaction.
 //
-// A script that uses a key without declaring it runs again with that key: see extend.go.
+// A script that uses a key without declaring it runs again with that key: see extend.go. If its keys change from run to run, the
+// attempt reads them itself: see preview.go.
 //
 // If a shared request fails because of some commands, the others run again: see blame.go, and stalled.go for keys that do not answer.
 //

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -15,6 +16,7 @@ func (j *Job) Extend(unread [][]byte) string {
 	if j.declared == nil {
 		j.declared = new(j.Command)
 	}
+	j.reruns++
 	// An earlier run may have collected keys that the real values do not lead to. They must not use up the limits.
 	keys := j.declared.Keys()
 	for _, key := range j.Keys()[len(keys):] {
@@ -36,6 +38,12 @@ func (j *Job) Extend(unread [][]byte) string {
 	j.Command = j.declared.WithKeys(keys)
 	j.idle = nil
 	return ""
+}
+
+// wasRerunTooOften reports whether the job has spent most of its timeout on runs that were discarded. A single one is usual, and
+// takes long only for other reasons.
+func (j *Job) wasRerunTooOften(timeout time.Duration) bool {
+	return j.reruns > 1 && j.Spent > timeout/2
 }
 
 // noteIdleKeys remembers which keys a discarded run has not used.

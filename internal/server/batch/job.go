@@ -32,6 +32,8 @@ type Job struct {
 
 	declared *onekey.Command // the command as it was before Extend; nil: it still is
 	idle     [][]byte        // the keys that the latest discarded run has not used
+	reruns   int             // the calls of Extend
+	found    []*keyQueue     // after a preview: the undeclared keys on which it runs in its present attempt; otherwise nil
 
 	// The Scheduler sets these fields of a job with several keys.
 	serial        uint64      // grows with each job
@@ -43,7 +45,8 @@ type Job struct {
 func (j *Job) needsTimeLeft() bool { return j.ShowsTTL || j.Branches }
 
 func (j *Job) usesAny(keys map[*keyQueue]bool) bool {
-	return slices.ContainsFunc(j.queues, func(k *keyQueue) bool { return keys[k] })
+	isAmong := func(k *keyQueue) bool { return keys[k] }
+	return slices.ContainsFunc(j.queues, isAmong) || slices.ContainsFunc(j.found, isAmong)
 }
 
 func byArrival(a, b *Job) int { return cmp.Compare(a.serial, b.serial) }
@@ -64,4 +67,5 @@ const (
 	Owners       Delay = iota // a majority of them has not answered
 	OtherWrites               // they came first again and again, or have held a key, before this job or those in front of it
 	SlowCommands              // the job and those in front of it took long, although their requests were answered
+	Reruns                    // its script has found further undeclared keys again and again
 )

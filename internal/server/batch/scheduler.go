@@ -51,6 +51,7 @@ func (s *Scheduler) Add(j *Job) []*Across {
 // enqueue puts a job into the queues of its keys. It reports false if the job must wait for a probe instead.
 func (s *Scheduler) enqueue(j *Job) bool {
 	j.queues = nil
+	j.found = nil
 	keys := j.Keys()
 	for _, key := range keys {
 		if k := s.keys[name{j.Database, string(key)}]; k != nil && k.user != nil && k.user.isProbe {
@@ -77,7 +78,7 @@ func (s *Scheduler) enqueue(j *Job) bool {
 func (s *Scheduler) Fill(q *Across) {
 	a := &q.attempt
 	switch {
-	case q.handover.closed:
+	case q.handover.closed, q.rounds > 0:
 	case a.phase == beginning && a.hasTurn:
 		q.gather(firstJobs(q.queues), clientop.SmallTransactionKeys)
 	case a.phase == running:
@@ -127,7 +128,8 @@ func (s *Scheduler) Release(q *Across) (following []*Across) {
 	following = append(following, s.start(candidates, q)...)
 
 	for _, k := range changed {
-		if k.user == nil && len(k.waiting) == 0 {
+		// The queue of a key that a preview has found is not the Scheduler's, which may have another one for that key.
+		if k.user == nil && len(k.waiting) == 0 && s.keys[k.name] == k {
 			delete(s.keys, k.name)
 		}
 	}
@@ -194,12 +196,14 @@ func (q *Across) fits(j *Job, maxKeys int) bool {
 		// A large attempt is slow, and may be refused as a whole. That must not happen to a job with other keys.
 		return keys == len(q.queues) && keys == len(j.queues)
 	}
-	return keys <= maxKeys
+	return keys <= maxKeys && q.leavesSpaceForPreviews(j, keys)
 }
 
 // take adds a job and its keys to the attempt.
 func (q *Across) take(j *Job) {
 	q.jobs = append(q.jobs, j)
+	q.undeclared += len(j.undeclared())
+	j.found = nil
 	for _, k := range j.queues {
 		if k.user != q {
 			k.user = q

@@ -83,7 +83,8 @@ func (s *Scheduler) Interrupt(now core.Now, q *Across, step *Step) bool {
 // startProbe moves the jobs with a stalled key from an attempt and from all queues to a probe. It returns nil if the attempt has no such
 // job left. It also returns the queues that have changed.
 func (s *Scheduler) startProbe(q *Across, k *keyQueue) (probe *Across, changed []*keyQueue) {
-	stalled, others := split(q.jobs, func(j *Job) bool { return slices.Contains(j.queues, k) })
+	only := map[*keyQueue]bool{k: true}
+	stalled, others := split(q.jobs, func(j *Job) bool { return j.usesAny(only) })
 	if len(stalled) == 0 {
 		return nil, nil
 	}

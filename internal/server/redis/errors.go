@@ -54,9 +54,14 @@ func failureOfJob(op clientop.Op, r *batch.Result) string {
 	if r.Code != contract.CodeTimeout || r.Delay == batch.Owners {
 		return failureOf(op, r.Result)
 	}
-	line := "ERR timeout: the command and the earlier ones for its key have taken too long"
-	if r.Delay == batch.OtherWrites {
+	var line string
+	switch r.Delay {
+	case batch.OtherWrites:
 		line = "ERR timeout: other writes to the key took precedence until the deadline; send the commands for a hot key to one node"
+	case batch.Reruns:
+		line = "ERR timeout: the script ran again and again, because each run used further undeclared keys; pass its keys in KEYS"
+	default:
+		line = "ERR timeout: the command and the earlier ones for its key have taken too long"
 	}
 	if op.IsWrite() && r.Outcome == clientop.Unknown {
 		return line + "; the outcome is unknown: " + ifUnknown

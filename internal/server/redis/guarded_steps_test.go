@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // ask sends a command that needs no request, and checks how its reply begins.
@@ -78,5 +80,21 @@ func TestTooLargeReceiptIsRefusedWithoutARequest(t *testing.T) {
 			b.ask(fmt.Sprintf("SET %02000d v", i), "+QUEUED")
 		}
 		b.ask("EXEC", "-ERR the names of the keys of a transaction or script can have at most 512 KiB")
+	})
+}
+
+func TestTimeoutNamesUndeclaredKeys(t *testing.T) {
+	withStepper(t, func(b *stepper) {
+		b.ask("SELECT 1", "+OK")
+		b.send(`EVAL "local i = 1 while redis.call('get', i) do i = i + 1 end" 0`) // each run finds one further key
+		exists := clientop.Result{Code: contract.CodeOK, Guarded: &clientop.GuardedValue{Type: types.Value, Version: 1}}
+		for range 10 {
+			time.Sleep(b.server.Limits.Timeout / 10)
+			synctest.Wait()
+			for range len(b.waiting) {
+				b.answerNext(exists)
+			}
+		}
+		b.wantReply("-ERR timeout: the script ran again and again")
 	})
 }

@@ -24,6 +24,8 @@ type Env struct {
 	Effects *Effects
 	// Values has the keys of a command with Others, or of a script within another command.
 	Values Values
+	// Previews says that a discarded run leaves its changes in Values. The caller must not store them.
+	Previews bool
 	// Work adds up the scripts of a transaction. It is nil outside of one.
 	Work *Work
 	// Clock returns the TIME of scripts in database 0, in Unix nanoseconds. If it is nil, they use FirstRun.
@@ -146,7 +148,8 @@ func (vs Values) runAll(commands []Command, env Env) Reply {
 		return reply
 	})
 	if len(unread) > 0 {
-		replies = Unread(unread)
+		vs.Discard(vs, undo, env)
+		return Unread(unread)
 	}
 	if replies.Kind != KindArray {
 		undo()

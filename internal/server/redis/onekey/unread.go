@@ -14,6 +14,19 @@ func Unread(keys [][]byte) Reply {
 	return r
 }
 
+// Discard ends a run that has used unread keys, with the result of vs.Mark. changed has the values of that run, and begins with the keys of vs.
+func (vs Values) Discard(changed Values, undo func(), env Env) {
+	if !env.Previews {
+		undo()
+		return
+	}
+	changed = slices.Clone(changed[:len(vs)])
+	undo() // for the messages
+	for i := range vs {
+		vs[i].GuardedValue = changed[i].GuardedValue
+	}
+}
+
 // UnreadKeys returns the argument of Unread, or nil for other replies.
 func (r Reply) UnreadKeys() (keys [][]byte) {
 	if r.Kind == KindDiscarded {

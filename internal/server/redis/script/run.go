@@ -64,7 +64,8 @@ func (r *run) apply() onekey.Reply {
 	switch {
 	case len(r.unread) > 0:
 		// The script has taken these keys for missing ones, so even its errors mean nothing.
-		undo()
+		r.storeTime() // for a preview
+		r.read.Discard(r.values, undo, r.env)
 		return onekey.Unread(r.unread)
 	case ok:
 		r.storeTime()
