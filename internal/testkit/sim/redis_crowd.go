@@ -24,6 +24,7 @@ const (
 // common to all, and the members of its own client. So the reply for member 0 is its place in the only possible order.
 type redisCrowd struct {
 	*redisKey
+	common  []string         // the command that increments member 0
 	own     [][]int          // the members of each client
 	each    int              // the number of transactions of each client
 	retries int              // how many failed ones it repeats
@@ -34,6 +35,9 @@ type redisCrowd struct {
 func (r *redisRun) startCrowd(clients int, large bool) {
 	r.randomCrowds++
 	c := r.newCrowd(clients, large)
+	if r.rng.IntN(2) == 0 {
+		c.useSlots()
+	}
 	for _, own := range c.own {
 		r.increment(c, r.w.load.chooseNode(&client{rng: r.rng}), own, c.each, c.retries)
 	}
@@ -42,7 +46,7 @@ func (r *redisRun) startCrowd(clients int, large bool) {
 // newCrowd returns a crowd whose clients have not started. With large, the transactions of one client are large.
 func (r *redisRun) newCrowd(clients int, large bool) *redisCrowd {
 	k := &redisKey{name: fmt.Sprint("crowd", len(r.crowds)), members: 1, clients: clients, pace: redisPace{timeout: defaultRequest}}
-	c := &redisCrowd{redisKey: k, each: crowdCalls, ended: func(*redisCall) {}}
+	c := &redisCrowd{redisKey: k, common: []string{"incr"}, each: crowdCalls, ended: func(*redisCall) {}}
 	r.crowds = append(r.crowds, c)
 	for i := range clients {
 		keys := pick(r.rng, 1, 1, 2)
@@ -65,12 +69,15 @@ func (r *redisRun) increment(c *redisCrowd, p *process, own []int, calls, retrie
 		c.clients--
 		return
 	}
-	call := &redisCall{multi: true}
-	for _, member := range append([]int{0}, own...) {
+	call := &redisCall{multi: true, commands: []redisCommand{{words: c.common}}}
+	for _, member := range own {
 		call.commands = append(call.commands, redisCommand{words: []string{"incr"}, on: member, other: member})
 	}
 	r.begin(c.redisKey, p, call, func() {
 		c.ended(call)
+		if call.outcome == redisReplied && c.common[0] == "count" {
+			r.stats.Counted++
+		}
 		if call.outcome == redisReplied || retries == 0 {
 			r.increment(c, p, own, calls-1, retries)
 			return

@@ -48,20 +48,6 @@ const (
 // unlessScript writes one key unless another one exists, which it only reads. It also stores its time.
 const unlessScript = "if redis.call('exists', KEYS[2]) == 1 then return 0 end redis.call('time') redis.call('set', KEYS[1], ARGV[1]) return 1"
 
-// followScript uses keys that it does not declare. The number in KEYS[1] chooses one of the members in ARGV, which gets the new value. Its
-// old value is returned, and chooses a further member, which is deleted.
-const followScript = `
-local function member(reply)
-  local number = type(reply) == 'string' and tonumber(string.sub(reply, -4, -4)) or 0
-  return ARGV[2 + number % (#ARGV - 1)]
-end
-local target = member(redis.pcall('get', KEYS[1]))
-local old = redis.pcall('get', target)
-redis.call('set', target, ARGV[1])
-if type(old) ~= 'string' then return false end
-redis.call('del', member(old))
-return old`
-
 // redisRun is the state of the clients of Redis in a run.
 type redisRun struct {
 	w        *world
@@ -139,8 +125,9 @@ type redisCommand struct {
 	words []string // without keys
 	on    int
 	other int // the second key of rename, msetnx, sunion and its like, and unless, which runs unlessScript; otherwise the same as on
-	// among is the number of members that follow may use, which runs followScript; otherwise 0.
-	among int
+	// among is the number of members that a script of redis_undeclared.go may use; otherwise 0.
+	among  int
+	choice *firstChoice // of such a script
 }
 
 func (k *redisKey) isUsedUp() bool {
@@ -278,8 +265,8 @@ func (r *redisRun) drawCommand(k *redisKey) redisCommand {
 	if k.kind == redisSet && r.rng.IntN(2) == 0 {
 		return redisCommand{words: []string{pick(r.rng, "sunion", "sinter", "sdiff") + pick(r.rng, "", "store")}, on: on, other: other}
 	}
-	if r.rng.IntN(3) == 0 {
-		return redisCommand{words: []string{"follow", value}, on: on, other: on, among: k.members}
+	if r.rng.IntN(2) == 0 {
+		return r.drawUndeclared(k, on, value)
 	}
 	return redisCommand{words: pick(r.rng, []string{"rename"}, []string{"msetnx", value}, []string{"unless", value}), on: on, other: other}
 }
@@ -343,11 +330,10 @@ func (r *redisRun) parseCommand(k *redisKey, c redisCommand) onekey.Command {
 		return r.script(k, c.words[1], [][]byte{key}, args[3:])
 	case "unless":
 		return r.script(k, unlessScript, [][]byte{key, other}, args[2:])
-	case "follow":
-		for i := range c.among {
-			args = append(args, k.member(i))
-		}
-		return r.script(k, followScript, [][]byte{key}, args[2:])
+	case "follow", "number", "take", "draw":
+		return r.parseUndeclared(k, c)
+	case "count":
+		return r.script(k, countScript, [][]byte{key}, args[2:])
 	case "add":
 		return guardedAddition(key, c.words[1:], epoch+r.w.now)
 	case "rename", "sunion", "sinter", "sdiff":

@@ -97,6 +97,11 @@ func (k *redisKey) judge() error {
 	return nil
 }
 
+// String describes a command, without the address of its choice, which would differ between two runs of a seed.
+func (c redisCommand) String() string {
+	return fmt.Sprintf("{%v %d %d %d}", c.words, c.on, c.other, c.among)
+}
+
 // String describes a call and its replies.
 func (c *redisCall) String() string {
 	return fmt.Sprintf("%v with the watch %#x at %.6f s, and the replies %q", c.commands, c.watch, c.began.Seconds(), c.replies)
@@ -179,7 +184,7 @@ func (s *redisStore) call(c *redisCall) (replies []string) {
 	for i, command := range c.commands {
 		switch m, words := &s.keys[command.on], command.words; {
 		case command.among > 0:
-			replies = append(replies, s.follow(command))
+			replies = append(replies, s.undeclared(command))
 		case command.other != command.on:
 			replies = append(replies, m.executeWith(&s.keys[command.other], words))
 		case words[0] == "pttl" && m.lasts != 0 && c.outcome == redisReplied && i < len(c.replies):
@@ -191,6 +196,33 @@ func (s *redisStore) call(c *redisCall) (replies []string) {
 		}
 	}
 	return replies
+}
+
+// undeclared executes a script of redis_undeclared.go.
+func (s *redisStore) undeclared(c redisCommand) string {
+	m, target := &s.keys[c.on], 0
+	switch c.words[0] {
+	case "follow":
+		return s.follow(c)
+	case "draw":
+		target = c.choice.member
+	case "number":
+		if reply := m.onString("incr", nil, 0); reply != m.text {
+			return reply
+		}
+		target = int(m.text[len(m.text)-1] - '0')
+	case "take":
+		if m.kind == redisMissing {
+			return redisNull
+		}
+		if m.kind != redisSorted {
+			return redisWrongType
+		}
+		head := m.list()[1:2]
+		m.onFields(redisSorted, "zrem", []string{head})
+		target, _ = strconv.Atoi(head)
+	}
+	return s.keys[target%c.among].set(c.words[1], []string{"get"}, 0)
 }
 
 // follow executes followScript.

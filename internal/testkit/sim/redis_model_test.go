@@ -36,6 +36,15 @@ func TestRedisModel(t *testing.T) {
 		"incr: 1, watch: OK, incr: 2, exec incr: aborted": true,
 		"watch: OK, incr: 1, del: 1, exec incr: 1":        true,
 
+		"number 7: nil, second get: 7, number 8: 2":            true,
+		"number 7: nil, second get: nil":                       false,
+		"second set 5: OK, number 7: nil":                      false,
+		"number 7: ?, get: 1, second get: nil":                 false,
+		"zadd 9 0: 1, zadd 3 1: 1, take 7: nil, second get: 7": true,
+		"zadd 3 0: 1, zadd 9 1: 1, take 7: nil, second get: 7": false,
+		"draw 7: nil, second get: 7":                           true,
+		"draw 7: nil, get: 7":                                  false,
+
 		"msetnx 1: ?, get: 1, second get: 1":             true,
 		"msetnx 1: ?, get: nil, second get: 1":           true,
 		"msetnx 1: ?, second get: 1, get: nil":           false,
@@ -80,6 +89,9 @@ func parseModelCommand(text string) redisCommand {
 	switch c.words[0] {
 	case "rename", "msetnx", "unless":
 		c.other = 1 - c.on
+	case "number", "take", "draw":
+		c.among = 2
+		c.choice = &firstChoice{member: 1}
 	}
 	return c
 }

@@ -45,6 +45,10 @@ func (r *redisRun) checkProgress() {
 	if large {
 		turns *= 3 // the small transactions before and after a large one need turns of their own
 	}
+	if !large && r.rng.IntN(2) == 0 {
+		c.useSlots()
+		turns *= 3 // the first run of a script, which is discarded, needs a turn too, and previews make the second one longer
+	}
 	r.demandProgress(c, nodes, r.timeoutFor(turns), func(*redisCall) bool { return true })
 	r.awaitCrowd(c)
 }

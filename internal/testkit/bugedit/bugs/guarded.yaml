@@ -492,3 +492,17 @@
     - in: server/redis/script.run.apply
       after: reply, ok :=
       code: r.unread = nil
+
+- name: rerun-draws-again
+  mistake: Each run of a script gets other random numbers.
+  search: {plans: guarded, seeds: 20, checkers: [redis]}
+  edits:
+    - in: server/redis/onekey.Command.Repeatable
+      start: return c
+
+- name: preview-stays
+  mistake: After previews, the jobs run again on the values that the previews have left.
+  search: {plans: guarded, seeds: 20, checkers: [redis]}
+  edits:
+    - in: server/batch.attempt.prepareValues
+      start: for i := range a.values { a.read[i].Type, a.read[i].Data = a.values[i].Type, a.values[i].Data }
