@@ -114,7 +114,7 @@ func TestQuietClientPassesAPipeline(t *testing.T) {
 	})
 }
 
-// Virtual time cannot show that a peer's CPU stays free. It shows that a batch needs more round trips.
+// Only lasting load yields. Virtual time cannot show that a peer's CPU stays free. It shows that a batch needs more round trips.
 func TestBatchesYieldOnlyToOtherClients(t *testing.T) {
 	long.Only(t)
 	const keys = 128
@@ -132,10 +132,17 @@ func TestBatchesYieldOnlyToOtherClients(t *testing.T) {
 					alone = append(alone, timeOf(batch))
 					time.Sleep(100 * time.Millisecond)
 				}
-				var beside time.Duration
-				l.besideQuietClient(1, func() { beside = timeOf(batch) })
-				if lately := slices.Min(alone[8:]); beside < 2*lately {
-					t.Errorf("the batch takes %v beside a client of another node, and %v alone", beside, alone)
+				var beside []time.Duration
+				l.besideQuietClient(1, func() {
+					for began := time.Now(); time.Since(began) < 500*time.Millisecond; {
+						beside = append(beside, timeOf(batch))
+					}
+				})
+				if burst := beside[0]; burst >= 2*slices.Max(alone[8:]) {
+					t.Errorf("a single batch takes %v beside a client of another node, and %v alone", burst, alone)
+				}
+				if slices.Max(beside) < 2*slices.Min(alone[8:]) {
+					t.Errorf("one batch after the other takes %v beside a client of another node, and %v alone", beside, alone)
 				}
 			})
 		})

@@ -54,6 +54,7 @@
 //
 // Connections take turns (turns.go). That orders only the requests that wait. Those that run fill the queues of the peers and the
 // batches of the disks. So while quiet connections are present, each busy one also has a window (line.go).
+// Windows begin only when a shard has been crowded for longer than a burst (burst.go).
 //
 // # Decisions
 //
@@ -64,6 +65,8 @@
 //     show that requests wait for the loop of their shard.
 //   - A window follows the times of its own requests. A small fixed one would starve the callers of a shared connection if disks
 //     are slow or peers far away.
+//   - Whether a burst is exempt from windows depends on the shard, and not on the connection. Otherwise a program with a new connection
+//     for each batch would never have one. To end the windows sooner after the last quiet request would not help beside steady light traffic.
 //   - The limit of running requests follows the fastest quarter of them. With the median or the
 //     p99, one slow peer would lower it. Requests to a slow peer would fill a fixed limit. CoDel
 //     does not help, because the queue is short if peers are slow.

@@ -17,6 +17,7 @@ func newNode(shards int, windows bool) node {
 	for i := range n {
 		n[i] = NewRequestLimiter[*clientop.Request](MinRunning, 10_000, totals.Ordinary)
 		n[i].UseWindows(windows)
+		n[i].crowding.crowded = maxCrowded // the load has lasted
 	}
 	return n
 }

@@ -68,6 +68,9 @@ type RequestLimiter[R Request] struct {
 	limit                  int // of load
 	running                int
 
+	wantsWindows bool // quiet connections are present
+	crowding     crowding
+
 	turns        turns[R]
 	waitingSince time.Duration                // since then, some request has always waited for the limit
 	sweepAt      time.Duration                // no waiting request must be refused before this time
@@ -114,17 +117,27 @@ func (l *RequestLimiter[R]) isFull() bool {
 	return l.mostLoad(l.running) >= l.limit && l.load() >= l.limit // the first check saves reading the node's counter
 }
 
-// UseWindows says whether each connection may only run the requests that fit into its window.
-func (l *RequestLimiter[R]) UseWindows(yes bool) { l.turns.useWindows = yes }
+// UseWindows says whether each connection may only run the requests that fit into its window. A short burst is exempt.
+func (l *RequestLimiter[R]) UseWindows(yes bool) { l.wantsWindows = yes }
+
+// updateWindows decides whether the windows apply. Each method calls it before it changes the number of requests.
+func (l *RequestLimiter[R]) updateWindows(now time.Duration) {
+	smallestWindow := max(1, share.Of(minWindow, l.turns.node.Shards))
+	l.crowding.advance(now, l.running+l.turns.waiting > smallestWindow)
+	// A window would make a burst several times slower. Without one, quiet connections wait for the running requests, but not for long.
+	l.turns.setWindows(now, l.wantsWindows && l.crowding.isLasting())
+}
 
 // MayBegin reports whether a new request of a connection may begin without waiting.
 func (l *RequestLimiter[R]) MayBegin(now time.Duration, from clientop.Connection) bool {
+	l.updateWindows(now)
 	l.measure(now)
 	return !l.isFull() && l.turns.isFirst(from)
 }
 
 // Add lets a new request wait and returns CodeOK, or returns the code with which the caller must refuse it.
 func (l *RequestLimiter[R]) Add(now time.Duration, r R) contract.Code {
+	l.updateWindows(now)
 	backlog := l.Backlog(now)
 	if backlog.freeFor(r.From()) <= 0 {
 		return contract.CodeOverloaded
@@ -155,6 +168,7 @@ func (l *RequestLimiter[R]) Next(now time.Duration) (r R, code contract.Code, ok
 	if l.turns.waiting == 0 {
 		return r, 0, false
 	}
+	l.updateWindows(now)
 	l.measure(now)
 	if l.isFull() {
 		return r, 0, false
@@ -180,6 +194,7 @@ func (l *RequestLimiter[R]) RefuseLate(now time.Duration, refuse func(R, contrac
 	if l.turns.waiting == 0 || l.sweepAt > now {
 		return
 	}
+	l.updateWindows(now)
 	backlog := l.Backlog(now)
 	l.sweepAt = core.Never
 	l.turns.removeIf(func(r R) bool {
@@ -205,6 +220,7 @@ func (l *RequestLimiter[R]) AllWaiting() (all []R) {
 
 // Began records a request of a connection that has begun. It returns whether the connection is quiet or busy.
 func (l *RequestLimiter[R]) Began(now time.Duration, from clientop.Connection) core.Traffic {
+	l.updateWindows(now)
 	l.running++
 	l.turns.node.AddRunning(1)
 	return l.turns.began(now, from)
@@ -216,6 +232,7 @@ func (l *RequestLimiter[R]) Running() int { return l.running }
 // Finished records a request that has ended: the time since it began, and the time that it should have taken at most.
 // With a target of 0 the request shows that requests end, but not that they are fast. It returns the same as Began.
 func (l *RequestLimiter[R]) Finished(now time.Duration, from clientop.Connection, took, target time.Duration) core.Traffic {
+	l.updateWindows(now)
 	l.running--
 	l.turns.node.AddRunning(-1)
 	l.ended++

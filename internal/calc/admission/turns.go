@@ -19,6 +19,7 @@ type turns[R Request] struct {
 	node    share.Requests
 
 	useWindows bool
+	usedSince  time.Duration // when useWindows has last become true
 	widensAt   time.Duration // no full window widens before this time
 	forgetAt   time.Duration // when idle lines are removed next
 }
@@ -31,6 +32,14 @@ func (t *turns[R]) lineOf(c clientop.Connection) *line[R] {
 		t.lines[c] = n
 	}
 	return n
+}
+
+// setWindows says whether the windows apply from now on.
+func (t *turns[R]) setWindows(now time.Duration, yes bool) {
+	if yes && !t.useWindows {
+		t.usedSince = now
+	}
+	t.useWindows = yes
 }
 
 // isOpen reports whether the window of a line lets a further request begin.
@@ -106,7 +115,9 @@ func (t *turns[R]) began(now time.Duration, c clientop.Connection) core.Traffic 
 // finished records a request that has ended, and returns its kind of traffic.
 func (t *turns[R]) finished(now time.Duration, c clientop.Connection, took time.Duration) core.Traffic {
 	n := t.lineOf(c)
-	if t.useWindows && n.fillsWindow() { // otherwise the time says nothing about this window
+	// A request from before the windows has waited for many others. Its time would raise the base, and justify a large window.
+	beganInWindow := t.useWindows && now-took >= t.usedSince
+	if beganInWindow && n.fillsWindow() { // otherwise the time says nothing about this window
 		n.adapt(took)
 	}
 	n.running--

@@ -25,7 +25,7 @@ type cluster struct {
 	executing []execution   // in the order of their ends
 
 	answered, refused int           // requests of the busy connection
-	slowest           time.Duration // of the quiet connection
+	slowest           time.Duration // of the quiet connection, after the first burst
 }
 
 type execution struct {
@@ -57,6 +57,7 @@ func (c *cluster) run() {
 	for range 500 {
 		c.submit(busy)
 	}
+	afterBurst := c.now + 2*burstTime // its requests must end too
 	for end := c.now + 5*time.Second; c.now < end; c.now += ms / 10 {
 		if c.now%(100*ms) == 0 {
 			c.submit(quiet)
@@ -65,11 +66,11 @@ func (c *cluster) run() {
 			e := c.executing[0]
 			c.executing = c.executing[1:]
 			c.Finished(c.now, e.Connection, c.now-e.began, target)
-			if e.Connection == quiet {
-				c.slowest = max(c.slowest, c.now-e.Arrived)
-			} else {
+			if e.Connection == busy {
 				c.answered++
 				c.submit(busy)
+			} else if e.Arrived >= afterBurst {
+				c.slowest = max(c.slowest, c.now-e.Arrived)
 			}
 		}
 		for q, code, ok := c.Next(c.now); ok; q, code, ok = c.Next(c.now) {
@@ -95,6 +96,39 @@ func TestQuietConnectionIsServedBesideAPipeline(t *testing.T) {
 	}
 }
 
+func TestOnlyLastingLoadHasWindows(t *testing.T) {
+	for _, tt := range []struct {
+		name        string
+		runs, pause time.Duration // of each batch
+		want        int           // running requests of the last one
+	}{
+		{"rare bursts", burstTime / 2, 3 * burstTime, IdleRunning},
+		{"rare long pipelines", time.Second, 2 * time.Second, IdleRunning},
+		{"a pipeline that pauses between its batches", 5 * ms, 10 * ms, minWindow},
+		{"frequent bursts", burstTime / 2, burstTime, minWindow},
+	} {
+		s, running := newShard(IdleRunning), 0
+		s.maxRunning = IdleRunning
+		s.UseWindows(true)
+		for batch := range 200 {
+			from := busy + clientop.Connection(10*batch) // a new connection must not get a new exemption
+			for running = 0; s.MayBegin(s.now, from); running++ {
+				s.Began(s.now, from)
+			}
+			s.Add(s.now, s.putFrom(from, time.Minute))
+			s.now += tt.runs
+			for range running {
+				s.Finished(s.now, from, tt.runs, time.Minute)
+			}
+			s.Next(s.now)
+			s.now += tt.pause
+		}
+		if running != tt.want {
+			t.Errorf("%s: %d requests run at once; want %d", tt.name, running, tt.want)
+		}
+	}
+}
+
 func TestConnectionsTakeTurns(t *testing.T) {
 	s := newShard(IdleRunning)
 	var sent []*clientop.Request
@@ -113,6 +147,7 @@ func TestFullWindowWidens(t *testing.T) {
 	for timeout, want := range map[time.Duration]time.Duration{time.Minute: stalledAfter, 40 * ms: 10 * ms} {
 		s := newShard(IdleRunning)
 		s.UseWindows(true)
+		s.crowding = crowding{at: s.now, crowded: maxCrowded}
 		for s.MayBegin(s.now, busy) {
 			s.Began(s.now, busy)
 		}
