@@ -15,6 +15,8 @@ type Env struct {
 	Now      int64 // Unix nanoseconds
 	MaxBytes int   // largest value
 	Random   *rand.Rand
+	// FirstRun is the Now of the first run of a script or transaction; see Repeatable. 0: this is that run.
+	FirstRun int64
 	// Recording gets the writes of commands in database 0. It is nil for guarded keys.
 	Recording  *Recording
 	onlyRecord bool // commands do not run
@@ -22,9 +24,11 @@ type Env struct {
 	Effects *Effects
 	// Values has the keys of a command with Others, or of a script within another command.
 	Values Values
+	// Previews says that a discarded run leaves its changes in Values. The caller must not store them.
+	Previews bool
 	// Work adds up the scripts of a transaction. It is nil outside of one.
 	Work *Work
-	// Clock returns the TIME of scripts in database 0, in Unix nanoseconds. If it is nil, they use Now.
+	// Clock returns the TIME of scripts in database 0, in Unix nanoseconds. If it is nil, they use FirstRun.
 	Clock func() int64
 }
 
@@ -144,7 +148,8 @@ func (vs Values) runAll(commands []Command, env Env) Reply {
 		return reply
 	})
 	if len(unread) > 0 {
-		replies = Unread(unread)
+		vs.Discard(vs, undo, env)
+		return Unread(unread)
 	}
 	if replies.Kind != KindArray {
 		undo()
