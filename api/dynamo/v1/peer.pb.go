@@ -4922,8 +4922,10 @@ type ProposedStep struct {
 	LastStamp uint64 `protobuf:"varint,7,opt,name=last_stamp,json=lastStamp,proto3" json:"last_stamp,omitempty"`
 	// Held has the other keys of a commit.
 	Held [][]byte `protobuf:"bytes,8,rep,name=held,proto3" json:"held,omitempty"`
-	// Large says that the attempt has more than 128 keys.
-	Large         bool `protobuf:"varint,9,opt,name=large,proto3" json:"large,omitempty"`
+	// Large says that the attempt has more than 128 keys, or a value above 4 MiB.
+	Large bool `protobuf:"varint,9,opt,name=large,proto3" json:"large,omitempty"`
+	// AnySize lets a read get a value above 4 MiB. It needs the format 22.
+	AnySize       bool `protobuf:"varint,10,opt,name=any_size,json=anySize,proto3" json:"any_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5017,6 +5019,13 @@ func (x *ProposedStep) GetHeld() [][]byte {
 func (x *ProposedStep) GetLarge() bool {
 	if x != nil {
 		return x.Large
+	}
+	return false
+}
+
+func (x *ProposedStep) GetAnySize() bool {
+	if x != nil {
+		return x.AnySize
 	}
 	return false
 }
@@ -8071,7 +8080,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05start\x18\x06 \x01(\x06R\x05start\x12\x19\n" +
 	"\bbegin_by\x18\a \x01(\x04R\abeginBy\x12+\n" +
 	"\x04step\x18\b \x01(\v2\x17.dynamo.v1.ProposedStepR\x04step\x12\x14\n" +
-	"\x05peeks\x18\t \x01(\bR\x05peeks\"\xd5\x01\n" +
+	"\x05peeks\x18\t \x01(\bR\x05peeks\"\xf0\x01\n" +
 	"\fProposedStep\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x16\n" +
@@ -8082,7 +8091,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"last_stamp\x18\a \x01(\x04R\tlastStamp\x12\x12\n" +
 	"\x04held\x18\b \x03(\fR\x04held\x12\x14\n" +
-	"\x05large\x18\t \x01(\bR\x05large\"\xb9\x01\n" +
+	"\x05large\x18\t \x01(\bR\x05large\x12\x19\n" +
+	"\bany_size\x18\n" +
+	" \x01(\bR\aanySize\"\xb9\x01\n" +
 	"\rProposedWrite\x120\n" +
 	"\tcondition\x18\x01 \x01(\x0e2\x12.dynamo.v1.WriteIfR\tcondition\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12.\n" +

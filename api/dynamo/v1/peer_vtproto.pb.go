@@ -4516,6 +4516,16 @@ func (m *ProposedStep) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.AnySize {
+		i--
+		if m.AnySize {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x50
+	}
 	if m.Large {
 		i--
 		if m.Large {
@@ -8864,6 +8874,9 @@ func (m *ProposedStep) SizeVT() (n int) {
 		}
 	}
 	if m.Large {
+		n += 2
+	}
+	if m.AnySize {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -19815,6 +19828,26 @@ func (m *ProposedStep) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Large = bool(v != 0)
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AnySize", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AnySize = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -234,7 +234,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		tracer = p.tracer
 	}
 	p.batches = batch.New(batch.Options{
-		Limits:  batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes},
+		Limits:  batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes, Agreed: p.Runtime.Agreed},
 		Backend: p.Runtime, Tracer: tracer, FirstOwner: o.LocalConditions,
 	})
 	p.backend = newBackend(p.Runtime, p.Top, p.batches)

@@ -204,6 +204,10 @@ func TestTransactionGetsNoValueAboveItsLimit(t *testing.T) {
 		if c.run(names, 0); read.Code != want || (read.Guarded != nil) != read.won() {
 			t.Errorf("a read of %d bytes ends with %v", size, read.Code)
 		}
+		read = c.getAt("d", clientop.Guarded{Step: &clientop.GuardedStep{Kind: clientop.ReadStep, ID: 2, AnySize: true}})
+		if c.run(names, 0); !read.won() || len(read.Guarded.Data) != size {
+			t.Errorf("a read of %d bytes that takes any size ends with %v", size, read.Code)
+		}
 	}
 }
 

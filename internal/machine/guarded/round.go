@@ -559,8 +559,8 @@ func (r *rounds) succeed(now core.Now, value *clientop.GuardedValue, out *core.O
 func (r *rounds) resultOf(p *proposal, value *clientop.GuardedValue) core.Proposed {
 	a := core.Proposed{Code: p.code, Value: *value, Delay: r.m.delayFor(p)}
 	switch reads := p.Write == nil && !p.Step.CleansUp(); {
-	case reads && p.Step != nil && len(value.Data) > clientop.MaxTransactionBytes:
-		// The transaction must fail. It reads hundreds of keys at a time, whose values could exhaust the memory of its node.
+	case reads && p.Step != nil && !p.Step.AnySize && len(value.Data) > clientop.MaxTransactionBytes:
+		// A transaction reads hundreds of keys at a time, whose values could exhaust the memory of its node.
 		return core.Proposed{Code: contract.CodeSetTooLarge}
 	case reads && value.Exists():
 		a.Code = contract.CodeOK

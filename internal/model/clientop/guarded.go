@@ -13,6 +13,9 @@ const (
 	// limit they have for their own clients.
 	MaxGuardedBytes = id.MaxValueBytes
 
+	// MaxGuardedEntries limits the members or fields of a guarded set, hash or sorted set. A command may walk over all of them.
+	MaxGuardedEntries = 100_000
+
 	// SmallGuardedBytes is the size above which a value is large. Nodes announce its transfer, and wait longer for it.
 	SmallGuardedBytes = 1 << 20
 )

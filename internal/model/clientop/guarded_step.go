@@ -13,7 +13,7 @@ const (
 	// SmallTransactionKeys is the number of keys above which a transaction is large. Transactions share an attempt only up to it.
 	SmallTransactionKeys = 128
 
-	// MaxTransactionBytes limits the values of all keys of a transaction together.
+	// MaxTransactionBytes limits the values of all keys of a transaction together, apart from a few that it reads with AnySize.
 	MaxTransactionBytes = 4 << 20
 
 	// MaxReceiptBytes limits the receipts that a key stores, so that its state fits into core.MaxGuardedStateBytes.
@@ -37,8 +37,11 @@ type GuardedStep struct {
 	Stamp uint64
 	// Writes says that the key gets the value of the request's GuardedWrite. Otherwise the transaction has only read it.
 	Writes bool
-	// Large says that the attempt has more than SmallTransactionKeys, so other requests wait longer for it.
+	// Large says that the attempt has more than SmallTransactionKeys, or a value above MaxTransactionBytes. Other requests then wait
+	// longer for it.
 	Large bool
+	// AnySize lets a ReadStep or WaitStep get a value above MaxTransactionBytes. It needs the message format 22.
+	AnySize bool
 
 	// The other keys are in the same database.
 	Last      kvstore.Key   // of HoldStep: the key whose write is the commit
@@ -54,7 +57,7 @@ type StepKind uint8
 
 // The kinds of steps. ReadStep and WaitStep are an OpGuardedGet, and the others are an OpGuardedWrite. After contract.CodeConditionFailed,
 // their result has at most the stamp. A ReadStep without losses gets that code if other attempts compete for the key.
-// A ReadStep or WaitStep gets contract.CodeSetTooLarge instead of a value above MaxTransactionBytes.
+// Without AnySize, a ReadStep or WaitStep gets contract.CodeSetTooLarge instead of a value above MaxTransactionBytes.
 const (
 	ReadStep        StepKind = iota // reads the key with its stamp
 	HoldStep                        // keeps all other requests from the key

@@ -9,3 +9,7 @@ const (
 	FormatOldest Format = 21 // the format of release 0.9, and the oldest one that this node speaks
 	FormatNewest Format = 22 // the newest format that this node reads
 )
+
+// FormatLargeCollections is the format from which guarded sets, hashes and sorted sets have their own limits, and transactions read
+// values of any size. Release 0.9 reads such a collection, but could neither add to it nor use it in a transaction.
+const FormatLargeCollections Format = 22

@@ -37,19 +37,28 @@ func Is(typ types.Type, data []byte) bool {
 
 // Encode returns the stored form of members, which must have different names and be ordered by Compare.
 func Encode(members []Member) []byte {
-	size := 1
+	b := append(make([]byte, 0, maxSize(members)), format)
 	for _, m := range members {
-		size += binary.MaxVarintLen16 + len(m.Name) + scoreBytes
-	}
-	b := append(make([]byte, 0, size), format)
-	for _, m := range members {
-		if m.Score == 0 {
-			m.Score = 0 // Redis stores -0 as 0
-		}
-		b = append(binary.AppendUvarint(b, uint64(len(m.Name))), m.Name...)
-		b = binary.BigEndian.AppendUint64(b, math.Float64bits(m.Score))
+		b = appendMember(b, m)
 	}
 	return b
+}
+
+// maxSize returns enough bytes for the stored form of members.
+func maxSize(members []Member) int {
+	size := 1
+	for _, m := range members {
+		size += binary.MaxVarintLen32 + len(m.Name) + scoreBytes
+	}
+	return size
+}
+
+func appendMember(b []byte, m Member) []byte {
+	if m.Score == 0 {
+		m.Score = 0 // Redis stores -0 as 0
+	}
+	b = append(binary.AppendUvarint(b, uint64(len(m.Name))), m.Name...)
+	return binary.BigEndian.AppendUint64(b, math.Float64bits(m.Score))
 }
 
 // Decode returns at least one member, or an error. The names share the memory of data.

@@ -34,9 +34,14 @@ func TestDamagedValues(t *testing.T) {
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte(stored))
 	f.Fuzz(func(t *testing.T, data []byte) {
+		set, _ := Open(data)
+		places := set.Find([]byte("a"))
 		members, err := Decode(data)
 		if err != nil {
 			return
+		}
+		if a, found := places["a"]; set.Len() != len(members) || found && string(members[a.Rank].Name) != "a" {
+			t.Errorf("%v is opened with %d members, and has %v", members, set.Len(), places)
 		}
 		if again, err := Decode(Encode(members)); err != nil || !reflect.DeepEqual(again, members) {
 			t.Errorf("%v becomes %v, %v", members, again, err)

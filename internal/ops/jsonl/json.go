@@ -11,11 +11,14 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
 const (
 	// maxFields limits the fields of an object and the cells of a row, because each needs far more memory than its text.
-	maxFields = 100_000
+	// The largest hash fits.
+	maxFields = clientop.MaxGuardedEntries
 	// firstInexact is the first integer to which floating-point numbers round another one.
 	firstInexact = 1 << 53
 )

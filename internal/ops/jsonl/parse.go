@@ -159,8 +159,8 @@ func (p *parser) readSibling(first json.Token) {
 }
 
 func (p *parser) addField(name, value []byte) {
-	if len(p.fields) == types.MaxFields {
-		p.failf("the %s has more than %d members or fields; use several keys", p.own.Type, types.MaxFields)
+	if len(p.fields) == clientop.MaxGuardedEntries { // the line may name its database later
+		p.failf("the %s has more than %d members or fields; use several keys", p.own.Type, clientop.MaxGuardedEntries)
 	}
 	p.fields = append(p.fields, types.Field{Name: name, Value: value})
 }
@@ -216,6 +216,9 @@ func (p *parser) complete() {
 func (p *parser) encodeFields() []byte {
 	if len(p.fields) == 0 {
 		p.failf("the %s is empty, and such a key does not exist; remove the line", p.own.Type)
+	}
+	if p.record.Database == 0 && len(p.fields) > types.MaxFields {
+		p.failf("the %s has more than %d members or fields; use several keys, or add db for a guarded key", p.own.Type, types.MaxFields)
 	}
 	slices.SortFunc(p.fields, func(a, b types.Field) int { return bytes.Compare(a.Name, b.Name) })
 	unique := slices.CompactFunc(p.fields, func(a, b types.Field) bool {

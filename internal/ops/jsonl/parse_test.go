@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -134,6 +135,9 @@ func TestLimits(t *testing.T) {
 		{id.MaxKeyBytes, func(n int) string { return `{"key":1,"members":["` + strings.Repeat("m", n) + `"]}` }},
 		{id.MaxSiblings, func(n int) string { return `{"key":1,"siblings":[` + list(n, `{"value":%d}`) + `]}` }},
 		{types.MaxFields, func(n int) string { return `{"key":1,"fields":{` + list(n, `"%d":1`) + `}}` }},
+		{clientop.MaxGuardedEntries, func(n int) string { return `{"key":1,"fields":{` + list(n, `"%d":1`) + `},"db":1}` }},
+		{clientop.MaxGuardedEntries, func(n int) string { return `{"key":1,"members":[` + list(n, `%d`) + `],"db":1}` }},
+		{clientop.MaxGuardedEntries, func(n int) string { return `{"key":1,"scores":{` + list(n, `"%d":1`) + `},"db":1}` }},
 	} {
 		_, atLimit := parse([]byte(tt.line(tt.most)), now, nil)
 		_, above := parse([]byte(tt.line(tt.most+1)), now, nil)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -53,8 +54,8 @@ func (p *parser) readScores(field string, first json.Token) {
 			p.failf(`the score of %s is %s; it must be a number, "inf" or "-inf"`, quote(member), quote(text))
 		case twice:
 			p.failf("the member %s occurs twice", quote(member))
-		case len(p.scores) == types.MaxFields:
-			p.failf("the sorted set has more than %d members; use several keys", types.MaxFields)
+		case len(p.scores) == clientop.MaxGuardedEntries:
+			p.failf("the sorted set has more than %d members; use several keys", clientop.MaxGuardedEntries)
 		default:
 			p.scores[member] = number
 		}

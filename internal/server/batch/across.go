@@ -33,9 +33,11 @@ type Across struct {
 	stalled map[*keyQueue]bool // the keys whose jobs must wait for a probe
 
 	handover handover // from the previous attempt of the jobs, and after the decision for their next one
+	deferred []*Job   // they return to the Scheduler; see oversized.go
 
 	// The following attempts inherit these fields.
 	unused     map[name]bool // the keys that the jobs have named but not used in their latest run; immutable
+	oversized  map[name]bool // the keys that are read with any size; immutable
 	dropBefore time.Duration // Mono; jobs that have arrived earlier end with a timeout
 }
 
@@ -171,6 +173,9 @@ func (q *Across) sortKeys() {
 		q.indexes[k] = i
 		q.sharers[i] = jobs[k]
 		q.attempt.keys = append(q.attempt.keys, kvstore.NewKey(k.name.key))
+		if q.oversized[k.name] {
+			q.attempt.oversized = append(q.attempt.oversized, i)
+		}
 	}
 }
 
@@ -224,7 +229,7 @@ func (q *Across) sortJobs() { slices.SortFunc(q.jobs, byArrival) }
 // run runs some jobs at the front of the queue on what the attempt has read.
 func (q *Across) run(clock func() core.Now, now core.Now) {
 	a := &q.attempt
-	env := newEnv(now.Wall, q.limits.MaxBytes, q.random)
+	env := newEnv(now.Wall, &q.limits, q.random)
 	a.prepareValues(now)
 	for _, j := range q.jobs {
 		q.runJob(j, env)
@@ -253,8 +258,8 @@ func (q *Across) runJob(j *Job, env onekey.Env) {
 	for i, k := range j.queues {
 		own[i] = q.attempt.values[q.indexes[k]]
 	}
-	if own.Size() > onekey.MaxValuesBytes {
-		j.reply = onekey.TooLargeValues()
+	if !env.Allows(own.Tally()) {
+		j.reply = env.TooLargeValues()
 		return
 	}
 	j.reply = own.Run(&j.Command, env)
@@ -283,6 +288,7 @@ func (q *Across) Finish(now core.Now, results []clientop.Result) time.Duration {
 	}
 	q.noteResult(now, &failure)
 	a.noteHolds(results)
+	a.noteSizes(results)
 	switch {
 	case q.isProbe:
 		return q.finishProbe(now, results[0])
@@ -331,8 +337,8 @@ func (q *Across) proceed(results []clientop.Result) {
 	case a.phase == reading:
 		a.noteReads(results)
 		// The remaining keys could have hundreds of megabytes. All jobs of a large attempt have the same keys, so none can run.
-		if a.isLarge() && a.readBytes > onekey.MaxValuesBytes {
-			q.refuseAll(onekey.TooLargeValues())
+		if env := q.limits.env(); a.isLarge() && !env.Allows(a.readSizes) {
+			q.refuseAll(env.TooLargeValues())
 			return
 		}
 	case a.phase == checking && len(a.remaining) == 0:
@@ -414,7 +420,7 @@ func (q *Across) giveUp(now core.Now, r clientop.Result, failedKeys []int) time.
 	case contract.CodeTimeout:
 		q.failRead(now, 1, r)
 	case contract.CodeSetTooLarge:
-		q.refuseJobsWith(failedKeys, onekey.TooLargeValues())
+		q.noteOversized(failedKeys)
 	default:
 		pause = q.failJobsWith(now, failedKeys, r)
 	}
@@ -426,17 +432,6 @@ func (q *Across) giveUp(now core.Now, r clientop.Result, failedKeys []int) time.
 	q.handover.closed = true
 	q.handOver()
 	return 0
-}
-
-// refuseJobsWith ends the jobs that have one of some keys with a reply. The others run again.
-func (q *Across) refuseJobsWith(keys []int, reply onekey.Reply) {
-	refused := q.queuesAt(keys)
-	affected, others := split(q.jobs, func(j *Job) bool { return j.usesAny(refused) })
-	for _, j := range affected {
-		j.reply = reply
-	}
-	q.jobs = slices.Concat(affected, others)
-	q.end(len(affected), Result{Result: clientop.NotExecuted(contract.CodeOK)})
 }
 
 // failJobsWith fails the jobs that are to blame among those with one of some keys. The others run again.

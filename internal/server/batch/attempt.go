@@ -46,14 +46,17 @@ type attempt struct {
 	sent      []*clientop.Request // the latest requests
 
 	read      []clientop.GuardedValue // with their stamps
-	readBytes int                     // of their data
+	readSizes onekey.Tally            // of their data
 	values    onekey.Values           // after the jobs
+
+	gotOversized []int // the keys whose values were oversized
 
 	used []int // by the jobs, in the order of their writes
 
 	// These are ascending.
-	reserved []int // the keys that may have a reservation, or a place on their waitlist
-	held     []int // the keys that may have a hold
+	oversized []int // the keys that it reads with any size
+	reserved  []int // the keys that may have a reservation, or a place on their waitlist
+	held      []int // the keys that may have a hold
 
 	cleanUpFailed bool // a request has failed after the attempt was decided
 }
@@ -237,10 +240,11 @@ func (a *attempt) request(i int, s clientop.GuardedStep) *clientop.Request {
 		return &clientop.Request{Op: clientop.OpGuardedGet, Key: a.keys[i], Guarded: &clientop.Guarded{Database: a.database}}
 	}
 	s.ID = a.id
-	s.Large = a.isLarge()
+	s.Large = a.isLarge() || len(a.oversized) > 0
 	q := &clientop.Request{Op: clientop.OpGuardedWrite, Key: a.keys[i], Guarded: &clientop.Guarded{Database: a.database, Step: &s}}
 	if s.Kind == clientop.ReadStep || s.Kind == clientop.WaitStep {
 		q.Op = clientop.OpGuardedGet
+		s.AnySize = slices.Contains(a.oversized, i)
 	}
 	if s.Writes {
 		v := withNewTime(a.read[i], a.values[i].GuardedValue)
@@ -265,7 +269,7 @@ func (a *attempt) request(i int, s clientop.GuardedStep) *clientop.Request {
 func (a *attempt) noteReads(results []clientop.Result) {
 	for n, r := range results {
 		a.read = append(a.read, *r.Guarded)
-		a.readBytes += len(r.Guarded.Data)
+		a.readSizes.Add(len(r.Guarded.Data))
 		a.until = min(a.until, a.sent[n].Arrived+id.MaxMessageAge)
 		if r.Guarded.Stamp == 0 && a.database >= core.FirstCacheDatabase { // another node may have a limit for it
 			a.checkBy = min(a.checkBy, a.sent[n].Arrived+core.MinCacheTombstoneAge)

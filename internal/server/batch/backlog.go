@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 const (
@@ -31,7 +32,19 @@ const (
 // Limits are the same for all keys of a node.
 type Limits struct {
 	Timeout  time.Duration // of a job, from its arrival
-	MaxBytes int           // largest value
+	MaxBytes int           // largest string
+	// Agreed returns the format that all members read, on which the limits of collections and transactions depend. If it is nil,
+	// the lower limits apply.
+	Agreed func() core.Format
+}
+
+// env returns an environment that has only the limits.
+func (l *Limits) env() *onekey.Env {
+	env := &onekey.Env{MaxBytes: l.MaxBytes}
+	if l.Agreed != nil {
+		env.Agreed = l.Agreed()
+	}
+	return env
 }
 
 // backlog has the jobs of a key, and ends them. Queue, Across and Ordinary share it.

@@ -14,6 +14,8 @@
 // Commands with several guarded keys wait in the Scheduler. It combines those with common keys, and an Across runs them as one
 // transaction.
 //
+// A transaction asks for a very large value in a second attempt: see oversized.go.
+//
 // A script that uses a key without declaring it runs again with that key: see extend.go.
 //
 // If a shared request fails because of some commands, the others run again: see blame.go, and stalled.go for keys that do not answer.

@@ -101,7 +101,7 @@ func (q *Queue) start(now core.Now) (v clientop.GuardedValue, condition clientop
 // apply applies some jobs at the front of the queue, and returns the value after them and their number. The first unchanged
 // of them need no write: together they change nothing, and the value is fresh for them.
 func (q *Queue) apply(clock func() core.Now, began core.Now, start clientop.GuardedValue, condition clientop.Condition) (v clientop.GuardedValue, applied, unchanged int) {
-	env := newEnv(began.Wall, q.limits.MaxBytes, q.random)
+	env := newEnv(began.Wall, &q.limits, q.random)
 	v = start
 	blind := condition == clientop.Always || condition == clientop.IfExists
 	for _, j := range q.sharing() {
@@ -135,8 +135,11 @@ func withNewTime(stored, v clientop.GuardedValue) clientop.GuardedValue {
 
 // newEnv returns the environment for commands that run at a time since the Unix epoch. Redis counts whole milliseconds. The
 // time is rounded up, so that no value expires earlier than its client expects.
-func newEnv(wall time.Duration, maxBytes int, random *rand.Rand) onekey.Env {
-	return onekey.Env{Now: int64((wall + time.Millisecond - 1).Truncate(time.Millisecond)), MaxBytes: maxBytes, Random: random}
+func newEnv(wall time.Duration, l *Limits, random *rand.Rand) onekey.Env {
+	env := l.env()
+	env.Now = int64((wall + time.Millisecond - 1).Truncate(time.Millisecond))
+	env.Random = random
+	return *env
 }
 
 // send returns the write of the first n jobs, or a read if n is 0.

@@ -115,7 +115,7 @@ func (r *Runner) Go(added Added) {
 
 // ApplyWithoutKey executes a command that has no key, and returns its reply.
 func (r *Runner) ApplyWithoutKey(c onekey.Command) onekey.Reply {
-	_, reply := c.Apply(clientop.GuardedValue{}, newEnv(r.now().Wall, r.options.MaxBytes, r.random))
+	_, reply := c.Apply(clientop.GuardedValue{}, newEnv(r.now().Wall, &r.options.Limits, r.random))
 	return reply
 }
 

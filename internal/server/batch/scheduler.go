@@ -96,6 +96,9 @@ func (s *Scheduler) Release(q *Across) (following []*Across) {
 	if !q.attempt.isDecided() || q.queues == nil {
 		return nil
 	}
+	for _, j := range q.deferred {
+		s.enqueue(j)
+	}
 	changed := slices.Clone(q.queues)
 	for _, k := range q.queues {
 		k.user = nil
@@ -154,6 +157,7 @@ func (s *Scheduler) newAcross(previous *Across) *Across {
 	return &Across{
 		backlog:    backlog{limits: s.limits, random: random, history: previous.history},
 		unused:     previous.unused,
+		oversized:  previous.oversized,
 		dropBefore: previous.dropBefore,
 	}
 }

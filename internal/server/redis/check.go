@@ -148,7 +148,7 @@ func (k *Checker) try(c *seenCommand, u *Usage) {
 	c.ifOrdinary = k.ordinary.run(c, spec)
 	c.ifGuarded = k.guarded.run(c, spec)
 	if c.name != "publish" { // a message has a limit of its own
-		u.LargestWrite = max(u.LargestWrite, c.largest, k.ordinary.largestWrite, k.guarded.largestValue())
+		u.LargestWrite = max(u.LargestWrite, c.largest, k.ordinary.largestWrite, k.guarded.largestString())
 	}
 }
 

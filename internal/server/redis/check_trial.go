@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -31,13 +32,15 @@ func newOrdinaryTrial() *trial {
 
 // newGuardedTrial returns a trial for the databases 1 to 15.
 func newGuardedTrial() *trial {
-	return &trial{env: onekey.Env{Now: now(), MaxBytes: clientop.MaxGuardedBytes, Random: rand.New(rand.NewPCG(0, 0))}}
+	return &trial{env: onekey.Env{Now: now(), MaxBytes: clientop.MaxGuardedBytes, Agreed: core.FormatNewest, Random: rand.New(rand.NewPCG(0, 0))}}
 }
 
-// largestValue returns the size of the largest value that the commands have left.
-func (t *trial) largestValue() (size int) {
+// largestString returns the size of the largest string that the commands have left. MaxValueBytes does not limit guarded collections.
+func (t *trial) largestString() (size int) {
 	for i := range t.values {
-		size = max(size, len(t.values[i].Data))
+		if t.values[i].Type == types.Value {
+			size = max(size, len(t.values[i].Data))
+		}
 	}
 	return size
 }

@@ -41,7 +41,7 @@ func TestUndeclaredKeysCountTowardsTheLimits(t *testing.T) {
 	for script, want := range map[string]string{
 		"return redis.call('get', ('k'):rep(3000))":                                 "2048",
 		"for i = 1, 1000 do redis.call('set', ('k'):rep(2000) .. i, 1) end":         "the names of the keys",
-		"for i = 1, 5 do redis.call('set', i, ('v'):rep(1e6)) end":                  "at most 4 MiB together",
+		"for i = 1, 7 do redis.call('set', i, ('v'):rep(1e6)) end":                  "at most 4 MiB together",
 		"local t = {} for i = 1, 2000 do t[i] = i end redis.call('del', unpack(t))": "at most 1024 keys",
 	} {
 		if got := c.do("EVAL", script, "0"); !strings.HasPrefix(got, "-ERR") || !strings.Contains(got, want) {

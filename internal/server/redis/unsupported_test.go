@@ -107,8 +107,9 @@ func refusalCases() map[string][]string {
 		"MULTI; " + strings.Repeat("INCR n; ", 1001) + "EXEC": {"INCR limit", "INCR limit", ""},
 		"HSET queries " + strings.Repeat("q", 5000) + " v":    {"HSET too_large", "HSET too_large", ""},
 
-		"SADD members" + numbers(10_001):  {"SADD too_large"},
-		"ZADD scores" + numbers(20_002):   {"ZADD needs_guarded_keys", "ZADD needs_guarded_keys", "ZADD too_large"},
+		"SADD members" + numbers(10_001):  {"SADD too_large", "SADD too_large", ""},
+		"SADD more" + numbers(100_001):    {"SADD too_large"},
+		"ZADD scores" + numbers(200_002):  {"ZADD needs_guarded_keys", "ZADD needs_guarded_keys", "ZADD too_large"},
 		"SET large " + half + half:        {""},
 		"MSET x 1 large " + half + half:   {""},
 		"HSET h a " + half + " b " + half: {""},
@@ -196,15 +197,17 @@ func TestTooLargeValuesAreCounted(t *testing.T) {
 	n := startNode(t, func(c *dynamo.Config) { c.MaxValueBytes = limit })
 	c := connect(t, n.Addr())
 	largest := strings.Repeat("v", limit)
-	for commands, want := range map[string]string{
-		"SET k " + largest:                        "",
-		"SET k v" + largest:                       "SET too_large",
-		"v" + largest:                             "other too_large",
-		"HSET h f " + largest:                     "HSET too_large",
-		"MULTI; HSET h f " + largest + "; EXEC":   "HSET too_large",
-		"SADD s" + numbers(10_000) + "; SADD s x": "SADD too_large",
+	for commands, wanted := range map[string][2]string{ // in databases 0 and 1
+		"SET k " + largest:                        {},
+		"SET k v" + largest:                       {"SET too_large", "SET too_large"},
+		"v" + largest:                             {"other too_large", "other too_large"},
+		"HSET h f " + largest:                     {"HSET too_large"},
+		"MULTI; HSET h f " + largest + "; EXEC":   {"HSET too_large"},
+		"SADD s" + numbers(10_000) + "; SADD s x": {"SADD too_large"},
+		"SADD t" + numbers(100_001):               {"SADD too_large", "SADD too_large"},
 	} {
-		for _, database := range []string{"0", "1"} {
+		for i, database := range []string{"0", "1"} {
+			want := wanted[i]
 			c.want("+OK", "SELECT", database)
 			got := counted(n, func() {
 				for command := range strings.SplitSeq(commands, "; ") {

@@ -13,8 +13,10 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -221,11 +223,10 @@ func liveValues(r *backup.Record, now int64) []backup.Value {
 // tokens keep growing. If a client writes the key meanwhile, its value stays.
 func (w *Writer) restoreGuarded(ctx context.Context, r *backup.Record) (fate, *rules.Refused) {
 	value, stored := r.Values[0].Guarded(), new(clientop.GuardedValue)
-	limit := max(w.Limits.MaxValueBytes, clientop.SmallGuardedBytes) // each release restores small values, whatever its setting
-	switch {
-	case len(value.Data) > limit:
-		return 0, w.tooLarge(len(value.Data))
-	case r.Digest > clientop.MaxRestoredVersion:
+	if err := w.checkGuarded(r); err != nil {
+		return 0, err
+	}
+	if r.Digest > clientop.MaxRestoredVersion {
 		return 0, &rules.Refused{Code: contract.CodeInvalidRequest, Message: fmt.Sprintf("the version in the backup is %d; the limit is %d", r.Digest, uint64(clientop.MaxRestoredVersion))}
 	}
 	if !w.DryRun || w.Backend.Status().Guard != nil { // a dry run must not make the cluster decide on a guard
@@ -280,6 +281,37 @@ func (w *Writer) checkValues(values []backup.Value) *rules.Refused {
 		}
 	}
 	return nil
+}
+
+// checkGuarded is checkValues for a guarded key.
+func (w *Writer) checkGuarded(r *backup.Record) *rules.Refused {
+	v := &r.Values[0]
+	maxBytes := max(w.Limits.MaxValueBytes, clientop.SmallGuardedBytes) // each release restores small values, whatever its setting
+	if v.Type != types.Set && v.Type != types.Map {
+		if len(v.Data) > maxBytes {
+			return w.tooLarge(len(v.Data))
+		}
+		return nil
+	}
+	maxEntries, until := types.MaxFields, " until all nodes have been upgraded"
+	if w.Limits.Agreed() >= core.FormatLargeCollections {
+		maxBytes, maxEntries, until = clientop.MaxGuardedBytes, clientop.MaxGuardedEntries, ""
+	}
+	if entries := entriesOf(r.Database, v); len(v.Data) > maxBytes || entries > maxEntries {
+		return &rules.Refused{Code: contract.CodeTooLarge, Message: fmt.Sprintf("a set, hash or sorted set has %d bytes and %d members or fields; "+
+			"the limits are %d and %d%s", len(v.Data), entries, maxBytes, maxEntries, until)}
+	}
+	return nil
+}
+
+// entriesOf returns the number of members or fields of a guarded collection. It returns 0 for an encoding that this release cannot
+// read: such a key is restored as it is.
+func entriesOf(database uint8, v *backup.Value) int {
+	if set, err := sortedset.Open(v.Data); err == nil {
+		return set.Len()
+	}
+	fields, _ := v.Fields(database)
+	return len(fields)
 }
 
 // tooLarge returns the error for a value above the node's limit.

@@ -2,13 +2,17 @@ package restore
 
 import (
 	"context"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -47,6 +51,35 @@ func TestKeyIsPresentOnlyOnWNodes(t *testing.T) {
 			if isPresent := f == present && err == nil; b.confirmations != 1 || isPresent != (code == contract.CodeOK) {
 				t.Errorf("%s: after %d confirmations with %v, the key has the fate %d and the error %v", name, b.confirmations, code, f, err)
 			}
+		}
+	}
+}
+
+func TestLimitsOfGuardedKeys(t *testing.T) {
+	hash := func(members, valueBytes int) backup.Value {
+		fields := make([]types.Field, members)
+		for i := range fields {
+			fields[i] = types.Field{Name: []byte(strconv.Itoa(1e6 + i)), Value: make([]byte, valueBytes)}
+		}
+		return backup.Value{Type: types.Map, Data: backup.EncodeFields(1, fields)}
+	}
+	for i, tt := range []struct {
+		agreed core.Format
+		value  backup.Value
+		want   string // in the refusal
+	}{
+		{core.FormatNewest, hash(clientop.MaxGuardedEntries, 150), ""},
+		{core.FormatNewest, hash(clientop.MaxGuardedEntries+1, 0), "the limits are 16777216 and 100000"},
+		{core.FormatNewest, hash(1, clientop.MaxGuardedBytes), "the limits are 16777216 and 100000"},
+		{core.FormatNewest, backup.Value{Data: make([]byte, 1<<20+1)}, "max-value-bytes"},
+		{core.FormatOldest, hash(types.MaxFields, 90), ""},
+		{core.FormatOldest, hash(types.MaxFields+1, 0), "until all nodes have been upgraded"},
+		{core.FormatOldest, hash(1, 1<<20), "until all nodes have been upgraded"},
+	} {
+		w := Writer{Limits: rules.Limits{MaxValueBytes: 1 << 20, Agreed: func() core.Format { return tt.agreed }}}
+		err := w.checkGuarded(&backup.Record{Database: 1, Values: []backup.Value{tt.value}})
+		if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Message, tt.want) {
+			t.Errorf("case %d: the error is %v; want %q", i, err, tt.want)
 		}
 	}
 }

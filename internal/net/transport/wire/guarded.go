@@ -147,7 +147,7 @@ func encodeStep(s *clientop.GuardedStep) *dynamov1.ProposedStep {
 	}
 	out := &dynamov1.ProposedStep{
 		Kind: uint32(s.Kind), Id: s.ID, Losses: s.Losses, Stamp: s.Stamp, Writes: s.Writes, Last: s.Last.Bytes(), LastStamp: s.LastStamp,
-		Large: s.Large,
+		Large: s.Large, AnySize: s.AnySize,
 	}
 	for _, key := range s.Held {
 		out.Held = append(out.Held, key.Bytes())
@@ -223,7 +223,9 @@ func guardedStep(in *dynamov1.ProposedStep, hasWrite bool) (*clientop.GuardedSte
 	case len(in.Held) >= clientop.MaxTransactionKeys:
 		return nil, fmt.Errorf("a commit has %d held keys; the limit is %d", len(in.Held), clientop.MaxTransactionKeys-1)
 	}
-	out := &clientop.GuardedStep{Kind: kind, ID: in.Id, Losses: in.Losses, Stamp: in.Stamp, Writes: in.Writes, Large: in.Large, LastStamp: in.LastStamp}
+	out := &clientop.GuardedStep{
+		Kind: kind, ID: in.Id, Losses: in.Losses, Stamp: in.Stamp, Writes: in.Writes, Large: in.Large, AnySize: in.AnySize, LastStamp: in.LastStamp,
+	}
 	for _, name := range in.Held {
 		key, err := kvstore.ParseKey(name)
 		if err != nil {

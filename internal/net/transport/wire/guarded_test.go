@@ -106,7 +106,7 @@ func guardedSamples() []core.Message {
 	value := clientop.GuardedValue{Type: types.Set, Data: []byte("value"), Expires: 5, Version: 6, TTL: 7, Left: 8, Stamp: 9, Time: 10}
 	step := &clientop.GuardedStep{
 		Kind: clientop.HoldStep, ID: 1, Losses: 2, Stamp: 3, Writes: true, Last: kvstore.NewKey("last"), LastStamp: 4, Held: []kvstore.Key{kvstore.NewKey("held")},
-		Large: true,
+		Large: true, AnySize: true,
 	}
 	return []core.Message{
 		&core.Propose{

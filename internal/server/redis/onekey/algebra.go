@@ -10,7 +10,9 @@ import (
 // setOperation combines the members of a set with those of others. It may change first.
 type setOperation func(first fields, others []fields) fields
 
-func union(first fields, others []fields) fields { return first.with(slices.Concat(others...)...) }
+func union(first fields, others []fields) fields {
+	return append(first, slices.Concat(others...)...).sorted()
+}
 
 func intersection(first fields, others []fields) fields {
 	for _, other := range others {
@@ -35,7 +37,11 @@ func (op setOperation) apply(vs Values, keys [][]byte) (fields, string) {
 		if line != "" {
 			return nil, line
 		}
-		sets = append(sets, set.fields)
+		members, valid := set.stored.decode()
+		if !valid {
+			return nil, errUnreadable
+		}
+		sets = append(sets, members)
 	}
 	return op(sets[0], sets[1:]), ""
 }
@@ -65,7 +71,7 @@ func storeResult(name string, op setOperation) atomicHandler {
 		}
 		store := Command{Key: keys[0], Apply: func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply) {
 			k := key{Env: env, command: name}
-			reply := collection{key: &k, typ: types.Set}.save(members, count(len(members)))
+			reply := collection{key: &k, typ: types.Set}.save(members.encode(), len(members), count(len(members)))
 			return k.result(v, reply)
 		}}
 		return vs.Run(&store, env)

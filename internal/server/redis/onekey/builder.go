@@ -6,8 +6,33 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
-// maxMatchSteps limits the time for matching a pattern, during which other commands for the key wait.
-const maxMatchSteps = 1 << 27
+const (
+	// maxMatchSteps limits the time for matching a pattern, during which other commands for the key wait.
+	maxMatchSteps = 1 << 27
+	// shortPattern is the length up to which a pattern is allowed with any key. Few patterns need as many steps as they could.
+	shortPattern = 64
+)
+
+// maxPattern returns the length of the longest pattern for a scan of these fields.
+func (f fields) maxPattern() int {
+	nameBytes := 1
+	for i := range f {
+		nameBytes += 1 + len(f[i].Name)
+	}
+	return max(shortPattern, maxMatchSteps/nameBytes)
+}
+
+// fieldsFor returns the fields of a stored set or hash that the reply to a query needs. valid is false if it cannot read them.
+func (r *Reader) fieldsFor(q Query, data []byte) (f fields, valid bool) {
+	stored, valid := storedIn(data)
+	switch {
+	case !valid:
+		return nil, false
+	case r.Form == Named:
+		return stored.pick(named(q.Names...))
+	}
+	return stored.decode()
+}
 
 // run is the handler of a Reader. If the command takes several keys, args repeat the first one.
 func (r *Reader) run(k *key, args [][]byte) Reply {
@@ -17,11 +42,11 @@ func (r *Reader) run(k *key, args [][]byte) Reply {
 	}
 	v := k.view()
 	if k.Exists() && v.Type == r.Type && v.Type != types.Value {
-		f, valid := decodeFields(k.Data)
+		f, valid := r.fieldsFor(q, k.Data)
 		if !valid {
 			return Error(errUnreadable)
 		}
-		v.Fields, v.maxPattern = f, maxMatchSteps/len(k.Data)
+		v.Fields, v.maxPattern = f, f.maxPattern()
 	}
 	k.out = builder{valueBytes: len(k.Data)}
 	switch r.Form {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
@@ -13,8 +14,10 @@ import (
 // Env has all that a command depends on beside its arguments and the value.
 type Env struct {
 	Now      int64 // Unix nanoseconds
-	MaxBytes int   // largest value
-	Random   *rand.Rand
+	MaxBytes int   // largest string
+	// Agreed is the format that all members read, on which some limits depend. It is 0 for ordinary keys.
+	Agreed core.Format
+	Random *rand.Rand
 	// Recording gets the writes of commands in database 0. It is nil for guarded keys.
 	Recording  *Recording
 	onlyRecord bool // commands do not run
@@ -22,16 +25,17 @@ type Env struct {
 	Effects *Effects
 	// Values has the keys of a command with Others, or of a script within another command.
 	Values Values
-	// Work adds up the scripts of a transaction. It is nil outside of one.
+	// Work adds up the scripts and writes of a transaction. It is nil outside of one.
 	Work *Work
 	// Clock returns the TIME of scripts in database 0, in Unix nanoseconds. If it is nil, they use Now.
 	Clock func() int64
 }
 
-// Work is what some scripts have used.
+// Work is what some scripts and writes have used.
 type Work struct {
-	Steps int
-	Time  time.Duration
+	Steps  int
+	Time   time.Duration
+	Copied int64 // bytes of large values
 }
 
 // Apply returns the new value and the reply. It does not judge whether v has expired: the owners of the key do that. A value

@@ -2,7 +2,6 @@ package onekey
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -11,61 +10,29 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-// fieldsFormat is the first byte of a stored set or hash. The fields follow in the order of their names. Each has a name and
-// a value, and each of these begins with its length as a varint. The members of a set have empty values. Disks and backups
-// have this format, so it must stay readable.
-const fieldsFormat = 1
-
 const errUnreadable = "ERR the set or hash is damaged, or a newer release has written it; delete the key, or upgrade this node"
 
 // fields has the members of a set or the fields of a hash, sorted by name.
 type fields []types.Field
 
-func (f fields) encode() []byte {
-	size := 1
-	for i := range f {
-		size += len(f[i].Name) + len(f[i].Value) + 2*binary.MaxVarintLen16
+// named returns a field without a value for each different name.
+func named(names ...[]byte) fields {
+	all := make(fields, len(names))
+	for i, name := range names {
+		all[i].Name = name
 	}
-	b := append(make([]byte, 0, size), fieldsFormat)
-	for i := range f {
-		b = append(binary.AppendUvarint(b, uint64(len(f[i].Name))), f[i].Name...)
-		b = append(binary.AppendUvarint(b, uint64(len(f[i].Value))), f[i].Value...)
-	}
-	return b
-}
-
-// decodeFields returns fields that share the memory of b.
-func decodeFields(b []byte) (f fields, valid bool) {
-	if len(b) == 0 || b[0] != fieldsFormat {
-		return nil, false
-	}
-	for b = b[1:]; len(b) > 0; {
-		var parts [2][]byte
-		for i := range parts {
-			size, n := binary.Uvarint(b)
-			if n <= 0 || size > uint64(len(b)-n) {
-				return nil, false
-			}
-			parts[i], b = b[n:n+int(size)], b[n+int(size):]
-		}
-		if len(f) > 0 && bytes.Compare(f[len(f)-1].Name, parts[0]) >= 0 {
-			return nil, false
-		}
-		f = append(f, types.Field{Name: parts[0], Value: parts[1]})
-	}
-	return f, true
+	return all.sorted()
 }
 
 func (f fields) has(name []byte) bool { return syntax.Find(f, name) != nil }
 
-// with returns the fields after some were added or replaced. If a name occurs twice, the last value counts.
-func (f fields) with(added ...types.Field) fields {
-	all := slices.Concat(f, added)
-	slices.SortStableFunc(all, func(a, b types.Field) int { return bytes.Compare(a.Name, b.Name) })
-	kept := all[:0]
-	for i := range all {
-		if i+1 == len(all) || !bytes.Equal(all[i].Name, all[i+1].Name) {
-			kept = append(kept, all[i])
+// sorted sorts fields that are in any order, in place. If a name occurs twice, the last value counts.
+func (f fields) sorted() fields {
+	slices.SortStableFunc(f, func(a, b types.Field) int { return bytes.Compare(a.Name, b.Name) })
+	kept := f[:0]
+	for i := range f {
+		if i+1 == len(f) || !bytes.Equal(f[i].Name, f[i+1].Name) {
+			kept = append(kept, f[i])
 		}
 	}
 	return kept
@@ -84,7 +51,8 @@ func (f fields) names(kind Kind) Reply {
 type collection struct {
 	*key
 	typ    types.Type
-	fields fields
+	stored storedFields // it is not damaged
+	length int          // the number of its fields
 }
 
 // on returns a handler for keys that have a type or are missing.
@@ -100,44 +68,55 @@ func on(typ types.Type, h func(collection, [][]byte) Reply) handler {
 
 // open returns a key that has a type or is missing as a collection, or an error line.
 func (k *key) open(typ types.Type) (c collection, line string) {
-	f, valid := decodeFields(k.Data)
 	switch {
+	case !k.Exists():
+		return collection{key: k, typ: typ}, ""
 	case k.isNot(typ):
 		return c, syntax.ErrWrongType
-	case k.Exists() && !valid:
+	}
+	stored, hasFormat := storedIn(k.Data)
+	length, isWhole := stored.count()
+	if !hasFormat || !isWhole {
 		return c, errUnreadable
 	}
-	return collection{k, typ, f}, ""
+	return collection{k, typ, stored, length}, ""
 }
 
-// save replaces the fields, and returns the reply unless they are too many. The key ends with its last field.
-func (c collection) save(f fields, reply Reply) Reply {
+// find returns the fields that have one of the names of wanted.
+func (c collection) find(wanted fields) fields {
+	found, _ := c.stored.pick(wanted) // open has checked all fields
+	return found
+}
+
+// save stores the encoding of a number of fields, and returns the reply unless they are too many. The key ends with its last field.
+func (c collection) save(data []byte, length int, reply Reply) Reply {
 	switch {
-	case len(f) > max(types.MaxFields, len(c.fields)): // a merged key of database 0 can have more
-		return refuse(refusal.TooLarge, fmt.Sprintf("ERR a set or hash can have at most %d members or fields; remove some, or use several keys", types.MaxFields))
-	case len(f) == 0:
+	case length > max(c.maxEntries(), c.length): // a merged key of database 0 can have more
+		return refuse(refusal.TooLarge, fmt.Sprintf("ERR a set or hash can have at most %d members or fields%s; remove some, or use several keys",
+			c.maxEntries(), c.untilUpgrade()))
+	case length == 0:
 		c.remove()
 	default:
-		c.put(c.typ, f.encode())
+		c.put(c.typ, data)
 	}
 	return reply
 }
 
+// putFields adds or replaces some fields, and replies with the number of new ones.
+func (c collection) putFields(changed fields) Reply {
+	data, replaced := c.stored.replace(changed, appendField)
+	added := len(changed) - replaced
+	return c.save(data, c.length+added, count(added))
+}
+
 func removeFields(c collection, names [][]byte) Reply {
-	removed := make([]bool, len(c.fields))
-	for _, name := range names {
-		if i, found := syntax.Search(c.fields, name); found {
-			removed[i] = true
-		}
-	}
-	var kept fields
-	for i, f := range c.fields {
-		if !removed[i] {
-			kept = append(kept, f)
-		}
-	}
-	if len(kept) == len(c.fields) {
+	found := c.find(named(names...))
+	if len(found) == 0 {
 		return count(0)
 	}
-	return c.save(kept, count(len(c.fields)-len(kept)))
+	data, removed := c.stored.replace(found, omitField)
+	return c.save(data, c.length-removed, count(removed))
 }
+
+// countFields is HLEN and SCARD.
+func countFields(c collection, _ [][]byte) Reply { return count(c.length) }

@@ -1,30 +1,39 @@
 package onekey
 
 import (
+	"bytes"
 	"math/rand/v2"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // The files in ../testdata compare the replies with those of Redis.
 
-func apply(t *testing.T, v clientop.GuardedValue, command string) (clientop.GuardedValue, Reply) {
+// upgraded returns the environment of a node with the default settings, whose cluster has agreed on the newest format.
+func upgraded() Env {
+	return Env{Now: 1e18, MaxBytes: id.DefaultMaxValueBytes, Agreed: core.FormatNewest, Random: rand.New(rand.NewPCG(1, 2))}
+}
+
+func parse(t testing.TB, table Table, command string) Command {
 	t.Helper()
-	var args [][]byte
-	for word := range strings.FieldsSeq(command) {
-		args = append(args, []byte(word))
-	}
-	c, line := NewTable()[string(args[0])].Parse(args)
+	args := bytes.Fields([]byte(command))
+	c, line := table[string(args[0])].Parse(args)
 	if line != "" {
 		t.Fatal(line)
 	}
-	return c.Apply(v, Env{Now: 1e18, MaxBytes: clientop.MaxGuardedBytes, Random: rand.New(rand.NewPCG(1, 2))})
+	return c
+}
+
+func apply(t testing.TB, v clientop.GuardedValue, command string) (clientop.GuardedValue, Reply) {
+	t.Helper()
+	return parse(t, NewTable(), command).Apply(v, upgraded())
 }
 
 // Disks and backups have this format.
@@ -44,9 +53,17 @@ func FuzzDecodeFields(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		decoded, valid := decodeFields(b)
-		if again, _ := decodeFields(decoded.with().encode()); valid && !cmp.Equal(decoded, again) {
+		stored, _ := storedIn(b)
+		picked, _ := stored.pick(named([]byte("a"), []byte("b")))
+		decoded, valid := stored.decode()
+		if !valid {
+			return
+		}
+		if again, _ := storedFields(decoded.encode()[1:]).decode(); !cmp.Equal(decoded, again) {
 			t.Errorf("%q becomes %q, and then %q", b, decoded, again)
+		}
+		if picked.has([]byte("b")) != decoded.has([]byte("b")) {
+			t.Errorf("%q has %q, but a search finds %q", b, decoded, picked)
 		}
 	})
 }
@@ -75,16 +92,17 @@ func TestWhichCommandsWrite(t *testing.T) {
 	}
 }
 
-func TestNumberOfFieldsIsLimited(t *testing.T) {
-	var members strings.Builder
-	for i := range types.MaxFields {
-		members.WriteString(" " + strconv.Itoa(i))
-	}
-	full, r := apply(t, clientop.GuardedValue{}, "sadd k"+members.String())
-	if r.Number != types.MaxFields {
-		t.Fatalf("%+v", r)
-	}
-	if v, r := apply(t, full, "sadd k more"); r.Kind != KindError || !cmp.Equal(v, full) {
-		t.Errorf("a further member: %+v", r)
+func TestCommandsReportAValueThatIsCutOff(t *testing.T) {
+	for fill, commands := range map[string]string{
+		"hset k a 1 b 2": "hget k b,hlen k,hgetall k,hset k a 2,hdel k a",
+		"zadd k 1 a 2 b": "zscore k b,zcard k,zadd k 3 c",
+	} {
+		v, _ := apply(t, clientop.GuardedValue{}, fill)
+		v.Data = v.Data[:len(v.Data)-1]
+		for command := range strings.SplitSeq(commands, ",") {
+			if _, r := apply(t, v, command); !strings.Contains(show(r), "is damaged") {
+				t.Errorf("%s returns %s", command, show(r))
+			}
+		}
 	}
 }

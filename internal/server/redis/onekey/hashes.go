@@ -10,6 +10,7 @@ import (
 func hashHandlers() map[string]handler {
 	return map[string]handler{
 		"hincrbyfloat": on(types.Map, hincrbyfloat),
+		"hlen":         on(types.Map, countFields),
 	}
 }
 
@@ -18,8 +19,7 @@ func hset(c collection, args [][]byte) Reply {
 	for i := range added {
 		added[i] = types.Field{Name: args[2*i], Value: args[2*i+1]}
 	}
-	all := c.fields.with(added...)
-	return c.save(all, count(len(all)-len(c.fields)))
+	return c.putFields(added.sorted())
 }
 
 func hmset(c collection, args [][]byte) Reply {
@@ -30,15 +30,15 @@ func hmset(c collection, args [][]byte) Reply {
 }
 
 func hsetnx(c collection, args [][]byte) Reply {
-	if c.fields.has(args[0]) {
+	if len(c.find(named(args[0]))) > 0 {
 		return count(0)
 	}
 	return hset(c, args)
 }
 
 func hincrby(c collection, field []byte, n int64) Reply {
-	sum := addInteger(c.fields.number(field), n, syntax.ErrHashInteger)
-	return c.save(c.fields.with(types.Field{Name: field, Value: strconv.AppendInt(nil, sum.Number, 10)}), sum)
+	sum := addInteger(c.number(field), n, syntax.ErrHashInteger)
+	return c.putSum(field, strconv.AppendInt(nil, sum.Number, 10), sum)
 }
 
 func hincrbyfloat(c collection, args [][]byte) Reply {
@@ -49,14 +49,22 @@ func hincrbyfloat(c collection, args [][]byte) Reply {
 	case n.IsInf():
 		return Error("ERR value is NaN or Infinity")
 	}
-	sum := addFloat(c.fields.number(args[0]), n, "ERR hash value is not a float")
-	return c.save(c.fields.with(types.Field{Name: args[0], Value: sum.Data}), sum)
+	sum := addFloat(c.number(args[0]), n, "ERR hash value is not a float")
+	return c.putSum(args[0], sum.Data, sum)
 }
 
 // number returns the text of a counter in a field. A missing field counts as 0.
-func (f fields) number(name []byte) []byte {
-	if value := syntax.Find(f, name); value != nil {
-		return value
+func (c collection) number(name []byte) []byte {
+	if found := c.find(named(name)); len(found) > 0 {
+		return found[0].Value
 	}
 	return []byte("0")
+}
+
+// putSum stores the text of a sum in a field, and replies with the sum, which may be an error.
+func (c collection) putSum(name, text []byte, sum Reply) Reply {
+	if r := c.putFields(fields{{Name: name, Value: text}}); r.Kind == KindError {
+		return r
+	}
+	return sum
 }

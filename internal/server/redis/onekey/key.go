@@ -1,8 +1,6 @@
 package onekey
 
 import (
-	"fmt"
-
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
@@ -50,8 +48,10 @@ func (k *key) value() Reply {
 
 // result returns the value and the reply of a command that has run on the value before.
 func (k *key) result(before clientop.GuardedValue, r Reply) (clientop.GuardedValue, Reply) {
-	if r.Kind != KindError && len(k.Data) > max(k.MaxBytes, len(before.Data)) { // a value above a lowered limit may shrink
-		r = k.tooLarge()
+	if r.Kind != KindError {
+		if refused := k.checkSize(&before); refused.Kind == KindError {
+			r = refused
+		}
 	}
 	if r.Refused != refusal.None { // a script may catch the error, and EXEC has it only as an item
 		k.Effects.Refuse(k.command, r.Refused)
@@ -63,10 +63,6 @@ func (k *key) result(before clientop.GuardedValue, r Reply) (clientop.GuardedVal
 		return before, r
 	}
 	return k.GuardedValue, r
-}
-
-func (k *key) tooLarge() Reply {
-	return refuse(refusal.TooLarge, fmt.Sprintf("ERR the value would have more than %d bytes, the limit of this node (MaxValueBytes)", k.MaxBytes))
 }
 
 // onString returns a handler for keys that are strings or missing.

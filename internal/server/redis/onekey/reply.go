@@ -47,8 +47,9 @@ type Reply struct {
 }
 
 const (
-	// MaxReplyBytes limits the Size of a reply that can repeat parts of a value. It has space for the largest value as an item.
-	MaxReplyBytes = clientop.MaxGuardedBytes + 1<<10
+	// MaxReplyBytes limits the Size of a reply that can repeat parts of a value. It has space for all of the largest collection:
+	// its bytes, and for each entry two items and the digits of a score.
+	MaxReplyBytes = 2 * clientop.MaxGuardedBytes
 	// ItemBytes is the memory of a Reply beside its data.
 	ItemBytes = 64
 )

@@ -9,21 +9,18 @@ import (
 
 func setHandlers() map[string]handler {
 	return map[string]handler{
+		"scard":       on(types.Set, countFields),
 		"spop":        on(types.Set, spop),
 		"srandmember": on(types.Set, srandmember),
 	}
 }
 
 func sadd(c collection, members [][]byte) Reply {
-	added := make(fields, len(members))
-	for i, member := range members {
-		added[i].Name = member
-	}
-	all := c.fields.with(added...)
-	if len(all) == len(c.fields) {
+	added := named(members...)
+	if len(c.find(added)) == len(added) {
 		return count(0)
 	}
-	return c.save(all, count(len(all)-len(c.fields)))
+	return c.putFields(added)
 }
 
 // parsePopCount returns how many members SPOP, ZPOPMIN or ZPOPMAX takes, or an error line.
@@ -69,19 +66,35 @@ func srandmember(c collection, args [][]byte) Reply {
 		return Error(syntax.ErrSyntax)
 	case !isNumber:
 		return Error(syntax.ErrInteger)
-	case n >= 0 || len(c.fields) == 0:
+	case n >= 0 || c.length == 0:
 		return c.choose(max(n, 0)).names(KindArray)
 	}
-	return collect(int(-max(n, -math.MaxInt32)), func(int) Reply { return excerpt(c.fields[c.Random.IntN(len(c.fields))].Name) })
+	all, valid := c.stored.decode()
+	if !valid {
+		return Error(errUnreadable)
+	}
+	return collect(int(-max(n, -math.MaxInt32)), func(int) Reply { return excerpt(all[c.Random.IntN(len(all))].Name) })
 }
 
 // choose returns up to n different members at random.
-func (c collection) choose(n int64) fields {
-	chosen := make(fields, min(n, int64(len(c.fields))))
-	for i, at := range c.Random.Perm(len(c.fields))[:len(chosen)] {
-		chosen[i] = c.fields[at]
+func (c collection) choose(n int64) fields { return c.stored.atRanks(c.drawRanks(n, c.length)) }
+
+// drawRanks returns up to n different numbers below length, at random. It shuffles only the beginning of the list of all these numbers.
+func (k *key) drawRanks(n int64, length int) []int {
+	drawn := make([]int, min(n, int64(length)))
+	moved := map[int]int{} // the entries of the list that differ from their index
+	entry := func(i int) int {
+		if rank, found := moved[i]; found {
+			return rank
+		}
+		return i
 	}
-	return chosen
+	for i := range drawn {
+		other := i + k.Random.IntN(length-i)
+		drawn[i] = entry(other)
+		moved[other] = entry(i)
+	}
+	return drawn
 }
 
 // first returns the first name as a reply, or null.

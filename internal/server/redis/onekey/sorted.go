@@ -1,7 +1,6 @@
 package onekey
 
 import (
-	"bytes"
 	"fmt"
 	"math"
 	"slices"
@@ -74,46 +73,54 @@ const (
 	descending direction = true
 )
 
-// withRanking calls f with the members of the key, which f may overwrite. A missing key has none. Handlers check their arguments
-// first, because Redis reports a wrong argument before a wrong type.
-func (k *key) withRanking(f func(ranking) Reply) Reply {
+// withSet calls f with the sorted set of the key. That of a missing key is empty. Handlers check their arguments first, because Redis
+// reports a wrong argument before a wrong type.
+func (k *key) withSet(f func(sortedset.Set) Reply) Reply {
 	switch {
 	case !k.Exists():
-		return f(nil)
+		return f(sortedset.Set{})
 	case k.isNot(sortedType):
 		return Error(syntax.ErrWrongType)
 	}
-	members, err := sortedset.Decode(k.Data)
+	set, err := sortedset.Open(k.Data)
 	if err != nil {
 		return Error("ERR the sorted set is damaged; delete the key")
 	}
-	return f(members)
+	return f(set)
 }
 
-// keepOnly stores what is left of a sorted set that had a number of members, and replies with the number of removed ones.
-func (k *key) keepOnly(left ranking, had int) Reply {
-	switch len(left) {
-	case had:
+// removeMembers removes n members of a sorted set, and replies with n. rest returns the stored form of the others.
+func (k *key) removeMembers(set sortedset.Set, n int, rest func() []byte) Reply {
+	switch n {
 	case 0:
+	case set.Len():
 		k.remove()
 	default:
-		k.put(types.Map, sortedset.Encode(left))
+		k.put(types.Map, rest())
 	}
-	return count(had - len(left))
+	return count(n)
 }
 
-// ranksOf returns the ranks of those names that are members.
-func (r ranking) ranksOf(names [][]byte) map[string]int {
-	wanted, ranks := map[string]bool{}, map[string]int{}
-	for _, name := range names {
-		wanted[string(name)] = true
+// removeRanks removes the members from one rank up to, but not including, another.
+func (k *key) removeRanks(set sortedset.Set, from, to int) Reply {
+	return k.removeMembers(set, to-from, func() []byte { return set.Without(from, to) })
+}
+
+// between returns the members from one rank up to, but not including, another.
+func between(set sortedset.Set, from, to int) ranking {
+	r := make(ranking, 0, to-from)
+	for _, m := range set.Between(from, to) {
+		r = append(r, m)
 	}
-	for i, m := range r {
-		if wanted[string(m.Name)] {
-			ranks[string(m.Name)] = i
-		}
+	return r
+}
+
+// ranks converts a range of positions that count in the direction to ranks. Both count within the ranks from first up to end.
+func (d direction) ranks(first, end, from, to int) (fromRank, toRank int) {
+	if d == descending {
+		return end - to, end - from
 	}
-	return ranks
+	return first + from, first + to
 }
 
 // turn reverses the members in place if the direction is descending.
@@ -141,18 +148,18 @@ func (r ranking) reply(withScores bool) Reply {
 	return pairs
 }
 
-func tooManyMembers() Reply {
-	return refuse(refusal.TooLarge, fmt.Sprintf("ERR a sorted set can have at most %d members; remove some, or use several keys", types.MaxFields))
+func (k *key) tooManyMembers() Reply {
+	return refuse(refusal.TooLarge, fmt.Sprintf("ERR a sorted set can have at most %d members%s; remove some, or use several keys",
+		k.maxEntries(), k.untilUpgrade()))
 }
 
 func zrem(k *key, names [][]byte) Reply {
-	return k.withRanking(func(r ranking) Reply {
-		ranks := r.ranksOf(names)
-		isNamed := func(m sortedset.Member) bool {
-			_, found := ranks[string(m.Name)]
-			return found
+	return k.withSet(func(set sortedset.Set) Reply {
+		var ranks []int
+		for _, place := range set.Find(names...) {
+			ranks = append(ranks, place.Rank)
 		}
-		return k.keepOnly(slices.DeleteFunc(r, isNamed), len(r))
+		return k.removeMembers(set, len(ranks), func() []byte { return set.Replace(ranks, nil) })
 	})
 }
 
@@ -162,10 +169,10 @@ func zpop(d direction) handler {
 		if line != "" {
 			return Error(line)
 		}
-		return k.withRanking(func(r ranking) Reply {
-			taken := min(n, int64(len(r)))
-			reply := r.turn(d)[:taken].reply(true)
-			k.keepOnly(r[taken:].turn(d), len(r))
+		return k.withSet(func(set sortedset.Set) Reply {
+			from, to := d.ranks(0, set.Len(), 0, int(min(n, int64(set.Len()))))
+			reply := between(set, from, to).turn(d).reply(true)
+			k.removeRanks(set, from, to)
 			if len(args) == 0 {
 				reply.Kind = KindArray // one pair is not nested
 			}
@@ -175,7 +182,7 @@ func zpop(d direction) handler {
 }
 
 func zcard(k *key, _ [][]byte) Reply {
-	return k.withRanking(func(r ranking) Reply { return count(len(r)) })
+	return k.withSet(func(set sortedset.Set) Reply { return count(set.Len()) })
 }
 
 func zscore(k *key, names [][]byte) Reply {
@@ -187,11 +194,11 @@ func zscore(k *key, names [][]byte) Reply {
 }
 
 func zmscore(k *key, names [][]byte) Reply {
-	return k.withRanking(func(r ranking) Reply {
-		ranks := r.ranksOf(names)
+	return k.withSet(func(set sortedset.Set) Reply {
+		places := set.Find(names...)
 		return collect(len(names), func(i int) Reply {
-			if rank, found := ranks[string(names[i])]; found {
-				return Double(r[rank].Score)
+			if place, found := places[string(names[i])]; found {
+				return Double(place.Score)
 			}
 			return Reply{}
 		})
@@ -207,15 +214,16 @@ func zrank(d direction) handler {
 		case withScore && !syntax.Is(args[1], "withscore"):
 			return Error(syntax.ErrSyntax)
 		}
-		return k.withRanking(func(r ranking) Reply {
-			rank := slices.IndexFunc(r.turn(d), func(m sortedset.Member) bool { return bytes.Equal(m.Name, args[0]) })
+		return k.withSet(func(set sortedset.Set) Reply {
+			place, found := set.Find(args[0])[string(args[0])]
+			rank, _ := d.ranks(0, set.Len(), place.Rank, place.Rank+1)
 			switch {
-			case rank < 0 && withScore:
+			case !found && withScore:
 				return Reply{Kind: KindNullArray}
-			case rank < 0:
+			case !found:
 				return Reply{}
 			case withScore:
-				return Array(count(rank), Double(r[rank].Score))
+				return Array(count(rank), Double(place.Score))
 			}
 			return count(rank)
 		})
@@ -225,11 +233,12 @@ func zrank(d direction) handler {
 // zrandmember may repeat members if its count is negative.
 func zrandmember(k *key, args [][]byte) Reply {
 	if len(args) == 0 {
-		return k.withRanking(func(r ranking) Reply {
-			if len(r) == 0 {
+		return k.withSet(func(set sortedset.Set) Reply {
+			if set.Len() == 0 {
 				return Reply{}
 			}
-			return excerpt(r[k.Random.IntN(len(r))].Name)
+			rank := k.Random.IntN(set.Len())
+			return excerpt(between(set, rank, rank+1)[0].Name)
 		})
 	}
 	n, isNumber := types.Number(args[0])
@@ -242,7 +251,7 @@ func zrandmember(k *key, args [][]byte) Reply {
 	case n == math.MinInt64, withScores && max(n, -n) > math.MaxInt64/2:
 		return Error("ERR value is out of range")
 	}
-	return k.withRanking(func(r ranking) Reply { return k.sample(r, n).reply(withScores) })
+	return k.withSet(func(set sortedset.Set) Reply { return k.sample(between(set, 0, set.Len()), n).reply(withScores) })
 }
 
 // sample returns up to n different members at random, or -n members that may repeat. It stops when they are too many for a reply.
@@ -265,11 +274,12 @@ func zscan(k *key, args [][]byte) Reply {
 	}
 	var q Query
 	q.pattern, q.badOption = syntax.ParseScan(args[1:])
-	return k.withRanking(func(r ranking) Reply {
-		v := View{Fields: make(fields, len(r)), maxPattern: maxMatchSteps / max(1, len(k.Data))}
-		for i, m := range r {
-			v.Fields[i] = types.Field{Name: m.Name, Value: Double(m.Score).Data}
+	return k.withSet(func(set sortedset.Set) Reply {
+		pairs := make(fields, set.Len())
+		for i, m := range set.Between(0, set.Len()) {
+			pairs[i] = types.Field{Name: m.Name, Value: Double(m.Score).Data}
 		}
+		v := View{Fields: pairs, maxPattern: pairs.maxPattern()}
 		k.out = builder{valueBytes: len(k.Data)}
 		scan(writePairs)(&k.out, v, q)
 		return k.out.reply

@@ -27,7 +27,7 @@ func (s *scoring) run(k *key, args [][]byte) Reply {
 	if line := s.parse(args); line != "" {
 		return Error(line)
 	}
-	return k.withRanking(func(r ranking) Reply { return s.apply(k, r) })
+	return k.withSet(func(set sortedset.Set) Reply { return s.apply(k, set) })
 }
 
 // parse returns an error line if the arguments are wrong.
@@ -82,39 +82,55 @@ func parseScore(text string) (score float64, valid bool) {
 }
 
 // apply adds or changes the members, and stores them if any has changed.
-func (s *scoring) apply(k *key, r ranking) Reply {
-	had, changed, ranks := len(r), 0, r.ranksOf(s.names)
+func (s *scoring) apply(k *key, set sortedset.Set) Reply {
+	stored := set.Find(s.names...)
+	newScores := map[string]float64{}
+	added, changed := 0, 0
 	var latest *float64 // the last score that the options have allowed
 	for i, name := range s.names {
 		score := s.scores[i]
-		rank, exists := ranks[string(name)]
+		place, exists := stored[string(name)]
+		if earlier, isRepeated := newScores[string(name)]; isRepeated {
+			place.Score, exists = earlier, true
+		}
 		if exists && s.incr {
-			score += r[rank].Score
+			score += place.Score
 		}
 		switch {
 		case exists && s.nx, !exists && s.xx:
 			continue
 		case math.IsNaN(score):
 			return Error("ERR resulting score is not a number (NaN)")
-		case !exists && len(r) >= types.MaxFields:
-			return tooManyMembers()
+		case !exists && set.Len()+added >= k.maxEntries():
+			return k.tooManyMembers()
 		case !exists:
-			ranks[string(name)] = len(r)
-			r = append(r, sortedset.Member{Name: name, Score: score})
-			changed++
-		case s.gt && score <= r[rank].Score, s.lt && score >= r[rank].Score:
+			added++
+		case s.gt && score <= place.Score, s.lt && score >= place.Score:
 			continue
-		case score != r[rank].Score:
-			r[rank].Score = score
+		}
+		if !exists || score != place.Score {
+			newScores[string(name)] = score
 			changed++
 		}
 		latest = &score
 	}
 	if changed > 0 {
-		slices.SortFunc(r, sortedset.Compare)
-		k.put(types.Map, sortedset.Encode(r))
+		k.put(types.Map, rescored(set, stored, newScores))
 	}
-	return s.reply(len(r)-had, changed, latest)
+	return s.reply(added, changed, latest)
+}
+
+// rescored returns the stored form of a set in which some names have new scores. stored has the places of those that are members.
+func rescored(set sortedset.Set, stored map[string]sortedset.Place, scores map[string]float64) []byte {
+	var removed []int
+	var added []sortedset.Member
+	for name, score := range scores {
+		if place, exists := stored[name]; exists {
+			removed = append(removed, place.Rank)
+		}
+		added = append(added, sortedset.Member{Name: []byte(name), Score: score})
+	}
+	return set.Replace(removed, added)
 }
 
 func (s *scoring) reply(added, changed int, score *float64) Reply {

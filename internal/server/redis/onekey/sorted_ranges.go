@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"math"
-	"slices"
-	"sort"
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
@@ -24,7 +22,7 @@ const (
 )
 
 // span returns the positions of the members in a range, with from <= to.
-type span func(r ranking) (from, to int)
+type span func(set sortedset.Set) (from, to int)
 
 // parse returns the range between two bounds, or an error line.
 func (by measure) parse(lower, upper []byte) (span, string) {
@@ -40,9 +38,9 @@ func (by measure) parse(lower, upper []byte) (span, string) {
 	if low == nil || high == nil {
 		return nil, line
 	}
-	return func(r ranking) (from, to int) {
-		from = low.countBelow(r, isExclusive(lower))
-		return from, max(from, high.countBelow(r, !isExclusive(upper)))
+	return func(set sortedset.Set) (from, to int) {
+		from = low.countBelow(set, isExclusive(lower))
+		return from, max(from, high.countBelow(set, !isExclusive(upper)))
 	}, ""
 }
 
@@ -53,8 +51,8 @@ func parseRanks(lower, upper []byte) (span, string) {
 	if !ok1 || !ok2 {
 		return nil, syntax.ErrInteger
 	}
-	return func(r ranking) (from, to int) {
-		n := int64(len(r))
+	return func(set sortedset.Set) (from, to int) {
+		n := int64(set.Len())
 		position := func(rank int64) int {
 			if rank < 0 {
 				return int(max(rank+n, -1))
@@ -62,7 +60,7 @@ func parseRanks(lower, upper []byte) (span, string) {
 			return int(min(rank, n))
 		}
 		from = max(position(first), 0)
-		return from, max(from, min(position(last)+1, len(r)))
+		return from, max(from, min(position(last)+1, set.Len()))
 	}, ""
 }
 
@@ -72,9 +70,9 @@ type bound func(sortedset.Member) int
 func isExclusive(bound []byte) bool { return bytes.HasPrefix(bound, []byte("(")) }
 
 // countBelow returns the number of members below the bound. With orEqual, those at the bound count too.
-func (b bound) countBelow(r ranking, orEqual bool) int {
-	return sort.Search(len(r), func(i int) bool {
-		order := b(r[i])
+func (b bound) countBelow(set sortedset.Set, orEqual bool) int {
+	return set.Search(func(m sortedset.Member) bool {
+		order := b(m)
 		return order > 0 || order == 0 && !orEqual
 	})
 }
@@ -101,27 +99,27 @@ func nameBound(arg []byte) bound {
 	return nil
 }
 
-// withRange is withRanking for a command that has two bounds. f also gets the positions of the members between them.
-func (k *key) withRange(by measure, lower, upper []byte, f func(r ranking, from, to int) Reply) Reply {
+// withRange is withSet for a command that has two bounds. f also gets the positions of the members between them.
+func (k *key) withRange(by measure, lower, upper []byte, f func(set sortedset.Set, from, to int) Reply) Reply {
 	find, line := by.parse(lower, upper)
 	if line != "" {
 		return Error(line)
 	}
-	return k.withRanking(func(r ranking) Reply {
-		from, to := find(r)
-		return f(r, from, to)
+	return k.withSet(func(set sortedset.Set) Reply {
+		from, to := find(set)
+		return f(set, from, to)
 	})
 }
 
 func countRange(by measure) handler {
 	return func(k *key, args [][]byte) Reply {
-		return k.withRange(by, args[0], args[1], func(_ ranking, from, to int) Reply { return count(to - from) })
+		return k.withRange(by, args[0], args[1], func(_ sortedset.Set, from, to int) Reply { return count(to - from) })
 	}
 }
 
 func removeRange(by measure) handler {
 	return func(k *key, args [][]byte) Reply {
-		return k.withRange(by, args[0], args[1], func(r ranking, from, to int) Reply { return k.keepOnly(slices.Delete(r, from, to), len(r)) })
+		return k.withRange(by, args[0], args[1], k.removeRanks)
 	}
 }
 
@@ -143,7 +141,10 @@ func readRange(by measure, d direction) handler {
 		if o.direction == descending && o.by != byRank {
 			lower, upper = upper, lower
 		}
-		return k.withRange(o.by, lower, upper, func(r ranking, from, to int) Reply { return o.choose(r, from, to).reply(o.withScores) })
+		return k.withRange(o.by, lower, upper, func(set sortedset.Set, from, to int) Reply {
+			from, to = o.choose(set.Len(), from, to)
+			return between(set, from, to).turn(o.direction).reply(o.withScores)
+		})
 	}
 }
 
@@ -185,17 +186,17 @@ func (o *rangeOptions) check() (line string) {
 	return ""
 }
 
-// choose returns the members of the reply, in its order.
-func (o *rangeOptions) choose(r ranking, from, to int) ranking {
-	if o.by == byRank { // ranks count in the direction
-		return r.turn(o.direction)[from:to]
+// choose returns the ranks of the members of the reply. from and to are the positions of the range in a set of some length.
+func (o *rangeOptions) choose(length, from, to int) (fromRank, toRank int) {
+	if o.by == byRank { // these positions count in the direction
+		return o.direction.ranks(0, length, from, to)
 	}
 	if o.offset < 0 || o.offset >= int64(to-from) {
-		return nil
+		return 0, 0
 	}
-	r = r[from:to].turn(o.direction)[o.offset:]
+	n := int64(to-from) - o.offset
 	if o.limit >= 0 {
-		r = r[:min(o.limit, int64(len(r)))]
+		n = min(n, o.limit)
 	}
-	return r
+	return o.direction.ranks(from, to, int(o.offset), int(o.offset+n))
 }

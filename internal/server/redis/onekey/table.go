@@ -30,6 +30,10 @@ type Table map[string]*Spec
 // NewTable returns the table.
 func NewTable() Table {
 	t := Table{}
+	for _, r := range Readers() {
+		t[r.Name] = &Spec{run: r.run}
+	}
+	// A handler replaces the Reader with its name, which would decode all fields.
 	for _, handlers := range []map[string]handler{
 		stringHandlers(), counterHandlers(), keyHandlers(), hashHandlers(), setHandlers(), sortedSetHandlers(),
 	} {
@@ -39,9 +43,6 @@ func NewTable() Table {
 	}
 	for name, h := range t.atomicHandlers() {
 		t[name] = &Spec{atomic: h}
-	}
-	for _, r := range Readers() {
-		t[r.Name] = &Spec{run: r.run}
 	}
 	for _, w := range syntax.Writers() {
 		t[w.Name] = &Spec{writer: w}

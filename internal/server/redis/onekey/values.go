@@ -10,9 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 )
 
-// MaxValuesBytes limits the values of all keys of a transaction or script together.
-const MaxValuesBytes = clientop.MaxTransactionBytes
-
 // Values has the keys of a transaction or script while it runs.
 type Values []Value
 
@@ -91,19 +88,24 @@ func (vs Values) Run(c *Command, env Env) Reply {
 	}
 	env.Values = nil
 	after, reply := c.Apply(v.GuardedValue, env)
-	if growth := len(after.Data) - len(v.Data); env.Recording == nil && growth > 0 && vs.Size()+growth > MaxValuesBytes {
-		return TooLargeValues()
+	if env.Recording == nil && !c.ReadOnly && !env.Work.noteWrite(len(after.Data)) {
+		return tooManyCopies()
 	}
+	before := v.GuardedValue
 	v.GuardedValue = after
+	if env.Recording == nil && len(after.Data) > len(before.Data) && !env.Allows(vs.Tally()) {
+		v.GuardedValue = before
+		return env.TooLargeValues()
+	}
 	return reply
 }
 
-// Size returns the bytes of all values.
-func (vs Values) Size() (n int) {
+// Tally adds up the sizes of all values.
+func (vs Values) Tally() (t Tally) {
 	for i := range vs {
-		n += len(vs[i].Data)
+		t.Add(len(vs[i].Data))
 	}
-	return n
+	return t
 }
 
 // Mark returns a function that undoes all changes from here on, also recorded writes and published messages. Keys stay used.
@@ -116,11 +118,6 @@ func (vs Values) Mark(env Env) (undo func()) {
 			vs[i].GuardedValue = before[i].GuardedValue
 		}
 	}
-}
-
-// TooLargeValues returns the error for keys above MaxValuesBytes.
-func TooLargeValues() Reply {
-	return Abort(fmt.Sprintf("ERR the keys of a transaction or script can have at most %d MiB together; nothing was written", MaxValuesBytes>>20))
 }
 
 // TooManyKeys returns the error line for more keys than clientop.MaxTransactionKeys.

@@ -49,7 +49,7 @@ func TestLimits(t *testing.T) {
 		"for i = 1, 999 do t[i] = s end table.concat(t)":                        memory,
 		"for i = 1, 40 do t = {t, t, s} end cjson.encode(t)":                    memory,
 		"for i = 1, 999 do t[i] = s end redis.call('sadd', KEYS[1], unpack(t))": memory,
-		"for i = 1, 40 do t = {s, t, t} end return t":                           "the reply of the script has more than 16 MiB",
+		"for i = 1, 40 do t = {s, t, t} end return t":                           "the reply of the script has more than 32 MiB",
 		"t[1] = t return t":                                                     "nested more than 64 levels deep",
 		"t.map = t return t":                                                    "nested more than 64 levels deep",
 		"t[1] = t cjson.encode(t)":                                              "excessive nesting (1001)",

@@ -1,0 +1,146 @@
+package sortedset
+
+import (
+	"encoding/binary"
+	"errors"
+	"iter"
+	"math"
+	"slices"
+)
+
+// Set searches and changes a sorted set in its stored form. Its methods walk over the members, and decode only those that they
+// return. It is immutable, and the zero Set is empty.
+type Set struct {
+	members []byte // the stored form without its first byte
+	length  int    // the number of members
+}
+
+// Open returns the Set for a stored form, whose memory it shares. Unlike Decode, it does not check the order of the members.
+func Open(data []byte) (Set, error) {
+	if len(data) < 2 || data[0] != format {
+		return Set{}, errors.New("the value is not a sorted set")
+	}
+	s := Set{members: data[1:]}
+	for at := 0; at < len(s.members); s.length++ {
+		size, n := binary.Uvarint(s.members[at:])
+		left := len(s.members) - at - n - scoreBytes
+		if n <= 0 || left < 0 || size > uint64(left) {
+			return Set{}, errors.New("a member of the sorted set is cut off")
+		}
+		at += n + int(size) + scoreBytes
+	}
+	return s, nil
+}
+
+// Len returns the number of members.
+func (s Set) Len() int { return s.length }
+
+// nameAt returns the offsets of the name of the member that begins at an offset. Its score follows the name.
+func (s Set) nameAt(at int) (from, to int) {
+	size, n := binary.Uvarint(s.members[at:])
+	return at + n, at + n + int(size)
+}
+
+// memberWith returns the member whose name has these offsets.
+func (s Set) memberWith(from, to int) Member {
+	return Member{Name: s.members[from:to:to], Score: math.Float64frombits(binary.BigEndian.Uint64(s.members[to:]))}
+}
+
+// skip returns the offset of the member that is n ranks behind the one at an offset.
+func (s Set) skip(at, n int) int {
+	for range n {
+		_, to := s.nameAt(at)
+		at = to + scoreBytes
+	}
+	return at
+}
+
+// Between returns the members from one rank up to, but not including, another, with their ranks.
+func (s Set) Between(first, end int) iter.Seq2[int, Member] {
+	return func(yield func(int, Member) bool) {
+		at := s.skip(0, first)
+		for rank := first; rank < end; rank++ {
+			from, to := s.nameAt(at)
+			if !yield(rank, s.memberWith(from, to)) {
+				return
+			}
+			at = to + scoreBytes
+		}
+	}
+}
+
+// Search returns the first rank whose member satisfies f, or Len.
+func (s Set) Search(f func(Member) bool) int {
+	for rank, m := range s.Between(0, s.length) {
+		if f(m) {
+			return rank
+		}
+	}
+	return s.length
+}
+
+// Place is the rank and the score of a member.
+type Place struct {
+	Rank  int
+	Score float64
+}
+
+// Find returns the places of those names that are members.
+func (s Set) Find(names ...[]byte) map[string]Place {
+	// Most members differ from all names in their length or their last byte, which is much faster to check than the map.
+	var filter [256]bool
+	wanted := map[string]bool{}
+	for _, name := range names {
+		wanted[string(name)] = true
+		filter[fingerprint(name)] = true
+	}
+	found := map[string]Place{}
+	for rank, at := 0, 0; rank < s.length && len(found) < len(wanted); rank++ {
+		from, to := s.nameAt(at)
+		if name := s.members[from:to]; filter[fingerprint(name)] && wanted[string(name)] {
+			found[string(name)] = Place{Rank: rank, Score: s.memberWith(from, to).Score}
+		}
+		at = to + scoreBytes
+	}
+	return found
+}
+
+// fingerprint returns a byte that is the same for equal names.
+func fingerprint(name []byte) byte {
+	if len(name) < 2 {
+		return 0
+	}
+	return name[len(name)-1] + 13*name[len(name)-2] + byte(len(name))
+}
+
+// Without returns the stored form without the members from one rank up to, but not including, another. At least one must remain.
+func (s Set) Without(first, end int) []byte {
+	from := s.skip(0, first)
+	return slices.Concat([]byte{format}, s.members[:from], s.members[s.skip(from, end-first):])
+}
+
+// Replace returns the stored form without the members at some ranks, and with further members. It sorts both arguments. The result
+// must have at least one member, and no name twice.
+func (s Set) Replace(removed []int, added []Member) []byte {
+	slices.Sort(removed)
+	slices.SortFunc(added, Compare)
+	b := append(make([]byte, 0, len(s.members)+maxSize(added)), format)
+	copied := 0 // the offset of the first member that is neither in b nor removed
+	for rank, at := 0, 0; rank < s.length && len(removed)+len(added) > 0; rank++ {
+		from, to := s.nameAt(at)
+		for len(added) > 0 && Compare(added[0], s.memberWith(from, to)) < 0 {
+			b = appendMember(append(b, s.members[copied:at]...), added[0])
+			copied, added = at, added[1:]
+		}
+		if len(removed) > 0 && removed[0] == rank {
+			b = append(b, s.members[copied:at]...)
+			copied, removed = to+scoreBytes, removed[1:]
+		}
+		at = to + scoreBytes
+	}
+	b = append(b, s.members[copied:]...)
+	for _, m := range added {
+		b = appendMember(b, m)
+	}
+	return b
+}

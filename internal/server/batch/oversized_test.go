@@ -1,0 +1,77 @@
+package batch
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+// withOversized is withSteps for a cluster with a format, in which the keys that begin with "big" have oversized values. It checks
+// that no attempt gets more than two of them.
+func withOversized(t *testing.T, format core.Format, test func(t *testing.T, l *stepLog)) {
+	t.Helper()
+	big := &clientop.GuardedValue{Type: types.Value, Version: 1, Data: make([]byte, clientop.MaxTransactionBytes+1)}
+	withSteps(t, func(t *testing.T, l *stepLog) {
+		l.runner.scheduler.limits.Agreed = func() core.Format { return format }
+		sent := map[uint64]map[string]bool{} // by attempt
+		l.answer = func(key string, s *clientop.GuardedStep) clientop.Result {
+			switch {
+			case s.AnySize && format < core.FormatLargeCollections:
+				t.Errorf("the read of %s has a field that older nodes do not know", key)
+			case !strings.HasPrefix(key, "big") || s.Kind != clientop.ReadStep:
+				return clientop.Result{}
+			case !s.AnySize:
+				return clientop.NotExecuted(contract.CodeSetTooLarge)
+			case sent[s.ID] == nil:
+				sent[s.ID] = map[string]bool{}
+			}
+			if sent[s.ID][key] = true; len(sent[s.ID]) > 2 || !s.Large {
+				t.Errorf("an attempt reads %v; it is large: %v", sent[s.ID], s.Large)
+			}
+			return clientop.Result{Code: contract.CodeOK, Guarded: big}
+		}
+		test(t, l)
+	})
+}
+
+func TestJobHasUpToTwoOversizedValues(t *testing.T) {
+	many := strings.Join(numbered("k%d", 2*maxStepsAtOnce), " ")
+	for format, refused := range map[core.Format]map[string]bool{
+		core.FormatOldest: {"a b": false, "a big1": true},
+		core.FormatNewest: {
+			"a b": false, "a big1": false, "a big1 big2": false, "a big1 big2 big3": true, "big4 big5 " + many: false, "big4 big5 big6 " + many: true,
+		},
+	} {
+		withOversized(t, format, func(t *testing.T, l *stepLog) {
+			for keys := range refused {
+				l.add("strlen", keys)
+			}
+			l.runner.Wait()
+			for keys, want := range refused {
+				if r := l.results[keys]; r.Code != contract.CodeOK || r.Reply.Aborts != want {
+					t.Errorf("format %d: the job for %.20s ends with %v, %q", format, keys, r.Code, r.Reply.Data)
+				}
+			}
+		})
+	}
+}
+
+func TestJobsWithManyOversizedValuesKeepTheirOrder(t *testing.T) {
+	withOversized(t, core.FormatNewest, func(t *testing.T, l *stepLog) {
+		jobs := slices.Concat([]string{"shared a"}, numbered("shared big%d", 7), []string{"shared b"})
+		l.run("strlen", jobs...)
+		if !slices.Equal(l.ended, jobs) {
+			t.Errorf("the jobs end in the order %q", l.ended)
+		}
+		for _, keys := range jobs[1:8] {
+			if r := l.results[keys]; len(r.Reply.Items) != 2 || r.Reply.Items[1].Number != clientop.MaxTransactionBytes+1 {
+				t.Errorf("the job for %s ends with %v, %+v", keys, r.Code, r.Reply)
+			}
+		}
+	})
+}
