@@ -2,7 +2,6 @@ package replica
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
-	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
@@ -261,6 +260,9 @@ func (r *Replica) CachedRecord(key []byte) []byte {
 // CachesRecord implements guarded.Cache.
 func (r *Replica) CachesRecord(key []byte) bool { return r.store.cache.packed.has(key) }
 
+// maxCopiedRecord is the size of the largest guarded record that each read copies. A read of one field must not pay for the whole hash.
+const maxCopiedRecord = 32 << 10
+
 // CacheRecord implements guarded.Cache.
 func (r *Replica) CacheRecord(key string, value []byte) {
 	c := &r.store.cache
@@ -270,7 +272,7 @@ func (r *Replica) CacheRecord(key string, value []byte) {
 	}
 	c.lends = true
 	c.fitPacked()
-	if len(value) > clientop.SmallGuardedBytes {
+	if len(value) > maxCopiedRecord {
 		c.packed.share(key, value)
 		return
 	}

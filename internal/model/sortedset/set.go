@@ -15,21 +15,38 @@ type Set struct {
 	length  int    // the number of members
 }
 
+// longName is the length from which that of a name needs more than one byte. Reading the others directly halves the time of a search.
+const longName = 0x80
+
+// errCutOff is the error for a stored form whose last member is incomplete.
+var errCutOff = errors.New("a member of the sorted set is cut off")
+
 // Open returns the Set for a stored form, whose memory it shares. Unlike Decode, it does not check the order of the members.
 func Open(data []byte) (Set, error) {
 	if len(data) < 2 || data[0] != format {
 		return Set{}, errors.New("the value is not a sorted set")
 	}
-	s := Set{members: data[1:]}
-	for at := 0; at < len(s.members); s.length++ {
-		size, n := binary.Uvarint(s.members[at:])
-		left := len(s.members) - at - n - scoreBytes
-		if n <= 0 || left < 0 || size > uint64(left) {
-			return Set{}, errors.New("a member of the sorted set is cut off")
+	members, length, at := data[1:], 0, 0
+	for ; at < len(members); length++ {
+		to := at + 1 + int(members[at])
+		if members[at] >= longName {
+			_, to = longNameAt(members, at)
 		}
-		at += n + int(size) + scoreBytes
+		at = to + scoreBytes
 	}
-	return s, nil
+	if at != len(members) {
+		return Set{}, errCutOff
+	}
+	return Set{members: members, length: length}, nil
+}
+
+// longNameAt is Set.nameAt for any length. If that is damaged, the name ends with the members, so that its score is cut off.
+func longNameAt(members []byte, at int) (from, to int) {
+	size, n := binary.Uvarint(members[at:])
+	if n <= 0 || size > uint64(len(members)-at-n) {
+		return len(members), len(members)
+	}
+	return at + n, at + n + int(size)
 }
 
 // Len returns the number of members.
@@ -37,13 +54,15 @@ func (s Set) Len() int { return s.length }
 
 // nameAt returns the offsets of the name of the member that begins at an offset. Its score follows the name.
 func (s Set) nameAt(at int) (from, to int) {
-	size, n := binary.Uvarint(s.members[at:])
-	return at + n, at + n + int(size)
+	if size := int(s.members[at]); size < longName {
+		return at + 1, at + 1 + size
+	}
+	return longNameAt(s.members, at)
 }
 
 // memberWith returns the member whose name has these offsets.
 func (s Set) memberWith(from, to int) Member {
-	return Member{Name: s.members[from:to:to], Score: math.Float64frombits(binary.BigEndian.Uint64(s.members[to:]))}
+	return Member{Name: s.members[from:to:to], Score: scoreIn(s.members[to:])}
 }
 
 // skip returns the offset of the member that is n ranks behind the one at an offset.
@@ -85,9 +104,10 @@ type Place struct {
 	Score float64
 }
 
-// Find returns the places of those names that are members.
-func (s Set) Find(names ...[]byte) map[string]Place {
-	// Most members differ from all names in their length or their last byte, which is much faster to check than the map.
+// Find returns the places of those names that are members of a stored form, which may be nil. It needs no Open, and stops at the last
+// of these members.
+func Find(data []byte, names ...[]byte) (map[string]Place, error) {
+	// Most members differ from all names in their length or their last bytes, which is much faster to check than the map.
 	var filter [256]bool
 	wanted := map[string]bool{}
 	for _, name := range names {
@@ -95,15 +115,25 @@ func (s Set) Find(names ...[]byte) map[string]Place {
 		filter[fingerprint(name)] = true
 	}
 	found := map[string]Place{}
-	for rank, at := 0, 0; rank < s.length && len(found) < len(wanted); rank++ {
-		from, to := s.nameAt(at)
-		if name := s.members[from:to]; filter[fingerprint(name)] && wanted[string(name)] {
-			found[string(name)] = Place{Rank: rank, Score: s.memberWith(from, to).Score}
+	for rank, at := 0, 1; at < len(data); rank++ {
+		from, to := at+1, at+1+int(data[at])
+		if data[at] >= longName {
+			from, to = longNameAt(data, at)
 		}
-		at = to + scoreBytes
+		if at = to + scoreBytes; at > len(data) {
+			return nil, errCutOff
+		}
+		if name := data[from:to]; filter[fingerprint(name)] && wanted[string(name)] {
+			found[string(name)] = Place{Rank: rank, Score: scoreIn(data[to:])}
+			if len(found) == len(wanted) {
+				break
+			}
+		}
 	}
-	return found
+	return found, nil
 }
+
+func scoreIn(b []byte) float64 { return math.Float64frombits(binary.BigEndian.Uint64(b)) }
 
 // fingerprint returns a byte that is the same for equal names.
 func fingerprint(name []byte) byte {

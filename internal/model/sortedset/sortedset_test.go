@@ -35,7 +35,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte(stored))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		set, _ := Open(data)
-		places := set.Find([]byte("a"))
+		places, _ := Find(data, []byte("a"))
 		members, err := Decode(data)
 		if err != nil {
 			return

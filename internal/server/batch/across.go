@@ -336,6 +336,7 @@ func (q *Across) proceed(results []clientop.Result) {
 	switch {
 	case a.phase == reading:
 		a.noteReads(results)
+		q.noteSize(a.readSizes.Total())
 		// The remaining keys could have hundreds of megabytes. All jobs of a large attempt have the same keys, so none can run.
 		if env := q.limits.env(); a.isLarge() && !env.Allows(a.readSizes) {
 			q.refuseAll(env.TooLargeValues())

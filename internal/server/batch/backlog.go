@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
@@ -16,6 +17,10 @@ const (
 	// maxApplyTime is the time after which no further command joins a batch. The longer a batch computes, the more likely
 	// another write comes first.
 	maxApplyTime = 20 * time.Millisecond
+
+	// A batch on a large value also computes for this part of its extra time, which is about as long as its write takes. Otherwise
+	// each few commands would need a write.
+	extraApplyShare = 64
 
 	// lateShare says which part of its timeout a job must have left to begin a request: a tenth. A write ends with the first
 	// deadline of its jobs, and then the outcome is unknown for all of them.
@@ -66,6 +71,7 @@ type history struct {
 	answeredAt time.Duration // Mono at which a request has last ended in another way
 	lostAt     time.Duration // Mono at which writes have last kept losing, or have waited for others
 	writeTime  time.Duration // how long the latest successful write took
+	extraTime  time.Duration // that jobs get because the latest values were large
 	pause      time.Duration // the latest one; 0: the node has accepted the latest request
 }
 
@@ -77,7 +83,15 @@ func (q *backlog) Len() int { return len(q.jobs) }
 
 // left returns the time until the deadline of a job.
 func (q *backlog) left(now core.Now, j *Job) time.Duration {
-	return j.Arrived + q.limits.Timeout - now.Mono
+	return j.Arrived + q.limits.Timeout + q.extraTime - now.Mono
+}
+
+// noteSize notes the size of the values that the jobs work on. With large ones, they get as much time as a write of these values.
+func (q *backlog) noteSize(bytes int) {
+	q.extraTime = 0
+	if bytes > clientop.SmallGuardedBytes {
+		q.extraTime = id.TransferTime(min(bytes, clientop.MaxGuardedBytes))
+	}
 }
 
 // isLate reports whether the first job has too little time left.

@@ -17,6 +17,7 @@ import (
 func (q *Across) noteOversized(refusedKeys []int) {
 	found := q.queuesAt(slices.Concat(refusedKeys, q.attempt.gotOversized))
 	env := q.limits.env()
+	q.noteSize(min(len(found), env.LargeValues()) * clientop.MaxTransactionBytes) // they have at least so much
 	refused, others := split(q.jobs, func(j *Job) bool { return len(j.keysAmong(found)) > env.LargeValues() })
 	for _, j := range refused {
 		j.reply = env.TooLargeValues()

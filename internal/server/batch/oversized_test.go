@@ -4,11 +4,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // withOversized is withSteps for a cluster with a format, in which the keys that begin with "big" have oversized values. It checks
@@ -74,4 +76,29 @@ func TestJobsWithManyOversizedValuesKeepTheirOrder(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestJobsWithLargeValuesGetMoreTime(t *testing.T) {
+	for size, wantsSuccess := range map[int]bool{clientop.SmallGuardedBytes: false, 3 * clientop.SmallGuardedBytes: true} {
+		for _, keys := range []string{"a", "a b"} {
+			withSteps(t, func(t *testing.T, l *stepLog) {
+				l.answer = func(key string, _ *clientop.GuardedStep) clientop.Result {
+					if key != "a" {
+						return clientop.Result{}
+					}
+					return clientop.Result{Code: contract.CodeOK, Guarded: &clientop.GuardedValue{Type: types.Value, Version: 1, Data: make([]byte, size)}}
+				}
+				l.runner.options.Backend = coretest.Backend(func(q *clientop.Request, left time.Duration) clientop.Result {
+					if q.Op == clientop.OpGuardedGet {
+						time.Sleep(timeout - 2*trip) // too little time is left for a write
+					}
+					return l.do(q, left)
+				})
+				l.run("del", keys)
+				if r := l.results[keys]; (r.Code == contract.CodeOK) != wantsSuccess {
+					t.Errorf("the job for %s with %d bytes ends with %v", keys, size, r.Code)
+				}
+			})
+		}
+	}
 }

@@ -50,6 +50,9 @@ func (q *Queue) isQuick() bool {
 func (q *Queue) Next(clock func() core.Now) (*clientop.Request, time.Duration) {
 	for len(q.jobs) > 0 {
 		now := clock()
+		if q.known != nil {
+			q.noteSize(len(q.known.Data))
+		}
 		if q.isLate(now) {
 			q.endLate(clientop.NotExecuted(contract.CodeTimeout))
 			continue
@@ -106,7 +109,7 @@ func (q *Queue) apply(clock func() core.Now, began core.Now, start clientop.Guar
 	blind := condition == clientop.Always || condition == clientop.IfExists
 	for _, j := range q.sharing() {
 		needsStored := j.Versioned && !onekey.Same(start, v) || j.Branches && blind // a script needs the time of the key
-		if applied > 0 && (needsStored || clock().Mono-began.Mono > maxApplyTime) {
+		if applied > 0 && (needsStored || clock().Mono-began.Mono > maxApplyTime+q.extraTime/extraApplyShare) {
 			break
 		}
 		before := v

@@ -71,12 +71,13 @@ func (l *stepLog) add(command string, lists ...string) {
 			c, _ := spec.Parse([][]byte{[]byte(command), []byte(key)})
 			commands = append(commands, c)
 		}
-		l.runner.Add(&Job{Command: onekey.Transaction(commands, nil), Database: 1, Patient: l.patient, Done: func(r Result) {
+		added := l.runner.Add(&Job{Command: onekey.Transaction(commands, nil), Database: 1, Patient: l.patient, Done: func(r Result) {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			l.ended = append(l.ended, keys)
 			l.results[keys] = r
 		}})
+		l.runner.Go(added)
 	}
 }
 

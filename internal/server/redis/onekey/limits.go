@@ -16,8 +16,8 @@ const (
 	// maxLargeValues is enough for RENAME, which may replace one large value by another.
 	maxLargeValues = 2
 
-	// maxCopiedBytes limits Work.Copied. Copying so much takes about two seconds, during which other commands for the keys wait.
-	maxCopiedBytes = 4 << 30
+	// maxCopiedBytes limits Work.Copied. Copying so much takes about a second, during which other commands for the keys wait.
+	maxCopiedBytes = 2 << 30
 )
 
 // isUpgraded reports whether the limits of core.FormatLargeCollections apply.
@@ -85,6 +85,9 @@ func (t *Tally) Add(bytes int) {
 		}
 	}
 }
+
+// Total returns the bytes of all values.
+func (t *Tally) Total() int { return t.total }
 
 // Allows reports whether a transaction or script can have these values.
 func (e *Env) Allows(t Tally) bool {

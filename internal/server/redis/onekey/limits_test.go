@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // additions has the command that adds to each kind of collection, with the format of one entry.
@@ -76,6 +77,7 @@ func TestCollectionDoesNotRaiseTheLimitOfAString(t *testing.T) {
 }
 
 func TestRepliesHaveSpaceForTheLargestCollection(t *testing.T) {
+	long.Only(t)
 	const nameBytes = clientop.MaxGuardedBytes/clientop.MaxGuardedEntries - 10
 	for command, reads := range map[string][]string{
 		"hset": {"hgetall k", "hscan k 0", "hscan k 0 match *0*" + strings.Repeat("?", 60)},

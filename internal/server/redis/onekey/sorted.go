@@ -73,6 +73,8 @@ const (
 	descending direction = true
 )
 
+const errDamagedSet = "ERR the sorted set is damaged; delete the key"
+
 // withSet calls f with the sorted set of the key. That of a missing key is empty. Handlers check their arguments first, because Redis
 // reports a wrong argument before a wrong type.
 func (k *key) withSet(f func(sortedset.Set) Reply) Reply {
@@ -84,9 +86,31 @@ func (k *key) withSet(f func(sortedset.Set) Reply) Reply {
 	}
 	set, err := sortedset.Open(k.Data)
 	if err != nil {
-		return Error("ERR the sorted set is damaged; delete the key")
+		return Error(errDamagedSet)
 	}
 	return f(set)
+}
+
+// places has the places of some members of a sorted set, by their names.
+type places = map[string]sortedset.Place
+
+// withPlaces is withSet for a command that needs only those of some names that are members.
+func (k *key) withPlaces(names [][]byte, f func(places) Reply) Reply {
+	if k.isNot(sortedType) {
+		return Error(syntax.ErrWrongType)
+	}
+	found, err := sortedset.Find(k.Data, names...)
+	if err != nil {
+		return Error(errDamagedSet)
+	}
+	return f(found)
+}
+
+// withSetAndPlaces combines withSet and withPlaces.
+func (k *key) withSetAndPlaces(names [][]byte, f func(sortedset.Set, places) Reply) Reply {
+	return k.withSet(func(set sortedset.Set) Reply {
+		return k.withPlaces(names, func(found places) Reply { return f(set, found) })
+	})
 }
 
 // removeMembers removes n members of a sorted set, and replies with n. rest returns the stored form of the others.
@@ -154,9 +178,9 @@ func (k *key) tooManyMembers() Reply {
 }
 
 func zrem(k *key, names [][]byte) Reply {
-	return k.withSet(func(set sortedset.Set) Reply {
+	return k.withSetAndPlaces(names, func(set sortedset.Set, found places) Reply {
 		var ranks []int
-		for _, place := range set.Find(names...) {
+		for _, place := range found {
 			ranks = append(ranks, place.Rank)
 		}
 		return k.removeMembers(set, len(ranks), func() []byte { return set.Replace(ranks, nil) })
@@ -194,10 +218,9 @@ func zscore(k *key, names [][]byte) Reply {
 }
 
 func zmscore(k *key, names [][]byte) Reply {
-	return k.withSet(func(set sortedset.Set) Reply {
-		places := set.Find(names...)
+	return k.withPlaces(names, func(members places) Reply {
 		return collect(len(names), func(i int) Reply {
-			if place, found := places[string(names[i])]; found {
+			if place, found := members[string(names[i])]; found {
 				return Double(place.Score)
 			}
 			return Reply{}
@@ -214,8 +237,8 @@ func zrank(d direction) handler {
 		case withScore && !syntax.Is(args[1], "withscore"):
 			return Error(syntax.ErrSyntax)
 		}
-		return k.withSet(func(set sortedset.Set) Reply {
-			place, found := set.Find(args[0])[string(args[0])]
+		return k.withSetAndPlaces(args[:1], func(set sortedset.Set, members places) Reply {
+			place, found := members[string(args[0])]
 			rank, _ := d.ranks(0, set.Len(), place.Rank, place.Rank+1)
 			switch {
 			case !found && withScore:

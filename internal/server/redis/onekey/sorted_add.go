@@ -27,7 +27,7 @@ func (s *scoring) run(k *key, args [][]byte) Reply {
 	if line := s.parse(args); line != "" {
 		return Error(line)
 	}
-	return k.withSet(func(set sortedset.Set) Reply { return s.apply(k, set) })
+	return k.withSetAndPlaces(s.names, func(set sortedset.Set, stored places) Reply { return s.apply(k, set, stored) })
 }
 
 // parse returns an error line if the arguments are wrong.
@@ -82,8 +82,7 @@ func parseScore(text string) (score float64, valid bool) {
 }
 
 // apply adds or changes the members, and stores them if any has changed.
-func (s *scoring) apply(k *key, set sortedset.Set) Reply {
-	stored := set.Find(s.names...)
+func (s *scoring) apply(k *key, set sortedset.Set, stored places) Reply {
 	newScores := map[string]float64{}
 	added, changed := 0, 0
 	var latest *float64 // the last score that the options have allowed
@@ -121,7 +120,7 @@ func (s *scoring) apply(k *key, set sortedset.Set) Reply {
 }
 
 // rescored returns the stored form of a set in which some names have new scores. stored has the places of those that are members.
-func rescored(set sortedset.Set, stored map[string]sortedset.Place, scores map[string]float64) []byte {
+func rescored(set sortedset.Set, stored places, scores map[string]float64) []byte {
 	var removed []int
 	var added []sortedset.Member
 	for name, score := range scores {
