@@ -84,7 +84,8 @@ func (d *dev) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	limitMemory(memoryBytes())
+	first := d.config(0)
+	limitMemory(memoryBytes(), int64(d.nodes)*unmanagedBytes(first.StorageEngine, first.CacheBytes, hasCgo()))
 	nodes, err := d.start(logger)
 	if err == nil {
 		err = d.runNodes(cmd, nodes)

@@ -30,6 +30,9 @@ const (
 	// The data of the memory engine may use half of the memory. The rest is for requests, garbage and the cache of records.
 	dataShare = 2
 
+	// Go keeps at least a quarter of its limit, however large a cache outside of its heap is.
+	minHeapShare = 4
+
 	// programBytes is the resident memory that Go's limit does not cover, which is mostly the program's code.
 	programBytes = 56 << 20
 )
@@ -104,12 +107,32 @@ func (s *nodeSettings) checkCaches(memory int64, logger *slog.Logger) {
 	}
 }
 
-// limitMemory makes the garbage collector run more often before the process reaches GOMEMLIMIT, or else nine tenths of the memory.
-func limitMemory(memory int64) {
-	chosen := os.Getenv("GOMEMLIMIT")
-	if limit, ok := space.ParseSize(chosen); ok {
-		debug.SetMemoryLimit(int64(limit - min(programBytes, limit/4)))
-	} else if chosen == "" && memory > 0 {
-		debug.SetMemoryLimit(memory / 10 * 9)
+// unmanagedBytes returns the memory that a node allocates outside of Go's heap. With cgo, pebble gets its cache from the C allocator.
+func unmanagedBytes(engine string, cacheBytes int64, withCgo bool) int64 {
+	if withCgo && engine == "pebble" {
+		return cacheBytes
 	}
+	return 0
+}
+
+// hasCgo reports whether the program was built with cgo.
+func hasCgo() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "1"})
+}
+
+// limitMemory makes the garbage collector run more often before the process reaches GOMEMLIMIT, or else nine tenths of the memory.
+// unmanaged is the memory that the collector does not see.
+func limitMemory(memory, unmanaged int64) {
+	var limit int64
+	chosen := os.Getenv("GOMEMLIMIT")
+	if size, ok := space.ParseSize(chosen); ok {
+		limit = int64(size - min(programBytes, size/4))
+	} else if chosen == "" && memory > 0 {
+		limit = memory / 10 * 9
+	} else {
+		return
+	}
+	// A cache that was set too large must not make the collector run all the time. checkCaches warns of it.
+	debug.SetMemoryLimit(max(limit-unmanaged, limit/minHeapShare))
 }

@@ -67,9 +67,30 @@ func TestLimitOfGarbageCollector(t *testing.T) {
 	for chosen, want := range map[string]int64{"": 9 << 30, "4GiB": 4<<30 - programBytes, "128MiB": 96 << 20, "off": before} {
 		t.Setenv("GOMEMLIMIT", chosen)
 		debug.SetMemoryLimit(before)
-		limitMemory(10 << 30)
+		limitMemory(10<<30, 0)
 		if got := debug.SetMemoryLimit(-1); got != want {
 			t.Errorf("GOMEMLIMIT=%s: the limit is %d; want %d", chosen, got, want)
+		}
+	}
+}
+
+func TestLimitLeavesSpaceForCacheOutsideOfHeap(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	for _, tt := range []struct {
+		chosen, engine string
+		withCgo        bool
+		cache, want    int64
+	}{
+		{"", "pebble", true, 1 << 30, 8 << 30},
+		{"", "pebble", false, 1 << 30, 9 << 30},
+		{"", "badger", true, 1 << 30, 9 << 30},
+		{"4GiB", "pebble", true, 1 << 30, 3<<30 - programBytes},
+		{"", "pebble", true, 20 << 30, 9 << 28},
+	} {
+		t.Setenv("GOMEMLIMIT", tt.chosen)
+		limitMemory(10<<30, unmanagedBytes(tt.engine, tt.cache, tt.withCgo))
+		if got := debug.SetMemoryLimit(-1); got != tt.want {
+			t.Errorf("%+v: the limit is %d", tt, got)
 		}
 	}
 }

@@ -81,7 +81,7 @@ func (s *nodeSettings) serve(cmd *cobra.Command) error {
 	s.checkCaches(memory, logger)
 	s.chooseShards(memory, logger)
 	s.config.RequestMemoryBytes = cmp.Or(s.config.RequestMemoryBytes, settings.DefaultRequestMemory(memory))
-	limitMemory(memory)
+	limitMemory(memory, unmanagedBytes(s.config.StorageEngine, s.config.CacheBytes, hasCgo()))
 	defer tuneCollector(memory)()
 	node, err := dynamo.NewNode(s.id, s.listen, s.config)
 	if err != nil {
