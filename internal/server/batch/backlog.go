@@ -44,8 +44,8 @@ type Limits struct {
 }
 
 // env returns an environment that has only the limits.
-func (l *Limits) env() *onekey.Env {
-	env := &onekey.Env{MaxBytes: l.MaxBytes}
+func (l *Limits) env() onekey.Env {
+	env := onekey.Env{MaxBytes: l.MaxBytes}
 	if l.Agreed != nil {
 		env.Agreed = l.Agreed()
 	}

@@ -142,7 +142,7 @@ func newEnv(wall time.Duration, l *Limits, random *rand.Rand) onekey.Env {
 	env := l.env()
 	env.Now = int64((wall + time.Millisecond - 1).Truncate(time.Millisecond))
 	env.Random = random
-	return *env
+	return env
 }
 
 // send returns the write of the first n jobs, or a read if n is 0.

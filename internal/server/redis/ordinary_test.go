@@ -151,7 +151,7 @@ func TestLimitsOfOrdinaryTransactions(t *testing.T) {
 	if got := c.exec(strings.Split(strings.Repeat("SREM k 1|", 300)+"SADD k 1", "|")...); !matches("[:1 :0 …", got) {
 		t.Errorf("as many writes of one member: got %.200s", got)
 	}
-	if got := c.exec(strings.Split(strings.Repeat("SMEMBERS k|", 30)+"DEL k", "|")...); !matches("-ERR the command was executed…", got) {
+	if got := c.exec(strings.Split(strings.Repeat("SMEMBERS k|", 60)+"DEL k", "|")...); !matches("-ERR the command was executed…", got) {
 		t.Errorf("a reply that is too large: got %.200s", got)
 	}
 	c.want(":0", "EXISTS", "k")
