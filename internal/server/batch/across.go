@@ -36,9 +36,11 @@ type Across struct {
 	stalled map[*keyQueue]bool // the keys whose jobs must wait for a probe
 
 	handover handover // from the previous attempt of the jobs, and after the decision for their next one
+	deferred []*Job   // they return to the Scheduler; see oversized.go
 
 	// The following attempts inherit these fields.
 	unused     map[name]bool // the keys that the jobs have named but not used in their latest run; immutable
+	oversized  map[name]bool // the keys that are read with any size; immutable
 	dropBefore time.Duration // Mono; jobs that have arrived earlier end with a timeout
 }
 
@@ -174,6 +176,9 @@ func (q *Across) sortKeys() {
 		q.indexes[k] = i
 		q.sharers[i] = jobs[k]
 		q.attempt.keys = append(q.attempt.keys, kvstore.NewKey(k.name.key))
+		if q.oversized[k.name] {
+			q.attempt.oversized = append(q.attempt.oversized, i)
+		}
 	}
 }
 
@@ -227,7 +232,7 @@ func (q *Across) sortJobs() { slices.SortFunc(q.jobs, byArrival) }
 // run runs some jobs at the front of the queue on what the attempt has read.
 func (q *Across) run(clock func() core.Now, now core.Now) {
 	a := &q.attempt
-	env := newEnv(now.Wall, q.limits.MaxBytes, q.random)
+	env := newEnv(now.Wall, &q.limits, q.random)
 	a.prepareValues(now)
 	jobs := q.jobs
 	if q.rounds > 0 {
@@ -282,8 +287,8 @@ func (q *Across) runJob(j *Job, env onekey.Env) runOutcome {
 		own[i] = q.attempt.values[q.indexes[k]]
 		own[i].Used = false // by this job
 	}
-	if own.Size() > onekey.MaxValuesBytes {
-		j.reply = onekey.TooLargeValues()
+	if !env.Allows(own.Tally()) {
+		j.reply = env.TooLargeValues()
 		return replied
 	}
 	env.Previews = true
@@ -319,6 +324,7 @@ func (q *Across) Finish(now core.Now, results []clientop.Result) time.Duration {
 	}
 	q.noteResult(now, &failure)
 	a.noteHolds(results)
+	a.noteSizes(results)
 	switch {
 	case q.isProbe:
 		return q.finishProbe(now, results[0])
@@ -366,9 +372,10 @@ func (q *Across) proceed(results []clientop.Result) {
 	switch {
 	case a.phase == reading:
 		a.noteReads(results)
+		q.noteSize(a.readSizes.Total())
 		// The remaining keys could have hundreds of megabytes. All jobs of a large attempt have the same keys, so none can run.
-		if a.isLarge() && a.readBytes > onekey.MaxValuesBytes {
-			q.refuseAll(onekey.TooLargeValues())
+		if env := q.limits.env(); a.isLarge() && !env.Allows(a.readSizes) {
+			q.refuseAll(env.TooLargeValues())
 			return
 		}
 	case a.phase == checking && len(a.remaining) == 0:
@@ -454,7 +461,7 @@ func (q *Across) giveUp(now core.Now, r clientop.Result, failedKeys []int) time.
 	case contract.CodeTimeout:
 		q.failRead(now, 1, r)
 	case contract.CodeSetTooLarge:
-		q.refuseJobsWith(failedKeys, onekey.TooLargeValues())
+		q.noteOversized(failedKeys)
 	default:
 		pause = q.failJobsWith(now, failedKeys, r)
 	}
@@ -466,17 +473,6 @@ func (q *Across) giveUp(now core.Now, r clientop.Result, failedKeys []int) time.
 	q.handover.closed = true
 	q.handOver()
 	return 0
-}
-
-// refuseJobsWith ends the jobs that have one of some keys with a reply. The others run again.
-func (q *Across) refuseJobsWith(keys []int, reply onekey.Reply) {
-	refused := q.queuesAt(keys)
-	affected, others := split(q.jobs, func(j *Job) bool { return j.usesAny(refused) })
-	for _, j := range affected {
-		j.reply = reply
-	}
-	q.jobs = slices.Concat(affected, others)
-	q.end(len(affected), Result{Result: clientop.NotExecuted(contract.CodeOK)})
 }
 
 // failJobsWith fails the jobs that are to blame among those with one of some keys. The others run again.
