@@ -38,10 +38,10 @@ func (q *Across) noteOversized(refusedKeys []int) {
 	}
 }
 
-// keysAmong returns those keys of the job that are among some keys.
+// keysAmong returns those keys of the job that are among some keys, including those that its previews have found.
 func (j *Job) keysAmong(keys map[*keyQueue]bool) map[name]bool {
 	among := map[name]bool{}
-	for _, k := range j.queues {
+	for _, k := range slices.Concat(j.queues, j.found) {
 		if keys[k] {
 			among[k.name] = true
 		}

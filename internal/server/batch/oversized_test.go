@@ -2,6 +2,7 @@ package batch
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -100,5 +101,23 @@ func TestJobsWithLargeValuesGetMoreTime(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// A script may find the name of an oversized key only in a preview.
+func TestPreviewFindsOversizedValues(t *testing.T) {
+	const calls = 3
+	const source = "local n = redis.call('incr', KEYS[1]) return redis.call('strlen', 'big' .. n)"
+	for format, isRefused := range map[core.Format]bool{core.FormatOldest: true, core.FormatNewest: false} {
+		withOversized(t, format, func(t *testing.T, l *stepLog) {
+			l.runScripts(t, source, calls)
+			for i := range calls {
+				r := l.results[strconv.Itoa(i)]
+				hasRead := r.Reply.Number == clientop.MaxTransactionBytes+1
+				if r.Code != contract.CodeOK || r.Reply.Aborts != isRefused || hasRead == isRefused {
+					t.Errorf("format %d: call %d ends with %v, %d and %q", format, i, r.Code, r.Reply.Number, r.Reply.Data)
+				}
+			}
+		})
 	}
 }
