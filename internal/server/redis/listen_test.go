@@ -87,6 +87,21 @@ func TestListenWithTLS(t *testing.T) {
 
 // A busy port is an error, and leaves nothing running.
 func TestListenOnABusyPort(t *testing.T) {
+	// The system may give the freed port to another listener first, so the test tries up to five ports.
+	var err error
+	for range 5 {
+		if err = startAfterBusyPort(t); err == nil || !strings.Contains(err.Error(), " is in use") {
+			break
+		}
+	}
+	if err != nil {
+		t.Errorf("the port is free, and the second node does not start: %v", err)
+	}
+}
+
+// startAfterBusyPort checks that a node refuses a busy port. Then it frees the port, and returns the error of the next start.
+func startAfterBusyPort(t *testing.T) error {
+	t.Helper()
 	first, addr := startListening(t, nil)
 	c := dynamo.DefaultConfig()
 	c.StorageEngine, c.RedisAddr = "memory", addr
@@ -95,17 +110,15 @@ func TestListenOnABusyPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := n.Start(); err == nil || !strings.Contains(err.Error(), "the address for Redis clients: "+addr+" is in use") {
-		t.Errorf("a second node on the port: %v", err)
+		t.Fatalf("a second node on the port: %v", err)
 	}
 	if err := first.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	if err := n.Start(); err != nil {
-		t.Errorf("the port is free, and the second node does not start: %v", err)
+		return err
 	}
-	if err := n.Stop(); err != nil {
-		t.Error(err)
-	}
+	return n.Stop()
 }
 
 // A stopping node answers what runs, and then ends the connections of idle clients.
