@@ -343,8 +343,8 @@ bench: ## run benchmarks: make bench BENCH=Put; BENCHTIME=1x only checks that th
 
 .PHONY: peers
 peers: build ## compare the store with others, in 15 minutes; sessions, rate limits, carts and refills beside Redis: make peers PEERS=-jobs
-	@cd bench/peers && $(GO) build -o ../../bin/peer-bench .
-	@DYNAMO=$(CURDIR)/bin/dynamo bin/peer-bench $(PEERS)
+	@cd bench/peers && $(GO) build -o ../../bin/peer-bench . && $(GO) build -o ../../bin/etcd go.etcd.io/etcd/server/v3
+	@DYNAMO=$(CURDIR)/bin/dynamo ETCD=$(CURDIR)/bin/etcd bin/peer-bench $(PEERS)
 
 .PHONY: volume
 volume: ## measure nodes with 1 GB and 10 GB of JSON sessions each, beside Cassandra and cp, in 75 minutes: make volume VOLUME=100000 for 0.1 GB

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -13,7 +14,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// etcd is a cluster of three etcd members, which sync each write. A get is linearizable.
+// etcd is a cluster of three etcd members, which sync each write. A get is linearizable. The environment variable ETCD
+// names the program.
 type etcd struct {
 	processes
 	addrs  []string // for clients
@@ -31,7 +33,10 @@ func etcdMembers(addrs []string) string {
 }
 
 func (e *etcd) installed() error {
-	return findProgram("etcd", "etcd-server")
+	if os.Getenv("ETCD") == "" {
+		return errors.New("ETCD is not set; it must name the etcd program")
+	}
+	return nil
 }
 
 func (e *etcd) start(dir string, _ int) error {
@@ -62,7 +67,7 @@ func (e *etcd) start(dir string, _ int) error {
 func (e *etcd) runPrograms(dir string, addrs []string) error {
 	return eachServer(dir, func(i int, own string) error {
 		clients, members := "http://"+addrs[i], "http://"+addrs[3+i]
-		return e.run(dir, "etcd", "--name", fmt.Sprint("n", i), "--data-dir", own, "--logger", "zap", "--log-level", "error",
+		return e.run(dir, os.Getenv("ETCD"), "--name", fmt.Sprint("n", i), "--data-dir", own, "--logger", "zap", "--log-level", "error",
 			"--listen-client-urls", clients, "--advertise-client-urls", clients,
 			"--listen-peer-urls", members, "--initial-advertise-peer-urls", "http://"+addrs[6+i],
 			"--initial-cluster", etcdMembers(addrs), "--initial-cluster-state", "new")

@@ -45,6 +45,9 @@ type guardedCaller struct {
 
 func (c guardedCaller) do(ctx context.Context, op, key string, value []byte) (int, error) {
 	switch op {
+	case "put":
+		_, err := c.store.client.Guarded(key).Put(ctx, value)
+		return 0, err
 	case "change":
 		_, err := c.store.client.Guarded(key).Change(ctx, func(client.GuardedValue) ([]byte, error) { return value, nil })
 		return 0, err
