@@ -41,7 +41,12 @@ func (r *Runtime) refuseRequest(q *clientop.Request, code contract.Code) {
 	} else {
 		r.refused.count(q.Op, code)
 	}
-	if f := q.To.Take(&clientop.Reply{Request: q, Result: clientop.NotExecuted(code)}); f != nil {
+	replyDirectly(&clientop.Reply{Request: q, Result: clientop.NotExecuted(code)})
+}
+
+// replyDirectly passes a reply to its receiver, outside of any loop.
+func replyDirectly(r *clientop.Reply) {
+	if f := r.Request.To.Take(r); f != nil {
 		f.Flush()
 	}
 }

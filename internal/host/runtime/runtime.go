@@ -395,7 +395,8 @@ func (r *Runtime) Await(timeout time.Duration, ready func(*telemetry.ClusterStat
 }
 
 // Stop stops the loops, answers all pending requests and closes the transport. It returns when
-// all of this is done. The caller closes the engine. Stop is idempotent.
+// all of this is done, except that a guarded write gets its error only when no peer can begin it
+// any more. The caller closes the engine. Stop is idempotent.
 func (r *Runtime) Stop() error {
 	r.stopOnce.Do(func() { close(r.stop) })
 	r.loops.Wait()

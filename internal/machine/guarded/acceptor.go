@@ -34,7 +34,6 @@ type ownerRole struct {
 	clock   voteClock
 
 	repeatedHolds map[string]repeatedHold // by store key
-	largePromises map[string]core.Ballot  // by store key; each is above the promise in the record
 	// lostAcceptedUntil is the Mono until which a peer may accept a short round whose promise is lost; see tenure.lost.
 	lostAcceptedUntil time.Duration
 }
@@ -43,7 +42,7 @@ type ownerRole struct {
 func newOwnerRole(c Config, store kvstore.Store, cache Cache) ownerRole {
 	return ownerRole{
 		records: newRecords(store, cache, c.Shards), clock: voteClock{heard: map[id.Node]uint64{}},
-		repeatedHolds: map[string]repeatedHold{}, largePromises: map[string]core.Ballot{},
+		repeatedHolds: map[string]repeatedHold{},
 	}
 }
 
@@ -89,7 +88,7 @@ type vote struct {
 	keystate.Record
 	tenure tenure
 	batch  uint64 // makes the record durable
-	// inMemory is the highest promise to this node's own short rounds or for a large record, which the record may lack.
+	// inMemory is the highest promise to this node's own short rounds, which the record may lack.
 	inMemory core.Ballot
 }
 
@@ -101,7 +100,8 @@ func (m *Machine) load(key kvstore.GuardedKey, out *core.Out) (v vote, votes boo
 	if v.Record, v.batch, votes = m.records.record(key, out); v.Since != v.tenure.Since {
 		v.Record = keystate.Record{Since: v.tenure.Since, Indexed: v.Indexed}
 	}
-	v.inMemory = max(v.tenure.forgotten, m.promisedInMemory(key), m.largePromises[string(key.Data())])
+	v.Promised = max(v.Promised, v.tenure.PromiseFor(key))
+	v.inMemory = max(v.tenure.forgotten, m.promisedInMemory(key))
 	return v, votes
 }
 
@@ -156,7 +156,7 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 			m.reply(now, e, &core.Prepared{Disk: m.view.Acceptor, Promised: v.highest(), Start: m.config.Start, Clock: now.Mono}, 0, out)
 			return
 		}
-		if m.refusesCacheKey(q.Key, &v.Record) && !q.Cleans || !m.reserveForPromise(q, &v.Record) {
+		if m.refusesCacheKey(q.Key, &v.Record) && !q.Cleans || !m.reserveForPromise(q, &v) {
 			m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
 			return
 		}
@@ -180,10 +180,10 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 
 // promise promises the ballots of a round, and returns the batch that makes this durable.
 func (m *Machine) promise(q *core.Prepare, v *vote, out *core.Out) uint64 {
-	if m.promisesInMemory(q.Key, &v.Record) {
-		return m.promiseInMemory(q.Key, v.tenure, q.Last, out)
-	}
 	v.Promised = q.Last
+	if m.promisesInTenure(v) {
+		return m.promiseInTenure(q.Key, v.tenure, q.Last, out)
+	}
 	return m.putRecord(q.Key, v.State, &v.Record, out)
 }
 
@@ -352,6 +352,7 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 	}
 	ranges, limit := m.planScan(e.Partition, q)
 	answer.Through = m.records.scanRanges(ranges, limit, out, func(key kvstore.GuardedKey, r keystate.Record) {
+		r.Promised = max(r.Promised, t.PromiseFor(key))
 		pending := m.promiseForReads(now, key, &r) > r.Accepted
 		isBlank := r.Accepted == 0 && !pending
 		if isBlank || r.Since != t.Since && !salvages {

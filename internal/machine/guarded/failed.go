@@ -72,11 +72,10 @@ func (s *shortRound) overduePromise(now core.Now) core.Ballot {
 
 // promiseForReads returns the highest promise for a key that a read must not overlook.
 func (m *Machine) promiseForReads(now core.Now, key kvstore.GuardedKey, own *keystate.Record) core.Ballot {
-	promised := max(own.Promised, m.largePromises[string(key.Data())])
 	if r := m.rounds[string(key.Data())]; r != nil {
-		promised = max(promised, r.short.overduePromise(now))
+		return max(own.Promised, r.short.overduePromise(now))
 	}
-	return promised
+	return own.Promised
 }
 
 // hasHiddenPromise reports whether this node may have a promise in a partition that a scan of its records does not show.
@@ -104,4 +103,32 @@ func (p *poll) all(counts func(*voter) bool) bool {
 		}
 	}
 	return true
+}
+
+// WritesFinalAt returns the Mono from which no other node begins or accepts a write of the waiting clients, if the Machine gets no further
+// input. They must not get the errors of Abandon earlier, or they could find a key unchanged first, and changed later.
+func (m *Machine) WritesFinalAt() (at time.Duration) {
+	for _, t := range m.tasks {
+		if r, ok := t.(*request); ok {
+			at = max(at, r.finalAt())
+		}
+	}
+	for _, r := range m.rounds {
+		if r.short.undecided && slices.ContainsFunc(slices.Concat(r.running, r.waiting), (*proposal).isOwnWrite) {
+			at = max(at, r.short.until)
+		}
+	}
+	return at
+}
+
+// isOwnWrite reports whether the proposal is a write of this node's client.
+func (p *proposal) isOwnWrite() bool { return p.request != nil && p.Write != nil }
+
+// finalAt returns the Mono until which the nodes that were asked so far may begin or accept the request's write.
+func (r *request) finalAt() time.Duration {
+	at := r.acceptedUntil
+	for _, w := range r.unanswered {
+		at = max(at, w.until)
+	}
+	return at
 }

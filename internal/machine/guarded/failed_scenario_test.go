@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -19,8 +20,13 @@ func failedWriteScenarios() []coretest.Scenario {
 		{Name: "failed-after-deadline", Bug: "failed-after-deadline", Run: failedAfterDeadline},
 		{Name: "failed-before-limit", Bug: "failed-before-limit", Run: failedBeforeLimit},
 		{Name: "failed-before-limit-forwarded", Bug: "failed-before-limit", Run: failedBeforeLimitForwarded},
+		{Name: "failed-stop-during-round", Bug: "failed-stop-early", Run: failedStopDuringRound},
+		{Name: "failed-stop-after-forward", Bug: "failed-stop-early", Run: failedStopAfterForward},
+		{Name: "failed-stop-after-answer", Bug: "failed-stop-early", Run: failedStopAfterAnswer},
 		{Name: "failed-round-unread", Bug: "failed-round-unread", Run: failedRoundUnread},
-		{Name: "failed-large-unread", Bug: "failed-large-unread", Run: failedLargeUnread},
+		{Name: "failed-large-unread", Bug: "large-promise-ignored", Run: failedLargeUnread},
+		{Name: "failed-large-unlisted", Bug: "failed-large-unlisted", Run: failedLargeUnlisted},
+		{Name: "failed-large-restart", Bug: "large-promise-volatile", Run: failedLargeRestart},
 		{Name: "failed-round-ends", Bug: "failed-round-ends", Run: failedRoundEnds},
 		{Name: "failed-restart", Bug: "failed-restart", Run: failedRestart},
 		{Name: "failed-verified-early", Bug: "failed-verified-early", Run: failedVerifiedEarly},
@@ -129,6 +135,37 @@ func failedBeforeLimitForwarded(t *testing.T) string {
 	return c.mustStayFailed(second+third, second+third)
 }
 
+// stop stops a node as its runtime does, and returns when its client has the error for a write.
+func (c *cluster) stop(name string, write *reply) {
+	n := c.nodes[id.Node(name)]
+	c.Now = max(c.Now, n.WritesFinalAt())
+	c.step(id.Node(name), func(_ core.Now, out *core.Out) { n.Abandon(out) })
+	if write.Code != contract.CodeStopped {
+		c.t.Fatalf("the write has ended with %v", write.Code)
+	}
+}
+
+func failedStopDuringRound(t *testing.T) string {
+	c, first, second, third := newLedCluster(t)
+	c.stop(first, c.create(id.Node(first), "x"))
+	return c.mustStayFailed(second+third, second+third)
+}
+
+func failedStopAfterForward(t *testing.T) string {
+	c, first, second, third := newLedCluster(t)
+	c.stop("d", c.forwardLate(first))
+	return c.mustStayFailed(second+third, second+third)
+}
+
+func failedStopAfterAnswer(t *testing.T) string {
+	c, first, second, third := newLedCluster(t)
+	x := c.forwardLate(first)
+	c.refuseAndLosePeers(first, second, third)
+	c.run(first+"d", peerTimeout/10)
+	c.stop("d", x)
+	return c.mustStayFailed(second+third, second+third)
+}
+
 func failedRoundUnread(t *testing.T) string {
 	c, first, second, third := newLedCluster(t)
 	x := c.forwardLate(first)
@@ -137,14 +174,37 @@ func failedRoundUnread(t *testing.T) string {
 	return c.mustStayFailed(first+third, second+third)
 }
 
-func failedLargeUnread(t *testing.T) string {
+// failLargeAtB lets only b accept a write that replaces a large value.
+func failLargeAtB(t *testing.T) *cluster {
 	c := newCluster(t, "abc")
 	c.set("abc", value(largeData()))
 	x := c.write("d", clientop.GuardedWrite{Value: value("x")})
 	c.Deliver(without[*core.Accept]("abd"))
 	c.deliverOnly("d", "b")
 	c.awaitError("d", x)
-	return c.mustStayFailed("ac", "bc")
+	c.Queue = nil
+	return c
+}
+
+func failedLargeUnread(t *testing.T) string { return failLargeAtB(t).mustStayFailed("ac", "bc") }
+
+func failedLargeUnlisted(t *testing.T) string {
+	c := failLargeAtB(t)
+	return c.mustRead("ebc", c.readByList("eac"))
+}
+
+func failedLargeRestart(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.set("abc", value(largeData()))
+	x := c.write("d", clientop.GuardedWrite{Value: value("x")})
+	c.Deliver(without[*core.Accept]("abd"))
+	late := slices.DeleteFunc(c.Queue, func(e core.Envelope) bool { return !isAccept(&e) || e.To != "c" })
+	c.Queue = nil
+	c.awaitError("d", x)
+	c.restart("a")
+	c.restart("b")
+	c.Queue = late
+	return c.mustStayFailed("abc", "bc")
 }
 
 func failedRoundEnds(t *testing.T) string {
@@ -187,18 +247,30 @@ func failedVerifiedUnrepaired(t *testing.T) string {
 	return c.mustStayFailed(first+third, second+third)
 }
 
+// readByList lists the keys through the first of some nodes, and returns what a read would if it agreed with the list.
+func (c *cluster) readByList(nodes string) string {
+	c.t.Helper()
+	q := &clientop.Request{Op: clientop.OpGuardedList, Range: new(clientop.Range), List: &clientop.ListOptions{Data: true}, Guarded: new(clientop.Guarded)}
+	list := c.submit(id.Node(nodes[:1]), q)
+	if c.Deliver(among(nodes)); list.Code == 0 {
+		c.run(nodes, 2*time.Second)
+	}
+	if !list.won() {
+		c.t.Fatalf("a list through %s has ended with %v", nodes, list.Code)
+	}
+	c.Queue = nil
+	for _, item := range list.GuardedPage.Items {
+		if string(item.Key.Bytes()) == c.key {
+			return string(item.Value.Data)
+		}
+	}
+	return missing
+}
+
 // mustListFinally lists the keys at the third owner, which prefers to ask the first one. It returns a failure if a later read differs.
 func (c *cluster) mustListFinally(second, third string) string {
 	c.trust(third)
-	q := &clientop.Request{Op: clientop.OpGuardedList, Range: new(clientop.Range), List: &clientop.ListOptions{Data: true}, Guarded: new(clientop.Guarded)}
-	list := c.submit(id.Node(third), q)
-	if c.Deliver(among("abc")); list.Code == 0 {
-		c.run("abc", time.Second)
-	}
-	if slices.ContainsFunc(list.GuardedPage.Items, func(it clientop.GuardedItem) bool { return string(it.Value.Data) == "x" }) {
-		return c.mustRead("e"+second+third, "x")
-	}
-	return c.mustRead("e"+second+third, missing)
+	return c.mustRead("e"+second+third, c.readByList(third+"abc"))
 }
 
 func failedListAfterRestart(t *testing.T) string {

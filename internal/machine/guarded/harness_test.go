@@ -92,7 +92,7 @@ func newCluster(t *testing.T, owners string) *cluster {
 	layouts := core.LayoutState{Live: c.group(owners).Layouts, Phase: core.PhaseDone}
 	for _, name := range each(names) {
 		n := &node{store: coretest.NewDisk()}
-		n.view = core.View{Self: name, Cluster: 1, Layouts: layouts, Acceptor: 1, Clock: core.Clock{State: core.ClockRight}}
+		n.view = core.View{Self: name, Cluster: 1, Layouts: layouts, Acceptor: 1, Clock: core.Clock{State: core.ClockRight}, Agreed: core.FormatNewest}
 		for _, peer := range each(strings.ReplaceAll(names, string(name), "")) {
 			n.view.Peers = append(n.view.Peers, core.Peer{ID: peer, Status: core.Suspected})
 		}

@@ -49,7 +49,7 @@ func (m *Machine) putRecord(key kvstore.GuardedKey, old []byte, r *keystate.Reco
 	after := r.Index()
 	m.updateIndexes(key, r.Indexed, after, out)
 	r.Indexed = after
-	m.dropLargePromise(key, r.Promised)
+	m.dropTenurePromise(key, r.Promised, out)
 	batch := m.records.replace(key, old, r.Encode(), out)
 	out.Writes[len(out.Writes)-1].Headroom = m.headroom(key, r)
 	return batch

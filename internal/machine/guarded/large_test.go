@@ -173,8 +173,8 @@ func TestDeleteDoesNotWriteALargeValueAgain(t *testing.T) {
 		n.full, n.rewritesUsed = true, true
 	}
 	before := c.written
-	if c.set("abc", clientop.GuardedValue{}); c.written-before > 1000 || len(c.nodes["b"].largePromises) > 0 {
-		t.Errorf("the delete writes %d bytes, and leaves %d promises in memory", c.written-before, len(c.nodes["b"].largePromises))
+	if c.set("abc", clientop.GuardedValue{}); c.written-before > 1000 || len(c.nodes["b"].records.tenures[0].Promises) > 0 {
+		t.Errorf("the delete writes %d bytes, and leaves %d promises in the tenure", c.written-before, len(c.nodes["b"].records.tenures[0].Promises))
 	}
 }
 
@@ -240,11 +240,16 @@ func largePromiseVolatile(t *testing.T) string {
 	return competeForLarge(t, func(c *cluster) { c.restart("b") })
 }
 
-func TestEvenNumberOfOwnersStoresItsPromises(t *testing.T) {
-	c := newCluster(t, "abcd")
-	c.set("abcd", value(largeData()))
+// Release 0.9 cannot read a tenure with promises.
+func TestPromiseStaysInTheRecordUntilTheAgreement(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.setView("b", func(v *core.View) { v.Agreed = core.FormatOldest })
+	c.set("abc", value(largeData()))
 	c.write("a", clientop.GuardedWrite{})
-	if c.Deliver(without[*core.Accept]("abcd")); len(c.nodes["b"].largePromises) > 0 {
-		t.Error("an owner has a promise in memory, which a copy would miss")
+	c.Deliver(without[*core.Accept]("abc"))
+	for name, want := range map[id.Node]int{"a": 1, "b": 0} {
+		if got := len(c.nodes[name].records.tenures[0].Promises); got != want {
+			t.Errorf("the tenure of %v has %d promises; want %d", name, got, want)
+		}
 	}
 }

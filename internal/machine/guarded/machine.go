@@ -141,9 +141,6 @@ func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
 		m.records.damaged, m.damaged = nil, 0
 	}
 	clear(m.promises)
-	maps.DeleteFunc(m.largePromises, func(_ string, promised core.Ballot) bool {
-		return promised.Guard() < v.Guard.NameOrZero().Number // this node refuses all rounds of older guards
-	})
 	m.pool.Release(now.Mono, &m.sweeper.slot)
 	m.pool.Release(now.Mono, &m.due.slot)
 	m.copier.restart(now, out)
@@ -304,7 +301,7 @@ func (m *Machine) Count(to *telemetry.Counters) {
 	to.Limits[telemetry.LimitUnderWay] += m.refused
 }
 
-// Abandon answers all waiting clients, because the node stops.
+// Abandon answers all waiting clients, because the node stops. See WritesFinalAt.
 func (m *Machine) Abandon(out *core.Out) {
 	for _, r := range m.limiter.AllWaiting() {
 		r.answer(contract.CodeStopped, nil, out)

@@ -31,9 +31,10 @@ const (
 	lockBytes = 4 << 10
 )
 
-// reserveForPromise reports whether this node has the space to promise for a key of which it has the record own.
-func (m *Machine) reserveForPromise(q *core.Prepare, own *keystate.Record) bool {
-	if m.promisesInMemory(q.Key, own) {
+// reserveForPromise reports whether this node has the space to promise for a key of which it knows v.
+func (m *Machine) reserveForPromise(q *core.Prepare, v *vote) bool {
+	own := &v.Record
+	if m.promisesInTenure(v) {
 		return m.space.Reserve(q.Key, 0, func() bool { return q.Cleans || m.mayChange(own) })
 	}
 	return m.space.Reserve(q.Key, len(own.State), func() bool { return m.fullDiskPromises(q, own) })

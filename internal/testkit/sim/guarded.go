@@ -161,7 +161,8 @@ type guardedCall struct {
 	proposed        time.Duration // when the last of them was first sent
 	// finalFrom is when the node has answered with an error, or else when the request's timeout has passed at that node.
 	finalFrom      time.Duration
-	metLostPromise bool // meanwhile an owner has answered a scan of the node, and has said that it may have lost a promise
+	stoppedAt      time.Duration // when its node would have answered at the end of a graceful shutdown; 0: it has not
+	metLostPromise bool          // meanwhile an owner has answered a scan of the node, and has said that it may have lost a promise
 }
 
 func newGuardedRun(w *world) *guardedRun {
@@ -431,6 +432,27 @@ func (g *guardedRun) handleReply(p *process, r *clientop.Reply) {
 	g.checkExpired(call, &result)
 	g.checkDurable(call, &result)
 	w.queue.push(w.now+drawTime(g.rng, 2*w.plan.Latency), func() { g.finish(call, result) })
+}
+
+// noteStop notes when the waiting clients of a process that ends gracefully get the error "stopped".
+func (g *guardedRun) noteStop(p *process) {
+	var wait time.Duration
+	for _, l := range p.shards {
+		wait = max(wait, l.shard.WritesFinalAt()-g.w.mono(p))
+	}
+	for _, call := range g.calls {
+		if call.node == p && call.gen == p.gen && !call.answered {
+			call.stoppedAt = g.w.now + wait
+		}
+	}
+}
+
+// finalAt returns the time from which a write that has failed must not take effect, unless it has done so before.
+func (c *guardedCall) finalAt() time.Duration {
+	if c.stoppedAt != 0 && !c.duplicated {
+		return min(c.finalFrom, c.stoppedAt)
+	}
+	return c.finalFrom
 }
 
 // finish ends a request at its client.

@@ -68,8 +68,8 @@ func (g *guardedRun) withFinalFailures(k *guardedKey, effects []effect) (strict 
 		if e.kind == sees && g.w.excusedIf(e.call.op == clientop.OpGuardedList && e.call.metLostPromise, listAfterRestart) {
 			continue
 		}
-		if e.kind == mayWin && (k.retiredAt == 0 || e.call.finalFrom < k.retiredAt) {
-			e.until = min(e.until, e.call.finalFrom)
+		if e.kind == mayWin && (k.retiredAt == 0 || e.call.finalAt() < k.retiredAt) {
+			e.until = min(e.until, e.call.finalAt())
 		}
 		strict = append(strict, e)
 	}

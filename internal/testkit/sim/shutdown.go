@@ -93,6 +93,9 @@ func (w *world) awaitIn(p *process, holds func() bool, then func()) {
 
 // endShutdown ends the process. It starts again at once if its fault has ended meanwhile.
 func (w *injector) endShutdown(fault int, p *process) {
+	if withGuarded && w.guarded != nil {
+		w.guarded.noteStop(p)
+	}
 	w.stop(p)
 	p.stoppedInOrder = true
 	p.downBy, w.lastDisturbance = fault, w.now

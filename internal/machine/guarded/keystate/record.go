@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Record is what an owner stores for a key. The zero record means that it has none.
@@ -74,15 +76,44 @@ type Tenure struct {
 	Since  uint64
 	Floor  core.Ballot // the highest promise of the erased records, which holds for all keys without one
 	Copied uint64      // digest of the guard for which the partition was copied
-	// Ceiling is at least each ballot that this disk has promised in memory. It is 0 if there was none, and is then not stored.
+	// Ceiling is at least each ballot that this disk has promised in memory. It is 0 if there was none.
 	Ceiling core.Ballot
+	// Promises are higher than those in the records of their keys, which are large. They need the format 22. The slice is immutable.
+	Promises []Promise
 }
 
-// Encode returns the tenure for the store.
+// Promise is the promise for a key that its record lacks.
+type Promise struct {
+	Key    kvstore.GuardedKey
+	Ballot core.Ballot
+}
+
+// PromiseFor returns the ballot in the Promise for a key, or 0.
+func (t *Tenure) PromiseFor(key kvstore.GuardedKey) core.Ballot {
+	for _, p := range t.Promises {
+		if p.Key.Compare(key) == 0 {
+			return p.Ballot
+		}
+	}
+	return 0
+}
+
+// PromiseBytes returns about the size of the encoded Promises.
+func (t *Tenure) PromiseBytes() (bytes int) {
+	for _, p := range t.Promises {
+		bytes += len(p.Key.Data())
+	}
+	return bytes
+}
+
+// Encode returns the tenure for the store. It leaves out the fields at the end that are empty, because older releases lack them.
 func (t *Tenure) Encode() []byte {
 	b := AppendNumbers(nil, FormatVersion, t.Since, uint64(t.Floor), t.Copied)
-	if t.Ceiling != 0 {
+	if t.Ceiling != 0 || len(t.Promises) > 0 {
 		b = AppendNumbers(b, uint64(t.Ceiling))
+	}
+	for _, p := range t.Promises {
+		b = appendBytes(AppendNumbers(b, uint64(p.Ballot), uint64(p.Key.Database())), p.Key.Bytes())
 	}
 	return b
 }
@@ -93,6 +124,12 @@ func DecodeTenure(b []byte) (Tenure, error) {
 	t := Tenure{Since: d.Uvarint(math.MaxUint64), Floor: core.Ballot(d.Uvarint(math.MaxInt64)), Copied: d.Uvarint(math.MaxUint64)}
 	if d.Len() > 0 {
 		t.Ceiling = core.Ballot(d.Uvarint(math.MaxInt64))
+	}
+	for d.Len() > 0 && d.Err() == nil {
+		ballot := core.Ballot(d.Uvarint(math.MaxInt64))
+		key, err := kvstore.ParseGuardedKey(d.Uvarint(kvstore.MaxDatabase), d.Bytes(id.MaxKeyBytes))
+		d.Check(err)
+		t.Promises = append(t.Promises, Promise{Key: key, Ballot: ballot})
 	}
 	if d.End() != nil {
 		return t, ErrMalformed

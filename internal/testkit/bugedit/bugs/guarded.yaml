@@ -372,16 +372,17 @@
       start: if s.Stamp != expected { return }
 
 - name: large-promise-ignored
-  mistake: An owner votes for ballots below its promise for a large record.
+  mistake: An owner ignores its promise for a large record.
   edits:
-    - in: machine/guarded.Machine.promiseInMemory
-      skip: m.largePromises[
+    - in: machine/guarded.Machine.load
+      skip: v.Promised = max(
 
 - name: large-promise-volatile
-  mistake: An owner stores no ceiling above its promise for a large record.
+  mistake: An owner keeps its promise for a large record only in memory.
   edits:
-    - in: machine/guarded.Machine.promiseInMemory
-      skip: if ballot >
+    - in: machine/guarded.Machine.promiseInTenure
+      after: t.Promises =
+      code: m.records.tenures[m.partitionOf(key)] = t; return m.records.batch
 
 - name: short-promise-ignored
   mistake: The proposer of a short round votes for lower ballots of other nodes.
@@ -512,18 +513,23 @@
     - in: machine/guarded.request.fail
       skip: if r.acceptedUntil >
 
+- name: failed-stop-early
+  mistake: A node that stops gives its clients an error while other nodes may still begin or accept their writes.
+  edits:
+    - in: machine/guarded.Machine.WritesFinalAt
+      start: return 0
+
 - name: failed-round-unread
   mistake: Reads ignore the promise for a short round whose limit has passed.
   edits:
     - in: machine/guarded.shortRound.overduePromise
       start: return 0
 
-- name: failed-large-unread
-  mistake: Reads ignore the promise for a large record.
+- name: failed-large-unlisted
+  mistake: A scan ignores the promise for a large record.
   edits:
-    - in: machine/guarded.Machine.promiseForReads
-      after: promised :=
-      code: promised = own.Promised
+    - in: machine/guarded.Machine.scan
+      skip: r.Promised = max(
 
 - name: failed-round-ends
   mistake: Reads trust the proposer's record after a short round has ended without a stored promise.

@@ -1,0 +1,42 @@
+package runtime_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+)
+
+// A node stops while its peers may still get its guarded write. The error waits for the limit of that write, but the stop does not.
+func TestStopDelaysTheErrorOfAGuardedWrite(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		write := func() clientop.Result {
+			w := clientop.GuardedWrite{Value: clientop.GuardedValue{Type: types.Value, Data: []byte("x")}}
+			q := &clientop.Request{Op: clientop.OpGuardedWrite, Key: kvstore.NewKey("k"), Guarded: &clientop.Guarded{Database: 1, Write: w}}
+			return c.nodes[0].Do(t.Context(), q, 10*time.Second)
+		}
+		for range 3 { // the first writes create the guard, and read the clocks
+			if r := write(); r.Code != contract.CodeOK {
+				t.Fatalf("a write ends with %v", r.Code)
+			}
+		}
+		c.network.Isolate(string(name(0)))
+		result := make(chan clientop.Result)
+		go func() { result <- write() }()
+		synctest.Wait()
+		began := time.Now()
+		if err := c.nodes[0].Stop(); err != nil || time.Since(began) != 0 {
+			t.Errorf("the stop ends with %v after %v", err, time.Since(began))
+		}
+		r := <-result
+		if waited := time.Since(began); r.Code != contract.CodeStopped || r.Outcome != clientop.Unknown || waited == 0 || waited > 2*time.Second {
+			t.Errorf("the write ends with %v and the outcome %v after %v", r.Code, r.Outcome, waited)
+		}
+	})
+}
