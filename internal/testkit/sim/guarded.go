@@ -100,9 +100,12 @@ type guardedRun struct {
 	lock    *guardedKey                // in use; it is also the last of keys
 	calls   []*guardedCall             // by the ID of the request
 	sent    map[sentWrite]*guardedCall // the writes that nodes have taken
-	disks   guardedDisks
-	large   largeValues
-	votes   *voteChecker
+	// sentWrites has the writes of send, by store key.
+	sentWrites map[string][]*guardedCall
+
+	disks guardedDisks
+	large largeValues
+	votes *voteChecker
 
 	disruptor disruptor
 
@@ -169,6 +172,7 @@ func newGuardedRun(w *world) *guardedRun {
 	g := &guardedRun{w: w, rng: core.Stream(w.plan.Seed, "sim/guarded/run"), stats: &w.report.Stats.Guarded, sent: map[sentWrite]*guardedCall{}}
 	g.large = newLargeValues(w)
 	g.evictions = map[string][]eviction{}
+	g.sentWrites = map[string][]*guardedCall{}
 	g.votes = newVoteChecker(w.facts)
 	g.disruptor.w = w
 	for i := range w.plan.Guarded.Clients {
@@ -294,6 +298,10 @@ func (g *guardedRun) send(p *process, q *clientop.Request, timeout time.Duration
 	w := g.w
 	q.Req, q.Arrived, q.Deadline = clientop.ID(len(g.calls)), w.mono(p), w.mono(p)+timeout
 	g.calls = append(g.calls, &guardedCall{op: q.Op, write: q.Guarded.Write, node: p, gen: p.gen, began: w.now, deadline: w.now + timeout, then: done})
+	if q.Op.IsWrite() {
+		key := string(kvstore.NewGuardedKey(q.Guarded.Database, q.Key).Data())
+		g.sentWrites[key] = append(g.sentWrites[key], g.calls[q.Req])
+	}
 	w.input(p, w.shardOf(p, q.Position()), q)
 }
 

@@ -33,6 +33,7 @@ const (
 type LargeValueStats struct {
 	Written, Read uint64
 	Postponed     uint64 // answers
+	Oversized     uint64 // successful transactions with a value above their limit
 	SentBytes     uint64
 }
 
@@ -59,9 +60,7 @@ func newLargeValues(w *world) largeValues {
 
 // pad pads the values of some requests. The value of the lock stays small, because its clients rely on quick answers.
 func (l *largeValues) pad(v *clientop.GuardedValue, isLock bool) {
-	bandwidth := l.w.net.bandwidth
-	isTooSlow := bandwidth != 0 && bandwidth < id.ExpectedRate
-	if !l.w.plan.Guarded.LargeValues || isLock || isTooSlow || len(v.Data) == 0 || !l.hasBudget() || l.rng.IntN(paddedOneIn) != 0 {
+	if !l.mayWrite() || isLock || len(v.Data) == 0 || l.rng.IntN(paddedOneIn) != 0 {
 		return
 	}
 	size := clientop.SmallGuardedBytes + 1 + l.rng.IntN(100)
@@ -72,6 +71,13 @@ func (l *largeValues) pad(v *clientop.GuardedValue, isLock bool) {
 	padded := bytes.Repeat([]byte{padding}, size)
 	copy(padded, v.Data)
 	v.Data = padded
+}
+
+// mayWrite reports whether a client may write a large value now.
+func (l *largeValues) mayWrite() bool {
+	bandwidth := l.w.net.bandwidth
+	isTooSlow := bandwidth != 0 && bandwidth < id.ExpectedRate
+	return l.w.plan.Guarded.LargeValues && !isTooSlow && l.hasBudget()
 }
 
 // hasBudget reports whether a further value may be padded. The budget grows during the run, so that late faults meet large values too.

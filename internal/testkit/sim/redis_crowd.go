@@ -29,6 +29,8 @@ type redisCrowd struct {
 	each    int              // the number of transactions of each client
 	retries int              // how many failed ones it repeats
 	ended   func(*redisCall) // is called when a client has its result
+
+	oversized oversizedMember
 }
 
 // startCrowd starts clients at all nodes, whose transactions may fail.
@@ -38,6 +40,7 @@ func (r *redisRun) startCrowd(clients int, large bool) {
 	if r.rng.IntN(2) == 0 {
 		c.useSlots()
 	}
+	r.useOversized(c)
 	for _, own := range c.own {
 		r.increment(c, r.w.load.chooseNode(&client{rng: r.rng}), own, c.each, c.retries)
 	}
@@ -73,6 +76,7 @@ func (r *redisRun) increment(c *redisCrowd, p *process, own []int, calls, retrie
 	for _, member := range own {
 		call.commands = append(call.commands, redisCommand{words: []string{"incr"}, on: member, other: member})
 	}
+	call.commands = append(call.commands, c.oversized.commands(own)...)
 	r.begin(c.redisKey, p, call, func() {
 		c.ended(call)
 		if call.outcome == redisReplied && c.common[0] == "count" {
@@ -99,7 +103,11 @@ func (r *redisRun) checkCrowd(c *redisCrowd) bool {
 	final := make([]int, c.members)
 	for i := range c.members {
 		// INCRBY makes DEL write also if the key is missing, as in checkEnd.
-		if !r.mustSucceed(c.redisKey, i, [][]string{{"incrby", "0"}}) {
+		read := [][]string{{"incrby", "0"}}
+		if i != 0 && i == c.oversized.member {
+			read = [][]string{{"strlen"}, {"set", "0"}}
+		}
+		if !r.mustSucceed(c.redisKey, i, read) {
 			return false
 		}
 		final[i] = c.calls[len(c.calls)-1].number(0)
@@ -112,6 +120,11 @@ func (r *redisRun) checkCrowd(c *redisCrowd) bool {
 	}
 	if err := c.judge(calls, final); err != nil {
 		r.w.fail("redis", "%s: %v", c.name, err)
+	}
+	r.checkOversized(c, calls, final)
+	r.noteFinalTimes(c.redisKey, calls)
+	if err := judgeFailedIncrements(calls, final[0]); err != nil {
+		r.w.fail("failed write", "%s: %v", c.name, err)
 	}
 	return true
 }

@@ -143,6 +143,7 @@ type redisCall struct {
 	watched  clientop.GuardedValue // what that WATCH has read
 
 	began, ended time.Duration // ended is 0 while the client waits
+	finalFrom    time.Duration // when its node has answered, or else its timeout has passed there; 0: it has not arrived
 	outcome      redisOutcome
 	replies      []string // one for each command; none if the transaction was aborted
 
@@ -372,9 +373,13 @@ func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) 
 			r.runAgain(redisServer{p, k.pace}, job, result.Reply.UnreadKeys())
 			return
 		}
+		call.finalFrom = w.now
 		w.queue.push(w.now+drawTime(r.rng, 2*w.plan.Latency), func() { finish(result) })
 	}
-	w.arriveAt(p, w.now+drawTime(r.rng, 2*w.plan.Latency), func() { r.add(redisServer{p, k.pace}, job) })
+	w.arriveAt(p, w.now+drawTime(r.rng, 2*w.plan.Latency), func() {
+		call.finalFrom = w.now + k.pace.timeout
+		r.add(redisServer{p, k.pace}, job)
+	})
 	w.queue.push(w.now+k.pace.timeout+longestRequest-defaultRequest, func() {
 		finish(batch.Result{Result: clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown}})
 	})
@@ -453,8 +458,8 @@ func (r *redisRun) add(s redisServer, job *batch.Job) {
 	}
 }
 
-func (p redisPace) limits() batch.Limits {
-	return batch.Limits{Timeout: p.timeout, MaxBytes: clientop.MaxGuardedBytes}
+func (s redisServer) limits() batch.Limits {
+	return batch.Limits{Timeout: s.timeout, MaxBytes: clientop.MaxGuardedBytes, Agreed: func() core.Format { return s.p.agreed }}
 }
 
 // nodeOf returns the queues of a running process.
@@ -561,6 +566,8 @@ func (r *redisRun) checkEnd() {
 		r.noteEvictions(k)
 		if err := k.judge(); err != nil {
 			r.w.fail("redis", "%v", err)
+		} else {
+			r.checkFailures(k)
 		}
 	}
 	r.checkProgress()

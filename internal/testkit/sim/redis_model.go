@@ -67,11 +67,16 @@ type redisValue struct {
 // waits. A call with an unknown outcome takes effect at any later moment, which can be after all others. For
 // several members, that is strict serializability.
 func (k *redisKey) judge() error {
+	return k.findOrder(func(*redisCall) time.Duration { return 0 })
+}
+
+// findOrder is judge, but a call with an unknown outcome takes effect before its limit or never, unless that limit is 0.
+func (k *redisKey) findOrder(limit func(*redisCall) time.Duration) error {
 	var history []porcupine.Operation
 	for _, c := range k.calls {
 		call := *c
 		if k.retiredAt != 0 && call.ended >= k.retiredAt || call.outcome == redisUnknown {
-			call.outcome, call.ended = redisUnknown, math.MaxInt64
+			call.outcome, call.ended = redisUnknown, cmp.Or(limit(c), math.MaxInt64)
 		}
 		if call.outcome != redisFailed && (k.retiredAt == 0 || call.began < k.retiredAt) {
 			history = append(history, porcupine.Operation{Input: &call, Call: int64(call.began), Return: int64(call.ended)})
@@ -88,7 +93,11 @@ func (k *redisKey) judge() error {
 			if call.began > furthest.began {
 				furthest = call
 			}
-			return state.(redisStore).next(call)
+			states := state.(redisStore).next(call)
+			if call.outcome == redisUnknown && call.ended != math.MaxInt64 {
+				states = append(states, state) // it never takes effect
+			}
+			return states
 		},
 	}
 	if !porcupine.CheckOperations(model.ToModel(), history) {

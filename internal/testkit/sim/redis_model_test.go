@@ -52,31 +52,67 @@ func TestRedisModel(t *testing.T) {
 		"set 1 px 900: OK, rename: OK, second get: nil":  true,
 		"set 1 px 9000: OK, rename: OK, second get: nil": false,
 	} {
-		k := &redisKey{name: "k"}
-		for i, step := range strings.Split(history, ", ") {
-			command, reply, _ := strings.Cut(step, ": ")
-			c := &redisCall{began: time.Duration(i+1) * time.Second, outcome: redisReplied, replies: []string{reply}}
-			c.ended = c.began + time.Millisecond
-			if rest, isExec := strings.CutPrefix(command, "exec "); isExec || command == "watch" {
-				command, c.watch = rest, 1
-			}
-			if command != "watch" {
-				c.commands = []redisCommand{parseModelCommand(command)}
-			}
-			switch reply {
-			case "?":
-				c.outcome = redisUnknown
-			case "-":
-				c.outcome = redisFailed
-			case "aborted":
-				c.replies = nil
-			}
-			k.calls = append(k.calls, c)
-		}
-		if err := k.judge(); (err == nil) != valid {
+		if err := parseHistory(history).judge(); (err == nil) != valid {
 			t.Errorf("%s: %v", history, err)
 		}
 	}
+}
+
+func TestFailedCommandsAreFinal(t *testing.T) {
+	for history, valid := range map[string]bool{
+		"incr: ?, get: 1":                      true,
+		"incr: ?, get: nil, get: nil":          true,
+		"incr: ?, get: nil, get: 1":            false,
+		"set 1: ?, del: 0, get: 1":             false,
+		"msetnx 1: ?, get: 1, second get: 1":   true,
+		"msetnx 1: ?, get: nil, second get: 1": false,
+		"number 7: ?, second get: nil, get: 1": false,
+	} {
+		if err := parseHistory(history).judgeFailures(); (err == nil) != valid {
+			t.Errorf("%s: %v", history, err)
+		}
+	}
+}
+
+// An increment fails, and the next one begins after that or before it.
+func TestFailedIncrementsAreFinal(t *testing.T) {
+	for _, tt := range []struct {
+		finalFrom time.Duration
+		reply     string
+		valid     bool
+	}{{2, "2", true}, {2, "1", false}, {4, "1", true}} {
+		calls := []*redisCall{{began: 1, finalFrom: tt.finalFrom}, {began: 3, outcome: redisReplied, replies: []string{tt.reply}}}
+		if err := judgeFailedIncrements(calls, 2); (err == nil) != tt.valid {
+			t.Errorf("%+v: %v", tt, err)
+		}
+	}
+}
+
+// parseHistory returns a key with a history as TestRedisModel writes it.
+func parseHistory(history string) *redisKey {
+	k := &redisKey{name: "k"}
+	for i, step := range strings.Split(history, ", ") {
+		command, reply, _ := strings.Cut(step, ": ")
+		c := &redisCall{began: time.Duration(i+1) * time.Second, outcome: redisReplied, replies: []string{reply}}
+		c.ended = c.began + time.Millisecond
+		c.finalFrom = c.ended
+		if rest, isExec := strings.CutPrefix(command, "exec "); isExec || command == "watch" {
+			command, c.watch = rest, 1
+		}
+		if command != "watch" {
+			c.commands = []redisCommand{parseModelCommand(command)}
+		}
+		switch reply {
+		case "?":
+			c.outcome = redisUnknown
+		case "-":
+			c.outcome = redisFailed
+		case "aborted":
+			c.replies = nil
+		}
+		k.calls = append(k.calls, c)
+	}
+	return k
 }
 
 // parseModelCommand returns a command for the first of two members, unless it begins with "second".
