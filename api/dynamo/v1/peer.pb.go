@@ -5553,8 +5553,10 @@ type Prepared struct {
 	// Lost_promise says that the owner may have promised a higher ballot, and no longer knows for which key.
 	LostPromise bool `protobuf:"varint,9,opt,name=lost_promise,json=lostPromise,proto3" json:"lost_promise,omitempty"`
 	// Clock is the monotonic clock of the answering process start, in nanoseconds. Release 0.9 sends neither.
-	Start         uint64 `protobuf:"fixed64,10,opt,name=start,proto3" json:"start,omitempty"`
-	Clock         uint64 `protobuf:"varint,11,opt,name=clock,proto3" json:"clock,omitempty"`
+	Start uint64 `protobuf:"fixed64,10,opt,name=start,proto3" json:"start,omitempty"`
+	Clock uint64 `protobuf:"varint,11,opt,name=clock,proto3" json:"clock,omitempty"`
+	// Sealed is a ballot up to which no state of the partition is decided that the owner lacks, or 0.
+	Sealed        uint64 `protobuf:"varint,12,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5662,6 +5664,13 @@ func (x *Prepared) GetStart() uint64 {
 func (x *Prepared) GetClock() uint64 {
 	if x != nil {
 		return x.Clock
+	}
+	return 0
+}
+
+func (x *Prepared) GetSealed() uint64 {
+	if x != nil {
+		return x.Sealed
 	}
 	return 0
 }
@@ -5998,7 +6007,11 @@ type Scan struct {
 	// Spans limits the scan to parts of the partition, as in BucketAsk.
 	Spans []uint32 `protobuf:"varint,9,rep,packed,name=spans,proto3" json:"spans,omitempty"`
 	// Parts asks for the hash tree's sums over so many equal parts of each span, instead of states.
-	Parts         uint32 `protobuf:"varint,10,opt,name=parts,proto3" json:"parts,omitempty"`
+	Parts uint32 `protobuf:"varint,10,opt,name=parts,proto3" json:"parts,omitempty"`
+	// Outbids, unless it is 0, first asks for a promise above this ballot for all keys of the partition.
+	// With seals, the owner also stores it as its seal. Both need the format 22.
+	Outbids       uint64 `protobuf:"varint,11,opt,name=outbids,proto3" json:"outbids,omitempty"`
+	Seals         bool   `protobuf:"varint,12,opt,name=seals,proto3" json:"seals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6103,6 +6116,20 @@ func (x *Scan) GetParts() uint32 {
 	return 0
 }
 
+func (x *Scan) GetOutbids() uint64 {
+	if x != nil {
+		return x.Outbids
+	}
+	return 0
+}
+
+func (x *Scan) GetSeals() bool {
+	if x != nil {
+		return x.Seals
+	}
+	return false
+}
+
 // Scanned answers a Scan.
 type Scanned struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -6115,11 +6142,12 @@ type Scanned struct {
 	// Cells answers a scan with parts. It has the depth of the owner's tree, and no cells if that tree
 	// is not ready or not deep enough.
 	Cells *CellsReply `protobuf:"bytes,6,opt,name=cells,proto3" json:"cells,omitempty"`
-	// Lost_promise says that the owner may have a promise in the partition which the states do not show.
-	LostPromise bool `protobuf:"varint,7,opt,name=lost_promise,json=lostPromise,proto3" json:"lost_promise,omitempty"`
-	// Start and clock are the same as in Prepared.
+	// Lost_promise is at least each promise of the owner in the partition which the states do not show, or 0.
+	LostPromise uint64 `protobuf:"varint,7,opt,name=lost_promise,json=lostPromise,proto3" json:"lost_promise,omitempty"`
+	// Start, clock and sealed are the same as in Prepared.
 	Start         uint64 `protobuf:"fixed64,8,opt,name=start,proto3" json:"start,omitempty"`
 	Clock         uint64 `protobuf:"varint,9,opt,name=clock,proto3" json:"clock,omitempty"`
+	Sealed        uint64 `protobuf:"varint,10,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6196,11 +6224,11 @@ func (x *Scanned) GetCells() *CellsReply {
 	return nil
 }
 
-func (x *Scanned) GetLostPromise() bool {
+func (x *Scanned) GetLostPromise() uint64 {
 	if x != nil {
 		return x.LostPromise
 	}
-	return false
+	return 0
 }
 
 func (x *Scanned) GetStart() uint64 {
@@ -6213,6 +6241,13 @@ func (x *Scanned) GetStart() uint64 {
 func (x *Scanned) GetClock() uint64 {
 	if x != nil {
 		return x.Clock
+	}
+	return 0
+}
+
+func (x *Scanned) GetSealed() uint64 {
+	if x != nil {
+		return x.Sealed
 	}
 	return 0
 }
@@ -8227,7 +8262,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06cleans\x18\x06 \x01(\bR\x06cleans\x12\x14\n" +
 	"\x05peeks\x18\a \x01(\bR\x05peeks\x12\x14\n" +
 	"\x05known\x18\b \x01(\x04R\x05known\x12\x19\n" +
-	"\bonly_use\x18\t \x01(\bR\aonlyUse\"\x91\x02\n" +
+	"\bonly_use\x18\t \x01(\bR\aonlyUse\"\xa9\x02\n" +
 	"\bPrepared\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\bR\agranted\x12\x1a\n" +
@@ -8240,7 +8275,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\flost_promise\x18\t \x01(\bR\vlostPromise\x12\x14\n" +
 	"\x05start\x18\n" +
 	" \x01(\x06R\x05start\x12\x14\n" +
-	"\x05clock\x18\v \x01(\x04R\x05clock\"\xf8\x02\n" +
+	"\x05clock\x18\v \x01(\x04R\x05clock\x12\x16\n" +
+	"\x06sealed\x18\f \x01(\x04R\x06sealed\"\xf8\x02\n" +
 	"\x06Accept\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
@@ -8269,7 +8305,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\fR\x03key\x12\x16\n" +
-	"\x06ballot\x18\x04 \x01(\x04R\x06ballot\"\x8d\x02\n" +
+	"\x06ballot\x18\x04 \x01(\x04R\x06ballot\"\xbd\x02\n" +
 	"\x04Scan\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12%\n" +
 	"\x0eafter_database\x18\x02 \x01(\rR\rafterDatabase\x12\x14\n" +
@@ -8281,7 +8317,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05bytes\x18\b \x01(\rR\x05bytes\x12\x14\n" +
 	"\x05spans\x18\t \x03(\rR\x05spans\x12\x14\n" +
 	"\x05parts\x18\n" +
-	" \x01(\rR\x05parts\"\xa4\x02\n" +
+	" \x01(\rR\x05parts\x12\x18\n" +
+	"\aoutbids\x18\v \x01(\x04R\aoutbids\x12\x14\n" +
+	"\x05seals\x18\f \x01(\bR\x05seals\"\xbc\x02\n" +
 	"\aScanned\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x120\n" +
 	"\x06states\x18\x02 \x03(\v2\x18.dynamo.v1.AcceptedStateR\x06states\x12)\n" +
@@ -8289,9 +8327,11 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\athrough\x18\x04 \x01(\fR\athrough\x12\x12\n" +
 	"\x04done\x18\x05 \x01(\bR\x04done\x12+\n" +
 	"\x05cells\x18\x06 \x01(\v2\x15.dynamo.v1.CellsReplyR\x05cells\x12!\n" +
-	"\flost_promise\x18\a \x01(\bR\vlostPromise\x12\x14\n" +
+	"\flost_promise\x18\a \x01(\x04R\vlostPromise\x12\x14\n" +
 	"\x05start\x18\b \x01(\x06R\x05start\x12\x14\n" +
-	"\x05clock\x18\t \x01(\x04R\x05clock\"\x9b\x01\n" +
+	"\x05clock\x18\t \x01(\x04R\x05clock\x12\x16\n" +
+	"\x06sealed\x18\n" +
+	" \x01(\x04R\x06sealed\"\x9b\x01\n" +
 	"\rAcceptedState\x12\x1a\n" +
 	"\bdatabase\x18\x01 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x16\n" +

@@ -5022,6 +5022,11 @@ func (m *Prepared) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Sealed != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Sealed))
+		i--
+		dAtA[i] = 0x60
+	}
 	if m.Clock != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Clock))
 		i--
@@ -5384,6 +5389,21 @@ func (m *Scan) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Seals {
+		i--
+		if m.Seals {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x60
+	}
+	if m.Outbids != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Outbids))
+		i--
+		dAtA[i] = 0x58
+	}
 	if m.Parts != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Parts))
 		i--
@@ -5496,6 +5516,11 @@ func (m *Scanned) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Sealed != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Sealed))
+		i--
+		dAtA[i] = 0x50
+	}
 	if m.Clock != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Clock))
 		i--
@@ -5507,13 +5532,8 @@ func (m *Scanned) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x41
 	}
-	if m.LostPromise {
-		i--
-		if m.LostPromise {
-			dAtA[i] = 1
-		} else {
-			dAtA[i] = 0
-		}
+	if m.LostPromise != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LostPromise))
 		i--
 		dAtA[i] = 0x38
 	}
@@ -9153,6 +9173,9 @@ func (m *Prepared) SizeVT() (n int) {
 	if m.Clock != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Clock))
 	}
+	if m.Sealed != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Sealed))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -9307,6 +9330,12 @@ func (m *Scan) SizeVT() (n int) {
 	if m.Parts != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Parts))
 	}
+	if m.Outbids != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Outbids))
+	}
+	if m.Seals {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -9340,14 +9369,17 @@ func (m *Scanned) SizeVT() (n int) {
 		l = m.Cells.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.LostPromise {
-		n += 2
+	if m.LostPromise != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.LostPromise))
 	}
 	if m.Start != 0 {
 		n += 9
 	}
 	if m.Clock != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Clock))
+	}
+	if m.Sealed != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Sealed))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -21173,6 +21205,25 @@ func (m *Prepared) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 12:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Sealed", wireType)
+			}
+			m.Sealed = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Sealed |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -22165,6 +22216,45 @@ func (m *Scan) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 11:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Outbids", wireType)
+			}
+			m.Outbids = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Outbids |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 12:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Seals", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Seals = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -22373,7 +22463,7 @@ func (m *Scanned) UnmarshalVT(dAtA []byte) error {
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field LostPromise", wireType)
 			}
-			var v int
+			m.LostPromise = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -22383,12 +22473,11 @@ func (m *Scanned) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				v |= int(b&0x7F) << shift
+				m.LostPromise |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
 			}
-			m.LostPromise = bool(v != 0)
 		case 8:
 			if wireType != 1 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Start", wireType)
@@ -22414,6 +22503,25 @@ func (m *Scanned) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Clock |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Sealed", wireType)
+			}
+			m.Sealed = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Sealed |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

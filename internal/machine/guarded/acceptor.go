@@ -193,7 +193,7 @@ func (m *Machine) describe(now core.Now, key kvstore.GuardedKey, v *vote) *core.
 	return &core.Prepared{
 		Disk: m.view.Acceptor, Granted: true, Promised: m.promiseForReads(now, key, r), Accepted: r.Accepted, State: r.State,
 		Age: m.ageOf(now, r), Lived: m.lived(now, r), Full: !m.space.HasSpace(), LostPromise: r.Accepted < v.tenure.lost,
-		Start: m.config.Start, Clock: now.Mono,
+		Sealed: v.tenure.Sealed, Start: m.config.Start, Clock: now.Mono,
 	}
 }
 
@@ -303,7 +303,11 @@ func valueIn(encoded []byte) *clientop.GuardedValue {
 
 // queueScan answers a Scan when the store has all votes that this node has cast so far.
 func (m *Machine) queueScan(now core.Now, e *core.Envelope, q *core.Scan, out *core.Out) {
-	switch why := m.compareGuard(e, q.Guard, out); {
+	why := m.compareGuard(e, q.Guard, out)
+	if why == 0 {
+		why = m.voteForSeal(now, e.Partition, q, out)
+	}
+	switch {
 	case why != 0:
 		m.reply(now, e, &core.Refused{Why: why}, 0, out)
 	case m.records.pending() == 0:
@@ -346,7 +350,9 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 		m.reply(now, e, &core.Refused{Why: core.RefusedOverloaded}, 0, out)
 		return
 	}
-	answer := &core.Scanned{Disk: m.view.Acceptor, LostPromise: m.hasHiddenPromise(now, e.Partition, t), Start: m.config.Start, Clock: now.Mono}
+	answer := &core.Scanned{
+		Disk: m.view.Acceptor, LostPromise: m.hiddenPromise(now, e.Partition, t), Sealed: t.Sealed, Start: m.config.Start, Clock: now.Mono,
+	}
 	if q.Parts != 0 {
 		answer.Cells, answer.Depth = m.sums(e.Partition, q.Spans, int(q.Parts))
 	}

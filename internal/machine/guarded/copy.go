@@ -22,9 +22,9 @@ const copyPageBytes = 4 << 20
 // not answer goes to the end of the line.
 type copier struct {
 	pager
-	left    []position // of the partitions that are not copied yet
-	fails   int        // in a row
-	durable uint64     // the batch that has the latest copy, until it is durable; then 0
+	left    []copyPosition // of the partitions that are not copied yet
+	fails   int            // in a row
+	durable uint64         // the batch that has the latest copy, until it is durable; then 0
 	target  core.GuardedReport
 }
 
@@ -32,6 +32,12 @@ type copier struct {
 type position struct {
 	partition ring.Partition
 	after     kvstore.GuardedKey
+}
+
+// copyPosition is how far a partition is copied.
+type copyPosition struct {
+	position
+	sealed core.Ballot // each page so far has had a source with at least this seal
 }
 
 // restart begins to copy for another guard or disk.
@@ -57,7 +63,7 @@ func (c *copier) restart(now core.Now, out *core.Out) {
 			return
 		}
 		if t.Copied != g.Name.Digest {
-			c.left = append(c.left, position{partition: p})
+			c.left = append(c.left, copyPosition{position: position{partition: p}})
 		}
 	}
 	c.target = core.GuardedReport{Copied: g.Name.Digest, Disk: m.disk().Instance}
@@ -148,6 +154,11 @@ func (c *copier) store(now core.Now, out *core.Out) {
 	invariant.Require(c.guard.Forced || c.count(old, hasVoted) >= old.Sources(c.partition), "a page is copied from N-M+1 old owners, unless an operator has accepted a loss")
 	m := c.m
 	bytes := admission.MessageCost
+	if c.repairOwnVoidStates(now, out) {
+		c.wake(now, out)
+		return
+	}
+	c.dropVoidStates()
 	states := c.merged()
 	c.inheritPromises(states, out)
 	for _, s := range states {
@@ -158,7 +169,7 @@ func (c *copier) store(now core.Now, out *core.Out) {
 		// This node's promise is no reason to refuse a copy. The round that has asked for it may never finish, and
 		// a majority of the next owners could then lack a decided value.
 		isNeeded := s.Ballot > v.Accepted || isStored && unconfirmed
-		if votes && !isNeeded {
+		if votes && (!isNeeded || isVoid(s.Ballot, v.Accepted, v.tenure.Sealed)) {
 			continue
 		}
 		if !votes || !m.space.Reserve(s.Key, len(s.State), func() bool { return isStored }) {
@@ -176,11 +187,13 @@ func (c *copier) store(now core.Now, out *core.Out) {
 	}
 	m.end(&c.ticket)
 	m.pool.Charge(now.Mono, &c.slot, bytes)
+	c.noteSeal()
 	c.left[0].after = c.through
 	c.fails = 0
 	c.states = nil
 	if t, votes := m.tenure(c.partition, out); votes && c.through.IsZero() {
 		t.Copied = c.guard.Name.Digest
+		t.Sealed = max(t.Sealed, c.left[0].sealed)
 		m.records.putTenure(c.partition, t, out)
 		c.left = c.left[1:]
 	}

@@ -18,7 +18,8 @@ import (
 //
 //   - Its question has a time limit, and the client gets no error before that. Afterwards a peer has the write or never will.
 //   - The proposer shows its promise in memory to the reads that do not ask this peer.
-//   - An owner that may have lost such a promise says so, and the read then needs the answers of all owners.
+//   - An owner that may have lost such a promise says so, and the read then needs the answers of all owners. So does a list, or
+//     else it seals the partition.
 
 // maxAcceptTime limits for how long peers accept a short round. A restarted owner knows only this limit of its earlier rounds.
 const maxAcceptTime = 5 * time.Second
@@ -78,16 +79,24 @@ func (m *Machine) promiseForReads(now core.Now, key kvstore.GuardedKey, own *key
 	return own.Promised
 }
 
-// hasHiddenPromise reports whether this node may have a promise in a partition that a scan of its records does not show.
-func (m *Machine) hasHiddenPromise(now core.Now, p ring.Partition, t tenure) bool {
+// hiddenPromise returns at least each promise of this node in a partition that a scan of its records does not show, or 0.
+func (m *Machine) hiddenPromise(now core.Now, p ring.Partition, t tenure) core.Ballot {
+	hidden := t.lost
 	for _, r := range m.rounds {
 		// A new owner copies only once, so it must also hear of a round that may fail later.
 		matters := r.short.overduePromise(now) != 0 || r.short.undecided && m.view.Guard.IsChanging()
 		if r.partition == p && matters {
-			return true
+			hidden = max(hidden, r.short.promised)
 		}
 	}
-	return t.lost != 0
+	return hidden
+}
+
+// missesNoFailedWrite reports whether the answers to a scan name each key that a failed write can still change.
+func (p *page) missesNoFailedWrite() bool {
+	isTrusted := func(v *voter) bool { return hasVoted(v) && !v.lostPromise }
+	isSealed := func(v *voter) bool { return hasVoted(v) && v.sealed >= p.lost }
+	return p.majority(isTrusted) || p.all(hasVoted) || p.majority(isSealed)
 }
 
 // hasLostPromise reports whether an owner has answered that it may have lost a promise.

@@ -34,6 +34,16 @@ func failedWriteScenarios() []coretest.Scenario {
 		{Name: "failed-verified-unrepaired", Bug: "failed-verified-unrepaired", Run: failedVerifiedUnrepaired},
 		{Name: "failed-list-after-restart", Bug: "failed-scan-hides", Run: failedListAfterRestart},
 		{Name: "failed-list-during-round", Bug: "failed-scan-hides", Run: failedListDuringRound},
+		{Name: "seal-missing", Bug: "seal-missing", Run: sealMissing},
+		{Name: "seal-ignored", Bug: "seal-ignored", Run: sealMissing},
+		{Name: "seal-of-older-value", Bug: "seal-ignored", Run: sealOfOlderValue},
+		{Name: "seal-unrepaired", Bug: "seal-unrepaired", Run: sealUnrepaired},
+		{Name: "seal-without-promise", Bug: "seal-without-promise", Run: sealWithoutPromise},
+		{Name: "seal-after-damage", Bug: "seal-after-damage", Run: sealAfterDamage},
+		{Name: "seal-short-round", Bug: "seal-short-round", Run: sealShortRound},
+		{Name: "seal-copied-state", Bug: "seal-copied-state", Run: sealCopiedState},
+		{Name: "seal-not-copied", Bug: "seal-not-copied", Run: sealNotCopied},
+		{Name: "seal-own-state", Bug: "seal-own-state", Run: sealOwnState},
 		{Name: "failed-copy-after-restart", Bug: "failed-copy", Run: failedCopyAfterRestart},
 		{Name: "failed-copy-during-round", Bug: "failed-scan-hides", Run: failedCopyDuringRound},
 		{Name: "failed-copy-of-promise", Bug: "failed-copy", Run: failedCopyOfPromise},
@@ -247,11 +257,14 @@ func failedVerifiedUnrepaired(t *testing.T) string {
 	return c.mustStayFailed(first+third, second+third)
 }
 
+func listRequest() *clientop.Request {
+	return &clientop.Request{Op: clientop.OpGuardedList, Range: new(clientop.Range), List: &clientop.ListOptions{Data: true}, Guarded: new(clientop.Guarded)}
+}
+
 // readByList lists the keys through the first of some nodes, and returns what a read would if it agreed with the list.
 func (c *cluster) readByList(nodes string) string {
 	c.t.Helper()
-	q := &clientop.Request{Op: clientop.OpGuardedList, Range: new(clientop.Range), List: &clientop.ListOptions{Data: true}, Guarded: new(clientop.Guarded)}
-	list := c.submit(id.Node(nodes[:1]), q)
+	list := c.submit(id.Node(nodes[:1]), listRequest())
 	if c.Deliver(among(nodes)); list.Code == 0 {
 		c.run(nodes, 2*time.Second)
 	}

@@ -160,7 +160,7 @@ func (l *listing) collectOrWait(now core.Now, out *core.Out) {
 
 // needsFurtherOwners reports whether the list should also hear the owners beyond a majority. states are the newest ones so far.
 func (l *listing) needsFurtherOwners(states []core.AcceptedState) bool {
-	if l.hasLostPromise() {
+	if !l.missesNoFailedWrite() {
 		// A write that has failed may be at one of these owners alone, and no other answer names its key.
 		return true
 	}
@@ -168,12 +168,17 @@ func (l *listing) needsFurtherOwners(states []core.AcceptedState) bool {
 	return slices.ContainsFunc(states, l.isUndecided)
 }
 
-// collect takes the items from the newest states, and starts the reads.
+// collect takes the items from the newest states, and starts the reads. It may have to wait for a seal instead.
 func (l *listing) collect(now core.Now, states []core.AcceptedState, out *core.Out) {
 	l.awaitsRest = false
 	l.asksFew = false
 	l.m.start(l) // further answers of owners do not count
 	l.m.wakeAt(&l.ticket, l.request.Deadline)
+	if !l.missesNoFailedWrite() && l.m.view.Agreed >= core.FormatNewest {
+		// The failed write could appear after the list, or after a flush.
+		l.m.seal(now, l, out)
+		return
+	}
 	for _, s := range states {
 		switch v := valueIn(s.State); {
 		case keystate.HoldIn(s.State) != nil: // its transaction may have committed

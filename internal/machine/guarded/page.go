@@ -22,6 +22,7 @@ type page struct {
 	states   map[id.Node][]core.AcceptedState // of each answer, in the order of their keys
 	sums     []treeSums                       // of each answer of another node
 	through  kvstore.GuardedKey               // the last key that all answers cover; zero: the rest of the partition
+	lost     core.Ballot                      // the highest core.Scanned.LostPromise
 }
 
 // reset prepares the page that follows a key.
@@ -30,6 +31,7 @@ func (p *page) reset(after kvstore.GuardedKey) {
 	p.states = map[id.Node][]core.AcceptedState{}
 	p.through = kvstore.GuardedKey{}
 	p.sums = nil
+	p.lost = 0
 }
 
 func (p *page) deliver(now core.Now, e *core.Envelope, out *core.Out) {
@@ -58,7 +60,8 @@ func (p *page) take(e *core.Envelope, out *core.Out) {
 		}
 		v.answer = granted
 		v.disk = a.Disk
-		v.lostPromise = a.LostPromise
+		v.lostPromise, v.sealed = a.LostPromise != 0, a.Sealed
+		p.lost = max(p.lost, a.LostPromise)
 		p.states[e.From] = a.States
 		if e.From != p.m.config.Self {
 			p.sums = append(p.sums, treeSums{a.Cells, a.Depth})

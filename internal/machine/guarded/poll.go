@@ -34,10 +34,14 @@ type voter struct {
 	full   bool        // it has promised, but has no space for a larger value
 	// lostPromise says that it may have promised a higher ballot than its answer shows.
 	lostPromise bool
+	sealed      core.Ballot // as in core.Scanned
 	// began is that of the state that it has accepted, and lived the age of the value there.
 	began uint64
 	lived time.Duration
 }
+
+// voted returns the disk with which the voter has answered.
+func (v *voter) voted() decision.Disk { return decision.Disk{Node: v.node, Instance: v.disk} }
 
 type answer uint8
 

@@ -30,19 +30,22 @@ const (
 
 // clientRole is the part of a Machine that runs the requests of this node's clients.
 type clientRole struct {
-	limiter *admission.RequestLimiter[*request]
-	clients int
-	serial  uint64              // of the latest write
-	open    map[string][]uint64 // the serials of the writes that have not ended, ascending, by store key
-	answers []ownAnswer         // that they get at the end of this step
-	usual   usualTime
-	owners  []id.Node // memory for ownersOf
+	limiter  *admission.RequestLimiter[*request]
+	clients  int
+	serial   uint64              // of the latest write
+	open     map[string][]uint64 // the serials of the writes that have not ended, ascending, by store key
+	answers  []ownAnswer         // that they get at the end of this step
+	usual    usualTime
+	owners   []id.Node // memory for ownersOf
+	sealings map[ring.Partition]*sealing
 	// openSteps counts the requests of transactions that may still hold or reserve a key.
 	openSteps map[attemptAt]int
 }
 
 func newClientRole(c Config) clientRole {
-	return clientRole{limiter: newLimiter(c), open: map[string][]uint64{}, openSteps: map[attemptAt]int{}}
+	return clientRole{
+		limiter: newLimiter(c), open: map[string][]uint64{}, openSteps: map[attemptAt]int{}, sealings: map[ring.Partition]*sealing{},
+	}
 }
 
 // request is a client's read or write. It asks one node after the other to propose it, until one has the result.

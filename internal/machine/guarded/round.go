@@ -45,7 +45,7 @@ type rounds struct {
 	known       []byte          // this node's state when that was asked
 	highest     core.Ballot     // the highest promise that this node knows
 	first, last core.Ballot     // of the present round, which proposes with the last one
-	found       *core.Prepared  // the answer with the highest accepted ballot
+	found       *core.Prepared  // the answer that outranks the others
 	exists      bool            // an owner has had a record of the key
 	next        keystate.State  // which the round proposes
 	buffer      keystate.Buffer // has next if its value is large, until this node has accepted it

@@ -148,6 +148,10 @@ func (m *Machine) agreesWithShortRound(now core.Now, q *core.Accept, v *vote) bo
 		// The proposer has missed a state, which may be decided. The round would undo it.
 		return false
 	}
+	if isVoid(q.Base, v.Accepted, v.tenure.Sealed) {
+		// The base is a failed write, which a list has missed.
+		return false
+	}
 	// One owner's age neither ends a value nor keeps it, because that owner or the others may have been down.
 	return q.Expired == m.hasOutlivedTTL(now, &v.Record)
 }

@@ -64,10 +64,15 @@ func (r *rounds) takePrepared(v *voter, a *core.Prepared) {
 	head := keystate.HeadOf(state)
 	v.ballot, v.quiet, v.began, v.lived = a.Accepted, a.Promised <= a.Accepted, head.Began, a.Lived
 	v.full, v.lostPromise = a.Full, a.LostPromise
-	if r.found == nil || cmp.Or(cmp.Compare(a.Accepted, r.found.Accepted), cmp.Compare(a.Age, r.found.Age)) > 0 {
-		r.found, r.next = &core.Prepared{Accepted: a.Accepted, State: state, Age: a.Age}, head
+	if r.found == nil || outranks(a, r.found) {
+		r.found, r.next = &core.Prepared{Accepted: a.Accepted, State: state, Age: a.Age, Sealed: a.Sealed}, head
 		r.exists = r.exists || a.Accepted != 0 || a.Promised != 0 && r.step == reading
 	}
+}
+
+// outranks reports whether a round prefers the state in one answer to that in another one.
+func outranks(a, b *core.Prepared) bool {
+	return cmp.Or(cmp.Compare(rankOf(a), rankOf(b)), cmp.Compare(a.Accepted, b.Accepted), cmp.Compare(a.Age, b.Age)) > 0
 }
 
 func (r *rounds) take(v *voter, yes bool, disk uint64, promised core.Ballot) {

@@ -92,6 +92,8 @@ type (
 		Full     bool          // the owner has no space for a larger value
 		// LostPromise says that the owner may have promised a ballot above Promised, and no longer knows for which key.
 		LostPromise bool
+		// Sealed is a ballot up to which no state of the partition is decided that the owner lacks; 0: there is none.
+		Sealed Ballot
 		// Start and Clock are as in Proposed. Release 0.9 sends neither.
 		Start uint64
 		Clock time.Duration
@@ -152,6 +154,10 @@ type (
 		// Parts, unless it is 0, asks for the hash tree's sums over so many equal parts of each span, instead of states. It is a
 		// power of two up to MaxSpanParts.
 		Parts uint8
+		// Outbids, unless it is 0, first asks for a promise above this ballot for all keys of the partition. With Seals, the owner also
+		// stores it as Prepared.Sealed. Both need the format 22.
+		Outbids Ballot
+		Seals   bool
 	}
 	// Scanned answers a Scan, with at most clientop.MaxListKeys states. Without clientop.ListOptions.Data they lack the data of their values.
 	Scanned struct {
@@ -162,11 +168,12 @@ type (
 		// Cells has the sums that Scan.Parts asks for. It is empty if the owner's tree is not ready, or has no such small cells.
 		Cells []TreeCell
 		Depth uint8 // of that tree
-		// LostPromise says that the owner may have a promise in the partition which States does not show.
-		LostPromise bool
-		// Start and Clock are as in Prepared.
-		Start uint64
-		Clock time.Duration
+		// LostPromise is at least each promise of the owner in the partition which States does not show; 0: there is none.
+		LostPromise Ballot
+		// Sealed, Start and Clock are as in Prepared.
+		Sealed Ballot
+		Start  uint64
+		Clock  time.Duration
 	}
 )
 

@@ -27,7 +27,7 @@ const (
 	mostClocksWrong
 	lossAccepted
 	unnoticedCopy
-	listAfterRestart
+	listBeforeAgreement
 	sessionStale
 	keptTables
 	tooFewFilled
@@ -114,9 +114,9 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"unnoticed-copy", "the guarded keys in use; their histories end", "when a restored disk votes",
 			"Two clients can still win the same lock if a node starts from a copy while all members that saw its later votes are down or unreachable, or if you skip the check with `--force-serve`.",
 		},
-		listAfterRestart: {
-			"list-after-restart", "a list of guarded keys, for the order of failed writes", "if an owner has reported a lost promise during it",
-			"A list does not settle a failed write if one owner does not answer in time, and another one has restarted or is new.",
+		listBeforeAgreement: {
+			"list-before-agreement", "a list of guarded keys, for the order of failed writes", "during an upgrade, until its node knows of the agreement",
+			"A list settles a failed write only once the members have agreed on the new format.",
 		},
 		sessionStale: {
 			"session-stale", "a read with a context that no working node covers", "while a member does not work, or all voters are lost",

@@ -109,8 +109,6 @@ type guardedRun struct {
 
 	disruptor disruptor
 
-	lostPromiseAt [maxNodes]time.Duration // by index; when each node has last got a core.Scanned with LostPromise
-
 	evictions map[string][]eviction // by store key, the oldest first
 
 	generation int // counts the calls of replaceKeys, so that new keys have new names
@@ -163,9 +161,9 @@ type guardedCall struct {
 	versions        []uint64      // with which proposers have asked owners to accept the write
 	proposed        time.Duration // when the last of them was first sent
 	// finalFrom is when the node has answered with an error, or else when the request's timeout has passed at that node.
-	finalFrom      time.Duration
-	stoppedAt      time.Duration // when its node would have answered at the end of a graceful shutdown; 0: it has not
-	metLostPromise bool          // meanwhile an owner has answered a scan of the node, and has said that it may have lost a promise
+	finalFrom       time.Duration
+	stoppedAt       time.Duration // when its node would have answered at the end of a graceful shutdown; 0: it has not
+	beforeAgreement bool          // its node has not known of the agreement on the newest format, without which a list cannot seal
 }
 
 func newGuardedRun(w *world) *guardedRun {
@@ -341,6 +339,7 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 func (g *guardedRun) submit(p *process, l *loop, now core.Now, q *clientop.Request) {
 	before, call := l.shard.GuardedSerial(), g.calls[q.Req]
 	call.finalFrom = g.w.now + max(0, q.Deadline-now.Mono)
+	call.beforeAgreement = l.view == nil || l.view.Agreed < core.FormatNewest
 	q.Connection = g.w.connectionOf(q.Req)
 	l.shard.Submit(now, q, &l.out)
 	for serial := before + 1; serial <= l.shard.GuardedSerial(); serial++ {
@@ -380,10 +379,6 @@ func (g *guardedRun) deliver(p *process, l *loop, now core.Now, e *core.Envelope
 		g.countProposal(e, m, 1)
 	case *core.Accepted:
 		g.noteWitness(p, e)
-	case *core.Scanned:
-		if m.LostPromise {
-			g.lostPromiseAt[p.index] = g.w.now
-		}
 	}
 	l.shard.Deliver(now, e, &l.out)
 	g.votes.noteDelivery(p, l, e)
@@ -423,7 +418,6 @@ func (g *guardedRun) handleReply(p *process, r *clientop.Reply) {
 	}
 	g.large.handleReply(p, call, r)
 	call.answered, call.failed = true, r.Result.Guarded == nil
-	call.metLostPromise = g.lostPromiseAt[p.index] > call.began
 	if call.failed && (!call.duplicated || w.now > call.deadline) {
 		call.finalFrom = w.now
 	}

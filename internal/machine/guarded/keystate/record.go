@@ -76,9 +76,14 @@ type Tenure struct {
 	Since  uint64
 	Floor  core.Ballot // the highest promise of the erased records, which holds for all keys without one
 	Copied uint64      // digest of the guard for which the partition was copied
-	// Ceiling is at least each ballot that this disk has promised in memory. It is 0 if there was none.
+	// Ceiling is at least each ballot that this disk has promised in memory, or for a seal. It is 0 if there was none.
 	Ceiling core.Ballot
-	// Promises are higher than those in the records of their keys, which are large. They need the format 22. The slice is immutable.
+
+	// The remaining fields need the format 22.
+
+	// Sealed is a ballot up to which the records have all that was decided, or ever will be. It is 0 unless a list has needed it.
+	Sealed core.Ballot
+	// Promises are higher than those in the records of their keys, which are large. The slice is immutable.
 	Promises []Promise
 }
 
@@ -109,7 +114,10 @@ func (t *Tenure) PromiseBytes() (bytes int) {
 // Encode returns the tenure for the store. It leaves out the fields at the end that are empty, because older releases lack them.
 func (t *Tenure) Encode() []byte {
 	b := AppendNumbers(nil, FormatVersion, t.Since, uint64(t.Floor), t.Copied)
-	if t.Ceiling != 0 || len(t.Promises) > 0 {
+	switch {
+	case t.Sealed != 0 || len(t.Promises) > 0:
+		b = AppendNumbers(b, uint64(t.Ceiling), uint64(t.Sealed))
+	case t.Ceiling != 0:
 		b = AppendNumbers(b, uint64(t.Ceiling))
 	}
 	for _, p := range t.Promises {
@@ -124,6 +132,9 @@ func DecodeTenure(b []byte) (Tenure, error) {
 	t := Tenure{Since: d.Uvarint(math.MaxUint64), Floor: core.Ballot(d.Uvarint(math.MaxInt64)), Copied: d.Uvarint(math.MaxUint64)}
 	if d.Len() > 0 {
 		t.Ceiling = core.Ballot(d.Uvarint(math.MaxInt64))
+	}
+	if d.Len() > 0 {
+		t.Sealed = core.Ballot(d.Uvarint(math.MaxInt64))
 	}
 	for d.Len() > 0 && d.Err() == nil {
 		ballot := core.Ballot(d.Uvarint(math.MaxInt64))

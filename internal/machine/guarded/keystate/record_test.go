@@ -20,7 +20,7 @@ func FuzzRecord(f *testing.F) {
 	s.Hold = &Hold{ID: 2, Last: kvstore.NewKey("last"), LastStamp: 3, value: &value}
 	f.Add((&Record{Promised: 11, Accepted: 11, State: s.Encode()}).Encode())
 	f.Add((&Tenure{Since: 1, Floor: 2, Copied: 3}).Encode())
-	f.Add((&Tenure{Promises: []Promise{{Key: kvstore.NewGuardedKey(1, kvstore.NewKey("large")), Ballot: 4}}}).Encode())
+	f.Add((&Tenure{Sealed: 3, Promises: []Promise{{Key: kvstore.NewGuardedKey(1, kvstore.NewKey("large")), Ballot: 4}}}).Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, tenureErr := DecodeTenure(b)
 		r, recordErr := DecodeRecord(b)

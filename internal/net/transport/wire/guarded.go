@@ -91,7 +91,7 @@ func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
 	case *core.Prepared:
 		out.Message = &dynamov1.Envelope_Prepared{Prepared: &dynamov1.Prepared{
 			Disk: m.Disk, Granted: m.Granted, Promised: uint64(m.Promised), Accepted: uint64(m.Accepted), State: m.State, Age: uint64(max(0, m.Age)),
-			Lived: uint64(m.Lived), Full: m.Full, LostPromise: m.LostPromise, Start: m.Start, Clock: uint64(m.Clock),
+			Lived: uint64(m.Lived), Full: m.Full, LostPromise: m.LostPromise, Sealed: uint64(m.Sealed), Start: m.Start, Clock: uint64(m.Clock),
 		}}
 	case *core.Accept:
 		out.Message = &dynamov1.Envelope_Accept{Accept: &dynamov1.Accept{
@@ -112,7 +112,7 @@ func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
 		out.Message = &dynamov1.Envelope_Scan{Scan: &dynamov1.Scan{
 			Guard: encodeGuard(m.Guard), AfterDatabase: uint32(m.After.Database()), After: m.After.Bytes(), Database: uint32(m.Database),
 			Prefix: m.Prefix, Data: m.Data, Keys: uint32(limit.Keys), Bytes: uint32(limit.Bytes),
-			Spans: encodeTreeSpans(m.Spans), Parts: uint32(m.Parts),
+			Spans: encodeTreeSpans(m.Spans), Parts: uint32(m.Parts), Outbids: uint64(m.Outbids), Seals: m.Seals,
 		}}
 	case *core.Scanned:
 		out.Message = &dynamov1.Envelope_Scanned{Scanned: encodeScanned(m)}
@@ -159,7 +159,7 @@ func encodeScanned(m *core.Scanned) *dynamov1.Scanned {
 	out := &dynamov1.Scanned{
 		Disk: m.Disk, States: make([]*dynamov1.AcceptedState, len(m.States)),
 		ThroughDatabase: uint32(m.Through.Database()), Through: m.Through.Bytes(), Done: m.Done,
-		LostPromise: m.LostPromise, Start: m.Start, Clock: uint64(m.Clock),
+		LostPromise: uint64(m.LostPromise), Sealed: uint64(m.Sealed), Start: m.Start, Clock: uint64(m.Clock),
 	}
 	if m.Depth != 0 {
 		out.Cells = encodeCellsReply(&core.CellsReply{Depth: m.Depth, Cells: m.Cells}).CellsReply
@@ -300,8 +300,8 @@ func prepared(in *dynamov1.Prepared) (core.Message, error) {
 	return &core.Prepared{
 		Disk: in.Disk, Granted: in.Granted, Promised: core.Ballot(in.Promised), Accepted: core.Ballot(in.Accepted),
 		State: bytesOrNil(in.State), Age: time.Duration(min(in.Age, math.MaxInt64)), Lived: nanoseconds(in.Lived), Full: in.Full,
-		LostPromise: in.LostPromise, Start: in.Start, Clock: nanoseconds(in.Clock),
-	}, cmp.Or(checkBallots(in.Promised, in.Accepted), checkGuardedState(in.State))
+		LostPromise: in.LostPromise, Sealed: core.Ballot(in.Sealed), Start: in.Start, Clock: nanoseconds(in.Clock),
+	}, cmp.Or(checkBallots(in.Promised, in.Accepted, in.Sealed), checkGuardedState(in.State))
 }
 
 func accept(in *dynamov1.Accept) (core.Message, error) {
@@ -343,8 +343,11 @@ func guardedScan(in *dynamov1.Scan) (core.Message, error) {
 	key, keyErr := guardedAfter(in.AfterDatabase, in.After)
 	options, optionsErr := listOptions(in.Prefix, in.Data, in.Keys, in.Bytes)
 	spans, spansErr := treeSpans(in.Spans)
-	m := &core.Scan{Guard: name, After: key, Database: uint8(in.Database), ListOptions: options, Spans: spans, Parts: uint8(in.Parts)}
-	return m, cmp.Or(guardErr, keyErr, optionsErr, spansErr)
+	m := &core.Scan{
+		Guard: name, After: key, Database: uint8(in.Database), ListOptions: options, Spans: spans, Parts: uint8(in.Parts),
+		Outbids: core.Ballot(in.Outbids), Seals: in.Seals,
+	}
+	return m, cmp.Or(guardErr, keyErr, optionsErr, spansErr, checkBallots(in.Outbids))
 }
 
 func scanned(in *dynamov1.Scanned) (core.Message, error) {
@@ -362,7 +365,8 @@ func scanned(in *dynamov1.Scanned) (core.Message, error) {
 		}, nil
 	})
 	m := &core.Scanned{
-		Disk: in.Disk, States: states, Through: through, Done: in.Done, LostPromise: in.LostPromise, Start: in.Start, Clock: nanoseconds(in.Clock),
+		Disk: in.Disk, States: states, Through: through, Done: in.Done, Start: in.Start, Clock: nanoseconds(in.Clock),
+		LostPromise: core.Ballot(in.LostPromise), Sealed: core.Ballot(in.Sealed),
 	}
 	if in.Cells.GetDepth() != 0 {
 		tree, err := cellsReply(in.Cells)
@@ -371,7 +375,7 @@ func scanned(in *dynamov1.Scanned) (core.Message, error) {
 		}
 		m.Depth, m.Cells = tree.Depth, tree.Cells
 	}
-	return m, cmp.Or(throughErr, statesErr)
+	return m, cmp.Or(throughErr, statesErr, checkBallots(in.LostPromise, in.Sealed))
 }
 
 func guard(in *dynamov1.GuardName) (ring.Name, error) {

@@ -116,7 +116,7 @@ func guardedSamples() []core.Message {
 		&core.Proposed{Code: contract.CodeConditionFailed, Value: value, Again: true, Start: 1, Clock: 2, Delay: 3, AcceptedWithin: 4},
 		&core.Postponed{Bytes: 1},
 		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2, Cleans: true, Peeks: true, Known: 3, OnlyUse: true},
-		&core.Prepared{Disk: 1, Granted: true, Promised: 3, Accepted: 2, State: state, Age: time.Hour, Lived: 4, Full: true, LostPromise: true, Start: 5, Clock: 6},
+		&core.Prepared{Disk: 1, Granted: true, Promised: 3, Accepted: 2, State: state, Age: time.Hour, Lived: 4, Full: true, LostPromise: true, Sealed: 1, Start: 5, Clock: 6},
 		&core.Accept{
 			Guard: guard, Key: key, Ballot: 1, State: state, Lived: 2, UsesReserve: true, First: 1, Base: 3, Expired: true, DataOf: 4, DataStart: 5,
 			Start: 6, AcceptBy: 7,
@@ -125,11 +125,11 @@ func guardedSamples() []core.Message {
 		&core.Erase{Guard: guard, Key: key, Ballot: 1},
 		&core.Scan{
 			Guard: guard, After: key, Database: 3, ListOptions: clientop.ListOptions{Prefix: []byte("k"), Limit: kvstore.Limit{Keys: 5, Bytes: 6}, Data: true},
-			Spans: []core.TreeSpan{{First: 1, Last: 2}}, Parts: 2,
+			Spans: []core.TreeSpan{{First: 1, Last: 2}}, Parts: 2, Outbids: 7, Seals: true,
 		},
 		&core.Scanned{
 			Disk: 1, States: []core.AcceptedState{{Key: key, Ballot: 2, State: state, Lived: 3, Pending: true}}, Through: key, Done: true,
-			Cells: []core.TreeCell{{Sum: 1, Weighted: 2}}, Depth: 1, LostPromise: true, Start: 4, Clock: 5,
+			Cells: []core.TreeCell{{Sum: 1, Weighted: 2}}, Depth: 1, LostPromise: 7, Sealed: 6, Start: 4, Clock: 5,
 		},
 	}
 }

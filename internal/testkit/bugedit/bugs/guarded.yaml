@@ -565,7 +565,61 @@
 - name: failed-scan-hides
   mistake: A scan says nothing about the promises that are in no record.
   edits:
-    - in: machine/guarded.Machine.hasHiddenPromise
+    - in: machine/guarded.Machine.hiddenPromise
+      start: return 0
+
+- name: seal-missing
+  mistake: A list succeeds without a seal, although one owner is silent and another one has lost a promise.
+  edits:
+    - in: machine/guarded.listing.collect
+      skip: if !l.missesNoFailedWrite()
+
+- name: seal-ignored
+  mistake: A round prefers a void state to that of an owner with a seal.
+  edits:
+    - in: machine/guarded.rankOf
+      start: return a.Accepted
+
+- name: seal-unrepaired
+  mistake: An owner gets a seal although it lacks a decided state.
+  edits:
+    - in: machine/guarded.sealing.differs
+      start: return false
+
+- name: seal-without-promise
+  mistake: The owners with a seal still accept the ballots below it.
+  edits:
+    - in: machine/guarded.Machine.voteForSeal
+      skip: if needsPromise {
+
+- name: seal-after-damage
+  mistake: An owner gets a seal although the scan of another one has skipped a damaged record.
+  edits:
+    - in: machine/guarded.sealing.endComparison
+      start: s.phase = storing; return
+
+- name: seal-short-round
+  mistake: An owner accepts a short round whose base is void.
+  edits:
+    - in: machine/guarded.Machine.agreesWithShortRound
+      skip: if isVoid(
+
+- name: seal-copied-state
+  mistake: A new owner copies a void state.
+  edits:
+    - in: machine/guarded.copier.dropVoidStates
+      start: return
+
+- name: seal-not-copied
+  mistake: A new owner does not inherit the seal.
+  edits:
+    - in: machine/guarded.copier.noteSeal
+      start: return
+
+- name: seal-own-state
+  mistake: An owner that stays when N shrinks keeps its void state.
+  edits:
+    - in: machine/guarded.copier.repairOwnVoidStates
       start: return false
 
 - name: failed-copy
