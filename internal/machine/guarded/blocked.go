@@ -23,13 +23,16 @@ const (
 
 	// rememberBlocked is for how long a proposer remembers a hold after the latest request that has met it.
 	rememberBlocked = 5 * time.Second
+
+	// maxReservers limits blockedKey.reservers. Each node has one attempt at a time for a key.
+	maxReservers = 16
 )
 
 // blockedKey has the proposals that wait for a transaction, which holds their key or has reserved it.
 //
 // A reservation keeps a transaction from losing for ever. A turn could not, because the transaction must win at all its keys at
 // once. Plain writes and the reads of other transactions wait for a reservation. Holds and commits do not, so a transaction never
-// waits while it holds a key. Only the proposer knows a reservation, and safety does not depend on it.
+// waits while it holds a key. They fail instead, unless their attempt has reserved the key too. Only the proposer knows a reservation, and safety does not depend on it.
 type blockedKey struct {
 	ticket
 	m       *Machine
@@ -42,6 +45,7 @@ type blockedKey struct {
 
 	reservedBy    *clientop.GuardedStep // nil: there is no reservation
 	reservedUntil time.Duration         // Mono
+	reservers     []uint64              // the attempts that have reserved the key lately, the latest one last
 	list          waitlist
 }
 
@@ -119,12 +123,30 @@ func (m *Machine) waitsForReservation(now core.Now, p *proposal) bool {
 	if p.Step != nil && p.Step.Losses > 0 {
 		b := m.block(now, p.Key)
 		b.reservedBy = p.Step
+		b.noteReserver(p.Step.ID)
 		b.reservedUntil = now.Mono + b.patience(p.Step.Large)
 		if b.list.leave(p.Step.ID) {
 			b.list.busy = true
 		}
 	}
 	return false
+}
+
+func (b *blockedKey) noteReserver(attempt uint64) {
+	if !slices.Contains(b.reservers, attempt) {
+		b.reservers = append(b.reservers[max(0, len(b.reservers)+1-maxReservers):], attempt)
+	}
+}
+
+// breaksReservation reports whether a proposal is the hold or commit of an attempt that has read the key without a reservation, before
+// another attempt has reserved it.
+func (pr *proposerRole) breaksReservation(now core.Now, p *proposal) bool {
+	if p.Write == nil || p.Step == nil {
+		return false
+	}
+	// An attempt that has only lost its reservation may go on. Otherwise two attempts could take it from each other for ever.
+	b := pr.blocked[string(p.Key.Data())]
+	return b != nil && b.isReserved(now) && !slices.Contains(b.reservers, p.Step.ID)
 }
 
 func (b *blockedKey) isReserved(now core.Now) bool {

@@ -25,14 +25,16 @@
 //	recovery.go     ends the holds and receipts that a transaction has left
 //	lifetime.go     when a value with a TTL expires
 //	acceptor.go     the votes of an owner
-//	promise.go      it keeps the promises for large records in memory
+//	promise.go      it stores the promises for large records without their values
 //	space.go        what rounds and owners do with full disks
 //	records.go      its records on disk
 //	inspect.go      tools and the simulator read these records
 //	clock.go        the clock by which its values age, and the numbers of its votes
-//	page.go         a part of a partition from several owners, for the next three
+//	page.go         a part of a partition from several owners, for the files below
 //	list.go         a client's list of keys
+//	seal.go         it outbids the failed writes whose keys it cannot know
 //	copy.go         a new owner copies its partitions
+//	sealcopy.go     it keeps their seals
 //	catchup.go      an owner gets the writes that it has missed
 //	differences.go  it finds them by comparing hash trees
 //	index.go        the hash trees and the due index

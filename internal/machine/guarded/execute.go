@@ -67,6 +67,8 @@ func (r *rounds) execute(now core.Now, out *core.Out) {
 
 // apply executes a proposal on the next state, and reports whether it has used up a version.
 func (r *rounds) apply(now core.Now, p *proposal, version uint64) bool {
+	// Even a failed write changes the stamp of a key without a record, so both attempts would lose.
+	p.givesWay = r.next.Stamp != 0 && r.m.breaksReservation(now, p)
 	switch {
 	case p.Step.CleansUp():
 		p.code, p.version = r.next.CleanUp(p.Step, version), version
@@ -76,6 +78,12 @@ func (r *rounds) apply(now core.Now, p *proposal, version uint64) bool {
 	case r.lacksSpaceFor(p):
 		p.code = contract.CodeStorageFull
 		return false
+	case p.givesWay:
+		// The attempt whose turn it is would lose and begin again, while all older transactions wait behind it. The step fails like one
+		// with an old stamp, so a repeat still finds its outcome.
+		losing, step := *p.Propose, *p.Step
+		losing.Step, step.Stamp = &step, noStamp
+		p.code, p.version = r.next.Write(p.start, &losing, version)
 	case p.Write != nil:
 		p.code, p.version = r.next.Write(p.start, p.Propose, version)
 	default:
@@ -170,6 +178,9 @@ func (r *rounds) resultOf(p *proposal, value *clientop.GuardedValue) core.Propos
 	}
 	if p.Step != nil {
 		a.Value.Stamp = r.next.Stamp
+	}
+	if p.givesWay && p.code == contract.CodeConditionFailed {
+		a.Value.Stamp = noStamp // with an unchanged stamp, the attempt would conclude that its receipt does not fit
 	}
 	return a
 }

@@ -88,6 +88,7 @@ func scenarios() []coretest.Scenario {
 		{Name: "wait-for-distant-owner", Bug: "wait-for-distant-owner", Run: waitForDistantOwner},
 		{Name: "leave-needed-owner", Bug: "leave-needed-owner", Run: leaveNeededOwner},
 		{Name: "waitlist-keeps-first", Bug: "waitlist-keeps-first", Run: waitlistKeepsFirst},
+		{Name: "commit-breaks-reservation", Bug: "commit-breaks-reservation", Run: commitBreaksReservation},
 		{Name: "release-overtakes", Bug: "release-overtakes", Run: releaseOvertakes},
 	}...)
 }

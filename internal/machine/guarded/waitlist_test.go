@@ -142,3 +142,35 @@ func waitlistKeepsFirst(t *testing.T) string {
 	}
 	return ""
 }
+
+// An attempt reads its keys, and is slow. Attempt 1 gets its turn at the last key meanwhile.
+func commitBreaksReservation(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.at("x").set("abc", value("1"))
+	c.at("y").set("abc", value("1"))
+	x := c.begin(incrementBoth).before(clientop.CommitStep)
+	c.at(x.pending[0].Key.String()).sendStep(clientop.WaitStep, 1, 10)
+	read := c.sendStep(clientop.ReadStep, 1, 10)
+	slow := c.await(x.send(0))
+	step := &clientop.GuardedStep{Kind: clientop.CommitStep, ID: 1, Stamp: read.Guarded.Stamp}
+	commit := c.await(c.submit("a", &clientop.Request{Op: clientop.OpGuardedWrite, Guarded: &clientop.Guarded{Step: step}}))
+	if !commit.won() {
+		return fmt.Sprintf("the commit with the reservation ends with %v, and the slow one with %v", commit.Code, slow.Code)
+	}
+	if slow.Guarded.Stamp == read.Guarded.Stamp {
+		return "the slow attempt cannot tell its loss from a lack of space for its receipt"
+	}
+	return ""
+}
+
+// Two attempts could otherwise take the reservation from each other, and neither would commit.
+func TestAttemptCommitsAfterLosingItsReservation(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.set("abc", value("1"))
+	read := c.sendStep(clientop.ReadStep, 1, 1)
+	c.sendStep(clientop.ReadStep, 2, 2)
+	step := &clientop.GuardedStep{Kind: clientop.CommitStep, ID: 1, Stamp: read.Guarded.Stamp}
+	if commit := c.await(c.submit("a", &clientop.Request{Op: clientop.OpGuardedWrite, Guarded: &clientop.Guarded{Step: step}})); !commit.won() {
+		t.Errorf("the commit ends with %v", commit.Code)
+	}
+}

@@ -44,6 +44,7 @@ type GuardedStats struct {
 	Evictions                 uint64 // versions that an owner has tried to evict
 	Delayed                   uint64 // forwarded writes that were slowed down
 	Incidents                 uint64 // that proposals have triggered
+	Seals                     uint64 // that lists have asked owners to store
 	LargeValues               LargeValueStats
 	Redis                     RedisStats
 	Work                      telemetry.GuardedCounters
@@ -53,10 +54,10 @@ type GuardedStats struct {
 func (s *GuardedStats) String() string {
 	return fmt.Sprintf("%d reads, %d lists, %d writes won, %d lost, %d unknown (%d accepted by an owner), %d requests without a majority, %d of %d answers undisturbed; "+
 		"%d locks (%d after one had expired), %d renewals; %d rounds (%d short, and %d that fell back), %d conflicts, %d repeats; %d guards, %d keys copied, %d erased; "+
-		"%d disks renewed, %d old copies that a peer could prove; %d evictions, %d delayed writes; %d incidents; large values %+v",
+		"%d disks renewed, %d old copies that a peer could prove; %d evictions, %d delayed writes; %d incidents; %d seals; large values %+v",
 		s.Reads, s.Lists, s.Won, s.Lost, s.Unknown, s.TookEffect, s.Refused, s.Undisturbed, s.Answers, s.Locks, s.Expired, s.Renewals,
 		s.Work.Rounds, s.Work.Short, s.Work.FellBack, s.Work.Conflicts, s.Work.Repeated, s.Guards, s.Work.Copied, s.Work.Erased, s.Renewed, s.ProvenCopies,
-		s.Evictions, s.Delayed, s.Incidents, s.LargeValues)
+		s.Evictions, s.Delayed, s.Incidents, s.Seals, s.LargeValues)
 }
 
 // WithGuarded adds clients of guarded keys to a plan, and returns it.
@@ -369,6 +370,10 @@ func (g *guardedRun) noteSend(p *process, e *core.Envelope) {
 		g.noteAccept(m)
 	case *core.Accepted:
 		g.noteVote(p, m)
+	case *core.Scan:
+		if m.Seals {
+			g.stats.Seals++
+		}
 	}
 }
 

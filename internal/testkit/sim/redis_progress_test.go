@@ -43,9 +43,8 @@ func TestUnavailableKeysFailOnlyTheirTransactions(t *testing.T) {
 					nodes = 3
 				}
 				// With slow disks, about one seed in 50 fails, such as seed 0: a transaction whose keys are available runs out of time.
-				// docs/guarded.md states that limit. During a network partition, a series of slow syncs has that effect in about one
-				// seed in 500, such as seed 3.
-				plan := manualPlan(seed+4, 5)
+				// docs/guarded.md states that limit.
+				plan := manualPlan(seed+2, 5)
 				plan.Latency, plan.Fsync, plan.Partitions, plan.measuresSpace = 5*time.Millisecond, time.Millisecond, 64, true
 				r := newGuardedCluster(t, plan)
 				fault.Nodes, fault.For = faulty, MaxPause

@@ -347,6 +347,12 @@
       condition: i > 0
       code: i > 1
 
+- name: commit-breaks-reservation
+  mistake: An attempt without a reservation makes the one whose turn it is lose.
+  edits:
+    - in: machine/guarded.proposerRole.breaksReservation
+      start: return false
+
 - name: release-overtakes
   mistake: The release of an interrupted attempt does not wait for the attempt's hold, which then stays.
   edits:
