@@ -32,7 +32,8 @@ const (
 //
 // A reservation keeps a transaction from losing for ever. A turn could not, because the transaction must win at all its keys at
 // once. Plain writes and the reads of other transactions wait for a reservation. Holds and commits do not, so a transaction never
-// waits while it holds a key. They fail instead, unless their attempt has reserved the key too. Only the proposer knows a reservation, and safety does not depend on it.
+// waits while it holds a key. They fail instead, unless their attempt has reserved the key too. Only the proposer knows a reservation,
+// and safety does not depend on it.
 type blockedKey struct {
 	ticket
 	m       *Machine
