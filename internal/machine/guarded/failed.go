@@ -18,7 +18,8 @@ import (
 //
 //   - Its question has a time limit, and the client gets no error before that. Afterwards a peer has the write or never will.
 //   - The proposer shows its promise in memory to the reads that do not ask this peer.
-//   - An owner that may have lost such a promise says so, and the read then needs the answers of all owners.
+//   - An owner that may have lost such a promise says so, and the read then needs the answers of all owners. So does a list, or
+//     else it seals the partition.
 
 // maxAcceptTime limits for how long peers accept a short round. A restarted owner knows only this limit of its earlier rounds.
 const maxAcceptTime = 5 * time.Second
@@ -72,23 +73,30 @@ func (s *shortRound) overduePromise(now core.Now) core.Ballot {
 
 // promiseForReads returns the highest promise for a key that a read must not overlook.
 func (m *Machine) promiseForReads(now core.Now, key kvstore.GuardedKey, own *keystate.Record) core.Ballot {
-	promised := max(own.Promised, m.largePromises[string(key.Data())])
 	if r := m.rounds[string(key.Data())]; r != nil {
-		promised = max(promised, r.short.overduePromise(now))
+		return max(own.Promised, r.short.overduePromise(now))
 	}
-	return promised
+	return own.Promised
 }
 
-// hasHiddenPromise reports whether this node may have a promise in a partition that a scan of its records does not show.
-func (m *Machine) hasHiddenPromise(now core.Now, p ring.Partition, t tenure) bool {
+// hiddenPromise returns at least each promise of this node in a partition that a scan of its records does not show, or 0.
+func (m *Machine) hiddenPromise(now core.Now, p ring.Partition, t tenure) core.Ballot {
+	hidden := t.lost
 	for _, r := range m.rounds {
 		// A new owner copies only once, so it must also hear of a round that may fail later.
 		matters := r.short.overduePromise(now) != 0 || r.short.undecided && m.view.Guard.IsChanging()
 		if r.partition == p && matters {
-			return true
+			hidden = max(hidden, r.short.promised)
 		}
 	}
-	return t.lost != 0
+	return hidden
+}
+
+// missesNoFailedWrite reports whether the answers to a scan name each key that a failed write can still change.
+func (p *page) missesNoFailedWrite() bool {
+	isTrusted := func(v *voter) bool { return hasVoted(v) && !v.lostPromise }
+	isSealed := func(v *voter) bool { return hasVoted(v) && v.sealed >= p.lost }
+	return p.majority(isTrusted) || p.all(hasVoted) || p.majority(isSealed)
 }
 
 // hasLostPromise reports whether an owner has answered that it may have lost a promise.
@@ -104,4 +112,32 @@ func (p *poll) all(counts func(*voter) bool) bool {
 		}
 	}
 	return true
+}
+
+// WritesFinalAt returns the Mono from which no other node begins or accepts a write of the waiting clients, if the Machine gets no further
+// input. They must not get the errors of Abandon earlier, or they could find a key unchanged first, and changed later.
+func (m *Machine) WritesFinalAt() (at time.Duration) {
+	for _, t := range m.tasks {
+		if r, ok := t.(*request); ok {
+			at = max(at, r.finalAt())
+		}
+	}
+	for _, r := range m.rounds {
+		if r.short.undecided && slices.ContainsFunc(slices.Concat(r.running, r.waiting), (*proposal).isOwnWrite) {
+			at = max(at, r.short.until)
+		}
+	}
+	return at
+}
+
+// isOwnWrite reports whether the proposal is a write of this node's client.
+func (p *proposal) isOwnWrite() bool { return p.request != nil && p.Write != nil }
+
+// finalAt returns the Mono until which the nodes that were asked so far may begin or accept the request's write.
+func (r *request) finalAt() time.Duration {
+	at := r.acceptedUntil
+	for _, w := range r.unanswered {
+		at = max(at, w.until)
+	}
+	return at
 }

@@ -44,6 +44,7 @@ type GuardedStats struct {
 	Evictions                 uint64 // versions that an owner has tried to evict
 	Delayed                   uint64 // forwarded writes that were slowed down
 	Incidents                 uint64 // that proposals have triggered
+	Seals                     uint64 // that lists have asked owners to store
 	LargeValues               LargeValueStats
 	Redis                     RedisStats
 	Work                      telemetry.GuardedCounters
@@ -53,10 +54,10 @@ type GuardedStats struct {
 func (s *GuardedStats) String() string {
 	return fmt.Sprintf("%d reads, %d lists, %d writes won, %d lost, %d unknown (%d accepted by an owner), %d requests without a majority, %d of %d answers undisturbed; "+
 		"%d locks (%d after one had expired), %d renewals; %d rounds (%d short, and %d that fell back), %d conflicts, %d repeats; %d guards, %d keys copied, %d erased; "+
-		"%d disks renewed, %d old copies that a peer could prove; %d evictions, %d delayed writes; %d incidents; large values %+v",
+		"%d disks renewed, %d old copies that a peer could prove; %d evictions, %d delayed writes; %d incidents; %d seals; large values %+v",
 		s.Reads, s.Lists, s.Won, s.Lost, s.Unknown, s.TookEffect, s.Refused, s.Undisturbed, s.Answers, s.Locks, s.Expired, s.Renewals,
 		s.Work.Rounds, s.Work.Short, s.Work.FellBack, s.Work.Conflicts, s.Work.Repeated, s.Guards, s.Work.Copied, s.Work.Erased, s.Renewed, s.ProvenCopies,
-		s.Evictions, s.Delayed, s.Incidents, s.LargeValues)
+		s.Evictions, s.Delayed, s.Incidents, s.Seals, s.LargeValues)
 }
 
 // WithGuarded adds clients of guarded keys to a plan, and returns it.
@@ -100,13 +101,14 @@ type guardedRun struct {
 	lock    *guardedKey                // in use; it is also the last of keys
 	calls   []*guardedCall             // by the ID of the request
 	sent    map[sentWrite]*guardedCall // the writes that nodes have taken
-	disks   guardedDisks
-	large   largeValues
-	votes   *voteChecker
+	// sentWrites has the writes of send, by store key.
+	sentWrites map[string][]*guardedCall
+
+	disks guardedDisks
+	large largeValues
+	votes *voteChecker
 
 	disruptor disruptor
-
-	lostPromiseAt [maxNodes]time.Duration // by index; when each node has last got a core.Scanned with LostPromise
 
 	evictions map[string][]eviction // by store key, the oldest first
 
@@ -160,14 +162,16 @@ type guardedCall struct {
 	versions        []uint64      // with which proposers have asked owners to accept the write
 	proposed        time.Duration // when the last of them was first sent
 	// finalFrom is when the node has answered with an error, or else when the request's timeout has passed at that node.
-	finalFrom      time.Duration
-	metLostPromise bool // meanwhile an owner has answered a scan of the node, and has said that it may have lost a promise
+	finalFrom       time.Duration
+	stoppedAt       time.Duration // when its node would have answered at the end of a graceful shutdown; 0: it has not
+	beforeAgreement bool          // its node has not known of the agreement on the newest format, without which a list cannot seal
 }
 
 func newGuardedRun(w *world) *guardedRun {
 	g := &guardedRun{w: w, rng: core.Stream(w.plan.Seed, "sim/guarded/run"), stats: &w.report.Stats.Guarded, sent: map[sentWrite]*guardedCall{}}
 	g.large = newLargeValues(w)
 	g.evictions = map[string][]eviction{}
+	g.sentWrites = map[string][]*guardedCall{}
 	g.votes = newVoteChecker(w.facts)
 	g.disruptor.w = w
 	for i := range w.plan.Guarded.Clients {
@@ -293,6 +297,10 @@ func (g *guardedRun) send(p *process, q *clientop.Request, timeout time.Duration
 	w := g.w
 	q.Req, q.Arrived, q.Deadline = clientop.ID(len(g.calls)), w.mono(p), w.mono(p)+timeout
 	g.calls = append(g.calls, &guardedCall{op: q.Op, write: q.Guarded.Write, node: p, gen: p.gen, began: w.now, deadline: w.now + timeout, then: done})
+	if q.Op.IsWrite() {
+		key := string(kvstore.NewGuardedKey(q.Guarded.Database, q.Key).Data())
+		g.sentWrites[key] = append(g.sentWrites[key], g.calls[q.Req])
+	}
 	w.input(p, w.shardOf(p, q.Position()), q)
 }
 
@@ -332,6 +340,7 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 func (g *guardedRun) submit(p *process, l *loop, now core.Now, q *clientop.Request) {
 	before, call := l.shard.GuardedSerial(), g.calls[q.Req]
 	call.finalFrom = g.w.now + max(0, q.Deadline-now.Mono)
+	call.beforeAgreement = l.view == nil || l.view.Agreed < core.FormatNewest
 	q.Connection = g.w.connectionOf(q.Req)
 	l.shard.Submit(now, q, &l.out)
 	for serial := before + 1; serial <= l.shard.GuardedSerial(); serial++ {
@@ -361,6 +370,10 @@ func (g *guardedRun) noteSend(p *process, e *core.Envelope) {
 		g.noteAccept(m)
 	case *core.Accepted:
 		g.noteVote(p, m)
+	case *core.Scan:
+		if m.Seals {
+			g.stats.Seals++
+		}
 	}
 }
 
@@ -371,10 +384,6 @@ func (g *guardedRun) deliver(p *process, l *loop, now core.Now, e *core.Envelope
 		g.countProposal(e, m, 1)
 	case *core.Accepted:
 		g.noteWitness(p, e)
-	case *core.Scanned:
-		if m.LostPromise {
-			g.lostPromiseAt[p.index] = g.w.now
-		}
 	}
 	l.shard.Deliver(now, e, &l.out)
 	g.votes.noteDelivery(p, l, e)
@@ -414,7 +423,6 @@ func (g *guardedRun) handleReply(p *process, r *clientop.Reply) {
 	}
 	g.large.handleReply(p, call, r)
 	call.answered, call.failed = true, r.Result.Guarded == nil
-	call.metLostPromise = g.lostPromiseAt[p.index] > call.began
 	if call.failed && (!call.duplicated || w.now > call.deadline) {
 		call.finalFrom = w.now
 	}
@@ -431,6 +439,27 @@ func (g *guardedRun) handleReply(p *process, r *clientop.Reply) {
 	g.checkExpired(call, &result)
 	g.checkDurable(call, &result)
 	w.queue.push(w.now+drawTime(g.rng, 2*w.plan.Latency), func() { g.finish(call, result) })
+}
+
+// noteStop notes when the waiting clients of a process that ends gracefully get the error "stopped".
+func (g *guardedRun) noteStop(p *process) {
+	var wait time.Duration
+	for _, l := range p.shards {
+		wait = max(wait, l.shard.WritesFinalAt()-g.w.mono(p))
+	}
+	for _, call := range g.calls {
+		if call.node == p && call.gen == p.gen && !call.answered {
+			call.stoppedAt = g.w.now + wait
+		}
+	}
+}
+
+// finalAt returns the time from which a write that has failed must not take effect, unless it has done so before.
+func (c *guardedCall) finalAt() time.Duration {
+	if c.stoppedAt != 0 && !c.duplicated {
+		return min(c.finalFrom, c.stoppedAt)
+	}
+	return c.finalFrom
 }
 
 // finish ends a request at its client.

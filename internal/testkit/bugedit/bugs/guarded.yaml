@@ -347,6 +347,12 @@
       condition: i > 0
       code: i > 1
 
+- name: commit-breaks-reservation
+  mistake: An attempt without a reservation makes the one whose turn it is lose.
+  edits:
+    - in: machine/guarded.proposerRole.breaksReservation
+      start: return false
+
 - name: release-overtakes
   mistake: The release of an interrupted attempt does not wait for the attempt's hold, which then stays.
   edits:
@@ -372,16 +378,17 @@
       start: if s.Stamp != expected { return }
 
 - name: large-promise-ignored
-  mistake: An owner votes for ballots below its promise for a large record.
+  mistake: An owner ignores its promise for a large record.
   edits:
-    - in: machine/guarded.Machine.promiseInMemory
-      skip: m.largePromises[
+    - in: machine/guarded.Machine.load
+      skip: v.Promised = max(
 
 - name: large-promise-volatile
-  mistake: An owner stores no ceiling above its promise for a large record.
+  mistake: An owner keeps its promise for a large record only in memory.
   edits:
-    - in: machine/guarded.Machine.promiseInMemory
-      skip: if ballot >
+    - in: machine/guarded.Machine.promiseInTenure
+      after: t.Promises =
+      code: m.records.tenures[m.partitionOf(key)] = t; return m.records.batch
 
 - name: short-promise-ignored
   mistake: The proposer of a short round votes for lower ballots of other nodes.
@@ -512,18 +519,23 @@
     - in: machine/guarded.request.fail
       skip: if r.acceptedUntil >
 
+- name: failed-stop-early
+  mistake: A node that stops gives its clients an error while other nodes may still begin or accept their writes.
+  edits:
+    - in: machine/guarded.Machine.WritesFinalAt
+      start: return 0
+
 - name: failed-round-unread
   mistake: Reads ignore the promise for a short round whose limit has passed.
   edits:
     - in: machine/guarded.shortRound.overduePromise
       start: return 0
 
-- name: failed-large-unread
-  mistake: Reads ignore the promise for a large record.
+- name: failed-large-unlisted
+  mistake: A scan ignores the promise for a large record.
   edits:
-    - in: machine/guarded.Machine.promiseForReads
-      after: promised :=
-      code: promised = own.Promised
+    - in: machine/guarded.Machine.scan
+      skip: r.Promised = max(
 
 - name: failed-round-ends
   mistake: Reads trust the proposer's record after a short round has ended without a stored promise.
@@ -559,7 +571,61 @@
 - name: failed-scan-hides
   mistake: A scan says nothing about the promises that are in no record.
   edits:
-    - in: machine/guarded.Machine.hasHiddenPromise
+    - in: machine/guarded.Machine.hiddenPromise
+      start: return 0
+
+- name: seal-missing
+  mistake: A list succeeds without a seal, although one owner is silent and another one has lost a promise.
+  edits:
+    - in: machine/guarded.listing.collect
+      skip: if !l.missesNoFailedWrite()
+
+- name: seal-ignored
+  mistake: A round prefers a void state to that of an owner with a seal.
+  edits:
+    - in: machine/guarded.rankOf
+      start: return a.Accepted
+
+- name: seal-unrepaired
+  mistake: An owner gets a seal although it lacks a decided state.
+  edits:
+    - in: machine/guarded.sealing.differs
+      start: return false
+
+- name: seal-without-promise
+  mistake: The owners with a seal still accept the ballots below it.
+  edits:
+    - in: machine/guarded.Machine.voteForSeal
+      skip: if needsPromise {
+
+- name: seal-after-damage
+  mistake: An owner gets a seal although the scan of another one has skipped a damaged record.
+  edits:
+    - in: machine/guarded.sealing.endComparison
+      start: s.phase = storing; return
+
+- name: seal-short-round
+  mistake: An owner accepts a short round whose base is void.
+  edits:
+    - in: machine/guarded.Machine.agreesWithShortRound
+      skip: if isVoid(
+
+- name: seal-copied-state
+  mistake: A new owner copies a void state.
+  edits:
+    - in: machine/guarded.copier.dropVoidStates
+      start: return
+
+- name: seal-not-copied
+  mistake: A new owner does not inherit the seal.
+  edits:
+    - in: machine/guarded.copier.noteSeal
+      start: return
+
+- name: seal-own-state
+  mistake: An owner that stays when N shrinks keeps its void state.
+  edits:
+    - in: machine/guarded.copier.repairOwnVoidStates
       start: return false
 
 - name: failed-copy
