@@ -1,6 +1,7 @@
 package increments
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"testing"
@@ -67,7 +68,7 @@ func TestAdditionsShareAWrite(t *testing.T) {
 	})
 }
 
-func TestOutcomeOfATimeout(t *testing.T) {
+func TestOutcomeForACallerThatGivesUp(t *testing.T) {
 	for _, c := range []struct {
 		slow    clientop.Op
 		outcome clientop.Outcome
@@ -79,11 +80,36 @@ func TestOutcomeOfATimeout(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			k := &slowKey{slow: c.slow, proceed: make(chan struct{})}
 			e := newExecutor(k.do)
-			r := e.Do(t.Context(), guardedAdd(), time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			r := e.Do(ctx, guardedAdd(), time.Minute)
 			close(k.proceed)
 			e.batches.Wait()
 			if r.Code != contract.CodeTimeout || r.Outcome != c.outcome || len(k.written) != c.writes {
 				t.Errorf("with a slow %v: %v, %v, and the writes %q", c.slow, r.Code, r.Outcome, k.written)
+			}
+		})
+	}
+}
+
+// An addition must not take effect after its node has answered it with an error.
+func TestNoWriteAfterATimeout(t *testing.T) {
+	for _, c := range []struct {
+		slow   clientop.Op
+		code   contract.Code
+		writes int
+	}{
+		{clientop.OpGuardedGet, contract.CodeTimeout, 0},
+		{clientop.OpGuardedWrite, contract.CodeOK, 1},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			k := &slowKey{slow: c.slow, proceed: make(chan struct{})}
+			e := newExecutor(k.do)
+			time.AfterFunc(2*time.Second, func() { close(k.proceed) })
+			r := e.Do(t.Context(), guardedAdd(), time.Second)
+			e.batches.Wait()
+			if r.Code != c.code || len(k.written) != c.writes {
+				t.Errorf("with a slow %v: %v, and the writes %q", c.slow, r.Code, k.written)
 			}
 		})
 	}

@@ -59,7 +59,15 @@ func (a *Addition) apply(v clientop.GuardedValue, _ onekey.Env) (clientop.Guarde
 	return v, onekey.Integer(number)
 }
 
-// abandon keeps the addition out of further writes, and returns the result for a caller whose time is over.
+// withdraw keeps the addition out of all writes. It reports false if a write may already have it.
+func (a *Addition) withdraw() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.abandoned = !a.applied
+	return a.abandoned
+}
+
+// abandon keeps the addition out of further writes, and returns the result for a caller that has stopped waiting.
 func (a *Addition) abandon() clientop.Result {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -91,8 +99,8 @@ func (e *Executor) addGuarded(ctx context.Context, q *clientop.Request, timeout 
 	if isLate := q.BeginBy != 0 && e.backend.Mono() > q.BeginBy; isLate {
 		return clientop.NotExecuted(contract.CodeTimeout)
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
 
 	a := NewAddition(q)
 	done := make(chan batch.Result, 1)
@@ -104,12 +112,19 @@ func (e *Executor) addGuarded(ctx context.Context, q *clientop.Request, timeout 
 	if !e.start(job) { //nolint:contextcheck // its requests serve several callers
 		return clientop.NotExecuted(contract.CodeStopped)
 	}
-	select {
-	case r := <-done:
-		result := a.resultOf(&r)
-		result.Measured = r.Measured
-		return result
-	case <-ctx.Done():
-		return a.abandon()
+	for {
+		select {
+		case r := <-done:
+			result := a.resultOf(&r)
+			result.Measured = r.Measured
+			return result
+		case <-timer.C:
+			// A shared write that has the addition could take effect after an error, so the answer then waits for its end.
+			if a.withdraw() {
+				return clientop.NotExecuted(contract.CodeTimeout)
+			}
+		case <-ctx.Done():
+			return a.abandon()
+		}
 	}
 }
