@@ -144,8 +144,8 @@ type Config struct {
 	// Number of event loops for the partitions, between 1 and 4095, or 0 (one per core, at most
 	// one per 256 MiB of memory, from 2 to 32).
 	Shards int
-	// File with the users who may use the cluster, and their rights; if empty, everybody may do
-	// everything.
+	// File with the users who may use the cluster, and their rights; if empty, the user default
+	// of SecretFile may do everything, or everybody without a secret.
 	//
 	// The command dynamo user edits it, and the node reads it again when it changes. It is about
 	// requests over the network, not about the methods of Node. With it, client certificates are
@@ -155,7 +155,7 @@ type Config struct {
 	// empty, none.
 	CORSOrigins []string
 	// Additional host names by which browsers may reach this node, such as db.example or
-	// *.db.example.
+	// *.db.example; with SecretFile, its certificate has them too.
 	//
 	// Browsers may always use IP addresses, localhost, the name of the machine, those in the node's
 	// addresses, and any name over TLS. Other names are refused, because a foreign page can point its
@@ -276,6 +276,20 @@ type Config struct {
 	MonitorAddr string
 	Metrics     MetricsConfig
 	Tracing     TracingConfig
+
+	// File with the cluster secret from dynamo secret new, the same on all nodes; turns TLS on,
+	// and gives the user default a password.
+	//
+	// The node derives a certificate authority from the secret, and issues its own certificate. It reads
+	// the file again when it changes. A node that listens beyond loopback needs this, client
+	// certificates, or Insecure.
+	SecretFile string
+	// Let the node listen beyond loopback although anyone who reaches it can read and change all
+	// data; with SecretFile, also accept peers and clients that do not use the secret yet.
+	Insecure bool
+	// Also accept clients on other machines without TLS; they need a password, which anyone on
+	// the network can then read.
+	PlainClients bool
 
 	// File with this node's certificate, for the host of its address; turns TLS on.
 	//

@@ -14,7 +14,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
-	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
@@ -52,12 +51,14 @@ type Node struct {
 type testHandle = testaccess.Handle
 
 // NewNode returns a node that is not started. It checks its arguments, and reads no files except those
-// with certificates.
+// with certificates or the secret.
 //
 // id is the name of the node. It must be unique in the cluster and stay the same over restarts. It
 // has 1 to 64 of the characters A-Z a-z 0-9 . _ -. listenAddr is the host:port for clients and
 // other nodes; port 0 means any free port. A nil cfg means [DefaultConfig]. The node uses a copy
 // of cfg.
+//
+// A node that listens beyond loopback needs Config.SecretFile, client certificates, or Config.Insecure.
 //
 // The error wraps ErrInvalidConfig and lists all faults.
 func NewNode(id, listenAddr string, cfg *Config) (*Node, error) {
@@ -93,9 +94,7 @@ func checkNode(name, listenAddr string, cfg *Config) (id.Node, error) {
 			"AdvertiseAddr is empty and the node listens on all interfaces (%q); "+
 				"set it to the host:port at which other nodes reach this one, with port 0 for the listening port", listenAddr)
 	}
-	f.check(cfg.Users == "" || cfg.NodeCertificates && !cfg.TLSOptional || credentials.IsLoopback(listenAddr),
-		"Users is set, but nodes need no certificate, so anyone who reaches this node could act as another node; "+
-			"require node certificates, or listen on loopback only")
+	cfg.checkClosed(&f, listenAddr)
 	if err := cfg.Validate(); err != nil {
 		return "", errors.Join(err, errors.Join(f...))
 	}
@@ -112,6 +111,8 @@ func (n *Node) Start() error {
 		return n.unavailable("start", err)
 	case errors.Is(err, ErrAlreadyStarted):
 		return &Error{Op: "start", Kind: ErrAlreadyStarted}
+	case errors.Is(err, wholenode.ErrHasPeers):
+		return invalidConfig([]error{err, errors.New(usersNeedProof)})
 	case err != nil:
 		return fmt.Errorf("dynamo: start: %w", err)
 	}
@@ -160,6 +161,9 @@ func (n *Node) Join(seeds []string) error {
 	}
 	if len(f) > 0 {
 		return &Error{Op: "join", Kind: ErrInvalidRequest, Detail: errors.Join(f...).Error()}
+	}
+	if n.cfg.peerRule().NoPeers {
+		return &Error{Op: "join", Kind: ErrJoinRefused, Detail: usersNeedProof}
 	}
 	reply, err := n.service.Join(seeds)
 	if err != nil {
@@ -241,7 +245,7 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 		StopDelay:   cmp.Or(c.StopDelay, settings.DefaultStopDelay),
 		Transport:   c.Transport, Origins: c.CORSOrigins, Hosts: c.AllowedHosts, Console: c.Console, LocalConditions: c.RedisConditions == RedisConditionsLocal,
 		TLS: c.TLS, CertFiles: certs.Files{Cert: c.TLSCert, Key: c.TLSKey, CA: c.TLSCA},
-		PeerRule:     certs.Rule{NodeCertificates: c.NodeCertificates, Plain: c.TLSOptional},
+		PeerRule: c.peerRule(), SecretFile: c.SecretFile, PlainClients: c.PlainClients, Open: c.isOpen(listenAddr),
 		MeasureSpace: c.Room.Enabled, Logger: c.Logger,
 	}
 	o.RequestMemory = cmp.Or(c.RequestMemoryBytes, settings.DefaultRequestMemory(debug.SetMemoryLimit(-1)))

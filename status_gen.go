@@ -55,6 +55,7 @@ type Status struct {
 	Guarded         GuardedStatus // zero until the cluster has chosen the owners of guarded keys
 	Room            Room          // free space, and the limits below which it is low and full; zero if it is not measured
 	TLS             TLSStatus     // zero without TLS
+	Secret          Secret        // zero without Config.SecretFile
 	// Replication has the lag to and from each other datacentre with its own copies. It is empty without
 	// anti-entropy.
 	Replication []Replication
@@ -235,10 +236,23 @@ type TLSStatus struct {
 	Until   time.Time // when others stop accepting the certificate; zero if that is not known
 	Fault   string    // why changed files are not used
 	Invalid string    // why others refuse the certificate at this time
-	// Optional means that the node also accepts connections without TLS (Config.TLSOptional).
+	// Optional means that the node also accepts connections without TLS (Config.TLSOptional, or Config.Insecure with
+	// a secret).
 	Optional bool
 	// LastPlain is when the node last had a connection without TLS. It is zero if there has been none since startup.
 	LastPlain time.Time
+}
+
+// Secret is what a node knows of its secret file, and of clients that lack the password.
+type Secret struct {
+	// IDs has a short public hash of each secret that the node accepts. The first secret issues its certificate.
+	IDs   []string
+	Fault string // why the file cannot be used, so that the node keeps the secrets that it had
+	// Optional means that the node also accepts requests without the password (Config.Insecure).
+	Optional bool
+	// LastAnonymous is when the node last accepted such a request. It is zero if there has been none since startup.
+	LastAnonymous     time.Time
+	LastAnonymousFrom string // the address of that request's client
 }
 
 // Replication says how far one datacentre is behind another one.
@@ -373,6 +387,7 @@ func convertStatus(in *nodestatus.Status) Status {
 		Guarded:                 convertGuardedStatus(in.Guarded),
 		Room:                    convertRoom(&in.Room),
 		TLS:                     convertTLSStatus(&in.TLS),
+		Secret:                  convertSecret(&in.Secret),
 		Replication:             convertEach(in.Replication, convertReplication),
 		Drain:                   convertDrain(in.Drain),
 		Caches:                  convertEach(in.Caches, convertCacheStatus),
@@ -548,6 +563,19 @@ func convertTLSStatus(in *nodestatus.TLS) TLSStatus {
 		Invalid:   in.Invalid,
 		Optional:  in.Optional,
 		LastPlain: in.LastPlain,
+	}
+}
+
+func convertSecret(in *nodestatus.Secret) Secret {
+	if in == nil {
+		return Secret{}
+	}
+	return Secret{
+		IDs:               in.IDs,
+		Fault:             in.Fault,
+		Optional:          in.Optional,
+		LastAnonymous:     in.LastAnonymous,
+		LastAnonymousFrom: in.LastAnonymousFrom,
 	}
 }
 

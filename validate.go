@@ -36,6 +36,7 @@ func (c *Config) Validate() error {
 	f.check(!strings.ContainsRune(c.StoragePath, 0), "StoragePath is %q; a path cannot have NUL characters", c.StoragePath)
 	f.check(!strings.ContainsRune(c.EncryptionKeyFile, 0), "EncryptionKeyFile is %q; a path cannot have NUL characters", c.EncryptionKeyFile)
 	f.check(!strings.ContainsRune(c.Users, 0), "Users is %q; a path cannot have NUL characters", c.Users)
+	f.check(!strings.ContainsRune(c.SecretFile, 0), "SecretFile is %q; a path cannot have NUL characters", c.SecretFile)
 	f.check(len(c.Seeds) <= membership.MaxSeeds, "Seeds has %d addresses; it must have at most %d, and two or three are enough", len(c.Seeds), membership.MaxSeeds)
 	f.check(c.Expect == 0 || len(c.Seeds) > 0, "Expect is %d, but Seeds is empty; give all new nodes the same addresses to join, or one name that leads to any of them", c.Expect)
 	for _, seed := range trimmed(c.Seeds) {
@@ -63,6 +64,7 @@ func (c *Config) Validate() error {
 	c.checkBuckets(&f)
 	c.checkEndpoint(&f)
 	c.checkTLS(&f)
+	c.checkSecret(&f)
 	return invalidConfig(f)
 }
 
@@ -87,6 +89,9 @@ func trimmed(list []string) []string {
 
 // checkTLS checks the settings for TLS, but does not read the files.
 func (c *Config) checkTLS(f *faults) {
+	if c.SecretFile != "" {
+		return // checkSecret refuses certificates
+	}
 	f.check((c.TLSCert == "") == (c.TLSKey == ""), "TLSCert and TLSKey must be used together; set both")
 	f.check(c.TLSCA == "" || c.TLSCert != "" || c.TLSKey != "", "TLSCA is set, but a node with TLS also needs a certificate; set TLSCert and TLSKey")
 	f.check(!c.TLSOptional || c.TLSCert != "" || c.TLS != nil, "TLSOptional is set without TLS; set TLSCert, TLSKey and TLSCA")

@@ -17,6 +17,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
+	"github.com/dynamo-kv/dynamo/internal/auth/secret"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/osutil/self"
 	"github.com/dynamo-kv/dynamo/internal/testkit/documents"
@@ -92,6 +93,7 @@ func TestUsers(t *testing.T) {
 	t.Parallel()
 	c := memoryConfig()
 	c.Users = usersFile(t, map[string]string{"ann": "read=cart/ write=cart/", "op": "read admin"})
+	c.SecretFile = secretFile(t)
 	nodes := startCluster(t, 3, c)
 
 	ann := connect(t, as("ann", usersSecret), nodes...)
@@ -137,6 +139,7 @@ func TestUsersChangeUnderLoad(t *testing.T) {
 	long.Only(t)
 	c := memoryConfig()
 	c.Users = usersFile(t, map[string]string{"ann": "read write", "eve": "read write"})
+	c.SecretFile = secretFile(t)
 	nodes := startCluster(t, 3, c)
 	ann, eve := connect(t, as("ann", usersSecret), nodes...), connect(t, as("eve", usersSecret), nodes...)
 	var requests atomic.Int64
@@ -292,6 +295,7 @@ func BenchmarkSecurity(b *testing.B) {
 			c.StorageEngine, c.StoragePath = "pebble", b.TempDir()
 			if v.users {
 				c.Users, cfg = usersFile(b, map[string]string{"ann": "read=key- write=key-"}), as("ann", usersSecret)
+				c.Insecure = true // so that the cost of users shows without that of TLS
 			}
 			if v.tls {
 				c.TLS = tlstest.Config(b)
@@ -349,4 +353,14 @@ func TestInvalidUserIsNotShown(t *testing.T) {
 	if !errors.Is(err, client.ErrInvalidConfig) || strings.Contains(err.Error(), usersSecret) || !strings.Contains(err.Error(), "User") {
 		t.Errorf("the error is %v", err)
 	}
+}
+
+// secretFile returns the path of a new cluster secret. Nodes with users accept peers only with one.
+func secretFile(t *testing.T) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "dynamo.secret")
+	if err := os.WriteFile(path, []byte(secret.New().Line()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }

@@ -54,12 +54,15 @@ func defaultConfig() *dynamo.Config {
 
 // newNode returns a node on a network in memory.
 func newNode(cfg *dynamo.Config) (*dynamo.Node, error) {
-	node, err := dynamo.NewNode("test", host+":7171", cfg)
+	inMemory := *cfg
+	inMemory.Insecure = cfg.Insecure || cfg.SecretFile == "" // no other process can reach this network
+	node, err := dynamo.NewNode("test", host+":7171", &inMemory)
 	if err != nil {
 		return nil, err
 	}
 	network := memconn.New()
 	options := testaccess.Options(node)
+	options.Open = false
 	options.Listen = network.Listen
 	options.Dial = network.Dialer(host)
 	return node, testaccess.Reconfigure(node, options)

@@ -75,7 +75,7 @@ func startCluster(t *testing.T, withUsers bool, flags ...string) *cluster {
 		if withUsers {
 			files := authority.Node(n.ID)
 			c.CA = files.CA
-			n.Args = append(n.Args, "--users", users, "--tls-cert", files.Cert, "--tls-key", files.Key, "--tls-ca", files.CA)
+			n.Args = append(n.Args, "--users", users, "--tls-cert", files.Cert, "--tls-key", files.Key, "--tls-ca", files.CA, "--node-certificates")
 		}
 		c.network.Start(ctx, t, l, n)
 		c.nodes = append(c.nodes, n)

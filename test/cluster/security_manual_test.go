@@ -59,7 +59,7 @@ func startSecure(t *testing.T, dir string, code []string, open func(folder strin
 	return nodes, here
 }
 
-// tlsManual is a cluster with the certificates and settings of docs/guide/start.md.
+// tlsManual is a cluster with the certificates and settings of docs/security.md.
 type tlsManual struct {
 	t     *testing.T
 	dir   string
@@ -73,7 +73,7 @@ func startTLSManual(t *testing.T) (m *tlsManual, clients string) {
 	t.Helper()
 	t.Parallel()
 	m = &tlsManual{t: t, dir: t.TempDir()}
-	code := codeIn(t, manualSections(t, "guide/start.md")["Turn on TLS"], 3)
+	code := codeIn(t, manualSections(t, "security.md")["Your own certificates"], 3)
 	const withProfile = "export DYNAMO_PROFILE=profile.yaml\n" // DYNAMO_ADDR overrides its port
 	code[0] = withProfile + code[0]
 	m.nodes, m.here = startSecure(t, m.dir, code, func(folder string) *certs.Store {
@@ -115,8 +115,8 @@ func (m *tlsManual) serial() string {
 	return certs.StateOf(conn).PeerCertificates[0].SerialNumber.String()
 }
 
-// TestTLSManual starts a cluster with the certificates, settings and commands of docs/guide/start.md, and renews a
-// certificate as in docs/security.md.
+// TestTLSManual starts a cluster with the certificates, settings and commands of docs/security.md, and renews a
+// certificate.
 func TestTLSManual(t *testing.T) {
 	m, clients := startTLSManual(t)
 	if out := m.run(m.dir, clients); out != "hello" {
@@ -125,12 +125,11 @@ func TestTLSManual(t *testing.T) {
 	m.renew(m.dir, 0)
 }
 
-// TestSecurityManual starts a cluster with the certificates of docs/guide/start.md, and the users and encrypted disks of
-// docs/security.md.
+// TestSecurityManual starts a cluster with the certificates, users and encrypted disks of docs/security.md.
 func TestSecurityManual(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	tls := codeIn(t, manualSections(t, "guide/start.md")["Turn on TLS"], 3)
+	tls := codeIn(t, manualSections(t, "security.md")["Your own certificates"], 3)
 	code := codeIn(t, manualSections(t, "security.md")["Set up users and encryption"], 3)
 	code[0] = "export DYNAMO_PROFILE=profile.yaml\n" + tls[0] + code[0]
 	code[1] = tls[1] + code[1]

@@ -163,7 +163,7 @@ func (o *pods) start(number int) {
 		args = append(args, strings.NewReplacer("$(POD_NAME)", id, "/data", filepath.Join(o.dir, id)).Replace(arg))
 	}
 	args = append(args, "--gossip-interval=200ms", "--layout-delay=500ms", "--anti-entropy-interval=2s", "--partitions=64",
-		"--stop-delay=2s", "--log-level=info", "--request-timeout="+patientRequest.String())
+		"--insecure", "--stop-delay=2s", "--log-level=info", "--request-timeout="+patientRequest.String())
 
 	p := &pod{process: &process{t: o.t, http: o.http}, probed: make(chan struct{})}
 	p.ID, p.Program, p.Args = id, mustBinary(o.t), args

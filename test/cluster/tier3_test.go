@@ -81,6 +81,8 @@ func (m *isolated) serve(i int, args ...string) {
 	listen, seed := hostAddr(i)+":7171", hostAddr(0)+":7171"
 	if m.net == nil {
 		listen = ownHost() + ":0"
+	} else {
+		args = append(args, "--insecure") // only the test reaches its namespaces
 	}
 	if m.net == nil && i > 0 {
 		seed = m.nodes[0].Addr

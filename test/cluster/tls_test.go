@@ -16,6 +16,7 @@ import (
 
 	remote "github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
@@ -98,7 +99,7 @@ func TestMoveToNodeCertificates(t *testing.T) {
 	load := startSteady(t, *changeRate, c.to)
 	_, manual, _ := strings.Cut(manualSections(t, "runbook.md")["Procedures"], "\n### Move to TLS\n")
 	manual, _, _ = strings.Cut(manual, "\n### ")
-	settings := codeIn(t, manualSections(t, "guide/start.md")["Turn on TLS"], 3)[1] + codeIn(t, manual, 1)[0]
+	settings := codeIn(t, manualSections(t, "security.md")["Your own certificates"], 3)[1] + codeIn(t, manual, 1)[0]
 	c.restartAll(func(name string) (more []string) {
 		a.Node(name)
 		for line := range strings.Lines(strings.NewReplacer("/etc/dynamo", a.Folder, "n1", name).Replace(settings)) {
@@ -108,7 +109,7 @@ func TestMoveToNodeCertificates(t *testing.T) {
 		return more
 	})
 	c.nodes[0].http.CloseIdleConnections() // clients that know only one kind of connection move here
-	c.restartAll(func(string) []string { return []string{"--tls-optional=false"} })
+	c.restartAll(func(string) []string { return []string{"--tls-optional=false", "--insecure=false"} })
 	load.awaitRequests(50)
 	load.end()
 	c.wantNodeCertificates()
@@ -160,9 +161,8 @@ func (c *certified) wantNodeCertificates() {
 		if a, err := p.do(http.MethodPost, "/rpc/get", []byte(`{"key":"k"}`)); err != nil || a.Status != http.StatusForbidden {
 			c.t.Errorf("%s answers a client at /rpc/get with %d %s, %v", p.ID, a.Status, a.Body, err)
 		}
-		if a, err := client.Get("http://" + p.Addr + "/health"); err == nil { //nolint:noctx // the client has a timeout
-			c.t.Errorf("%s answers without TLS: %s", p.ID, a.Status)
-			_ = a.Body.Close()
+		if a, err := testclient.At(p.Addr).Do(c.t.Context(), http.MethodGet, "/health", nil, nil); err != nil || a.Status != http.StatusBadRequest {
+			c.t.Errorf("%s answers a client without TLS with %d %s, %v", p.ID, a.Status, a.Body, err)
 		}
 	}
 }

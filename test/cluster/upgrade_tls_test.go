@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"testing"
 
@@ -16,22 +17,8 @@ func TestUpgradeWithNodeCertificates(t *testing.T) {
 	t.Parallel()
 	both := build(t, latestProgram, presentProgram)
 	old, present := both[0], both[1]
-	a, dir := tlstest.NewAuthority(t), t.TempDir()
-	c, http := &certified{t: t, to: new(balanced)}, eitherClient(t, a)
-	for i := range replicas {
-		id := fmt.Sprint("n", i+1)
-		p := newProcess(t, id, filepath.Join(dir, id), flags(a.Node(id), "--node-certificates",
-			"--gossip-interval", "200ms", "--layout-delay", "200ms", "--partitions", "64",
-			"--request-timeout", patientRequest.String(), "--peer-timeout", patientPeer.String())...)
-		p.Program, p.http = old.path, http
-		if i > 0 {
-			p.Args = append(p.Args, "--join", c.nodes[0].Addr)
-		}
-		p.start("127.0.0.1:0") // the certificates are for this address
-		c.nodes = append(c.nodes, p)
-	}
-	awaitSettled(c.nodes)
-	c.to.use(c.nodes...)
+	a := tlstest.NewAuthority(t)
+	c := startRelease(t, old, eitherClient(t, a), func(name string) []string { return flags(a.Node(name), "--node-certificates") })
 
 	load := startSteady(t, *changeRate, c.to)
 	for _, next := range []program{present, old} {
@@ -43,4 +30,25 @@ func TestUpgradeWithNodeCertificates(t *testing.T) {
 		c.wantNodeCertificates()
 	}
 	load.end()
+}
+
+// startRelease is startUncertified with the program of a release.
+func startRelease(t *testing.T, release program, http *http.Client, secure func(name string) []string) *certified {
+	t.Helper()
+	c, dir := &certified{t: t, to: new(balanced)}, t.TempDir()
+	for i := range replicas {
+		id := fmt.Sprint("n", i+1)
+		p := newProcess(t, id, filepath.Join(dir, id), append(secure(id),
+			"--gossip-interval", "200ms", "--layout-delay", "200ms", "--partitions", "64",
+			"--request-timeout", patientRequest.String(), "--peer-timeout", patientPeer.String())...)
+		p.Program, p.http = release.path, http
+		if i > 0 {
+			p.Args = append(p.Args, "--join", c.nodes[0].Addr)
+		}
+		p.start("127.0.0.1:0") // the certificates are for this address
+		c.nodes = append(c.nodes, p)
+	}
+	awaitSettled(c.nodes)
+	c.to.use(c.nodes...)
+	return c
 }

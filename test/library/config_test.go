@@ -115,6 +115,10 @@ func TestValidateFindsEachFault(t *testing.T) {
 		{"TLSCert", func(c *dynamo.Config) { c.TLSCert = "n1.pem" }, []string{"TLSCert and TLSKey", "set both"}},
 		{"TLSKey", func(c *dynamo.Config) { c.TLSKey = "n1-key.pem" }, []string{"TLSCert and TLSKey", "set both"}},
 		{"TLSCA", func(c *dynamo.Config) { c.TLSCA = "ca.pem" }, []string{"TLSCA is set", "needs a certificate"}},
+		{"SecretFile", func(c *dynamo.Config) { c.SecretFile = "a\x00b" }, []string{"NUL"}},
+		{"SecretFile", func(c *dynamo.Config) { c.SecretFile, c.TLSCA = "secret", "ca.pem" }, []string{"only one of them"}},
+		{"SecretFile", func(c *dynamo.Config) { c.SecretFile, c.TLSOptional = "secret", true }, []string{"set Insecure instead"}},
+		{"PlainClients", func(c *dynamo.Config) { c.PlainClients = true }, []string{"need a password"}},
 		{"TLSOptional", func(c *dynamo.Config) { c.TLSOptional = true }, []string{"without TLS"}},
 		{"NodeCertificates", func(c *dynamo.Config) { c.NodeCertificates = true }, []string{"set TLSCert, TLSKey and TLSCA"}},
 		{"NodeCertificates", func(c *dynamo.Config) {
@@ -236,7 +240,7 @@ func TestListeningAddresses(t *testing.T) {
 	}
 	for _, test := range tests {
 		c := dynamo.DefaultConfig()
-		c.AdvertiseAddr = test.advertise
+		c.AdvertiseAddr, c.Insecure = test.advertise, true
 		_, err := dynamo.NewNode("n1", test.listen, c)
 		if (err == nil) != test.ok || err != nil && !errors.Is(err, dynamo.ErrInvalidConfig) {
 			t.Errorf("listening on %q as %q: %v", test.listen, test.advertise, err)

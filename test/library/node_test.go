@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/auth/secret"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/testkit/conform"
 )
@@ -443,7 +444,7 @@ func TestBusyPort(t *testing.T) {
 func TestAdvertisedAddress(t *testing.T) {
 	t.Parallel()
 	c := memoryConfig(1)
-	c.AdvertiseAddr = "127.0.0.1:0"
+	c.AdvertiseAddr, c.SecretFile = "127.0.0.1:0", secretFile(t, secret.New())
 	n, err := dynamo.NewNode("n1", "0.0.0.0:0", inDirectory(t, c))
 	if err != nil {
 		t.Fatal(err)

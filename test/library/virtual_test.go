@@ -124,8 +124,9 @@ func (l *lab) add(c *dynamo.Config) {
 func (l *lab) start(i int) {
 	l.t.Helper()
 	h := l.hosts[i]
-	slow := new(atomic.Bool)
-	n, err := dynamo.NewNode(h.name, h.name+":7171", h.config)
+	slow, config := new(atomic.Bool), *h.config
+	config.Insecure = config.Insecure || config.SecretFile == "" // the hosts of the network in memory are not loopback
+	n, err := dynamo.NewNode(h.name, h.name+":7171", &config)
 	if err != nil {
 		l.t.Fatal(err)
 	}

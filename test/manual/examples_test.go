@@ -5,6 +5,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/dynamotest"
+	"github.com/dynamo-kv/dynamo/internal/auth/secret"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
@@ -43,7 +46,7 @@ func readmeNode(m *machine) error {
 	ctx := m.t.Context()
 	m.t.Chdir(m.dir)
 	// begin
-	node, err := dynamo.NewNode("n1", m.here("10.0.0.1:7171"), dynamo.DefaultConfig())
+	node, err := dynamo.NewNode("n1", m.here("127.0.0.1:7171"), dynamo.DefaultConfig())
 	if err != nil {
 		return err
 	}
@@ -232,13 +235,19 @@ func embeddedAlone(m *machine) error {
 // embeddedCluster starts the second of three nodes.
 func embeddedCluster(m *machine) error {
 	cfg := quickConfig(3)
-	cfg.StorageEngine, cfg.StoragePath = "pebble", m.dir
+	cfg.StorageEngine, cfg.StoragePath = "pebble", filepath.Join(m.dir, "data")
 	if m.round == 1 {
-		m.add("n1", quickConfig(3))
-		m.add("n3", quickConfig(3))
+		others := quickConfig(3)
+		others.SecretFile = m.here("/etc/dynamo.secret")
+		if err := os.WriteFile(others.SecretFile, []byte(secret.New().Line()), 0o600); err != nil {
+			return err
+		}
+		m.add("n1", others)
+		m.add("n3", others)
 	}
 	m.listen = ""
 	// begin
+	cfg.SecretFile = m.here("/etc/dynamo.secret")
 	cfg.Expect = 3
 	cfg.Seeds = []string{m.here("10.0.0.1:7171"), m.here("10.0.0.2:7171"), m.here("10.0.0.3:7171")}
 	m.listen = "10.0.0.2:7171" // not in the manual

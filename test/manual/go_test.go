@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -98,6 +99,8 @@ func (m *machine) here(text string) string {
 	switch {
 	case strings.HasPrefix(text, "./"):
 		return m.dir
+	case strings.HasPrefix(text, "/etc/"):
+		return filepath.Join(m.dir, filepath.Base(text))
 	case len(m.nodes) == 0 || text == m.listen:
 		return "127.0.0.1:0"
 	}

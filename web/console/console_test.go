@@ -191,6 +191,7 @@ func TestUsersOverTLS(t *testing.T) {
 	c := startCluster(t, 2, func(i int, c *dynamo.Config) {
 		files := authority.Node(fmt.Sprintf("n%d", i+1))
 		c.N, c.Users, c.TLSCert, c.TLSKey, c.TLSCA = 2, file, files.Cert, files.Key, files.CA
+		c.NodeCertificates = true
 	})
 	c.put(0, "cart/1", "milk")
 	c.put(0, "price", "12")

@@ -611,6 +611,8 @@ export interface components {
             disk?: components["schemas"]["Disk"];
             /** @description absent without TLS. */
             tls?: components["schemas"]["TLS"];
+            /** @description absent without `--secret-file`. */
+            secret?: components["schemas"]["Secret"];
             /** @description the lag to and from each other datacentre with its own copies. It is absent without anti-entropy. */
             replication?: components["schemas"]["Replication"][];
             /** @description absent unless this node's datacentre is leaving. */
@@ -1357,13 +1359,29 @@ export interface components {
             fault?: string;
             /** @description why others refuse the certificate at this time. */
             invalid?: string;
-            /** @description the node also accepts connections without TLS (`--tls-optional`). */
+            /** @description the node also accepts connections without TLS (`--tls-optional`, or `--insecure` with a secret). */
             optional?: boolean;
             /**
              * Format: date-time
              * @description when the node last had a connection without TLS. It is absent if there has been none since startup.
              */
             last_plain_connection?: string;
+        };
+        /** @description What a node knows of its secret file, and of clients that lack the password. */
+        Secret: {
+            /** @description a short public hash of each secret that the node accepts. The first secret issues its certificate. */
+            ids: string[];
+            /** @description why the file cannot be used, so that the node keeps the secrets that it had. */
+            fault?: string;
+            /** @description the node also accepts requests without the password (`--insecure`). */
+            optional?: boolean;
+            /**
+             * Format: date-time
+             * @description when the node last accepted such a request. It is absent if there has been none since startup.
+             */
+            last_anonymous_request?: string;
+            /** @description the address of that request's client. */
+            last_anonymous_address?: string;
         };
         /** @description Says how far one datacentre is behind another one. */
         Replication: {
@@ -1891,6 +1909,7 @@ export type Background = components['schemas']['Background'];
 export type Room = components['schemas']['Room'];
 export type Disk = components['schemas']['Disk'];
 export type Tls = components['schemas']['TLS'];
+export type Secret = components['schemas']['Secret'];
 export type Replication = components['schemas']['Replication'];
 export type Drain = components['schemas']['Drain'];
 export type Cache = components['schemas']['Cache'];

@@ -2,7 +2,8 @@
 // their files again when they change, and says which node is at the other end of a connection.
 //
 // The certificate of a node has the node's ID as a URI name, such as dynamo://node/n1. It may have
-// several, for nodes that share a certificate. That of a client has none.
+// several, for nodes that share a certificate. That of a client has none. A node with a cluster secret
+// issues its own certificate, with an [Issuer].
 //
 // # Decisions
 //

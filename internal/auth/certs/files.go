@@ -58,7 +58,7 @@ func readPEM(path string) (string, error) {
 	if len(raw) > maxFileBytes {
 		return "", fmt.Errorf("%s has more than %d bytes, so it is not a file with certificates or a key", path, maxFileBytes)
 	}
-	lines := strings.Split(strings.ReplaceAll(toUTF8(raw), "\r", "\n"), "\n")
+	lines := strings.Split(strings.ReplaceAll(textfile.ToUTF8(raw), "\r", "\n"), "\n")
 	for i := range lines {
 		lines[i] = strings.TrimSpace(lines[i])
 	}
@@ -81,14 +81,6 @@ func readPEM(path string) (string, error) {
 func endsWithinMark(text string) bool {
 	last := text[strings.LastIndexByte(text, '\n')+1:]
 	return last != "" && strings.HasPrefix("-----BEGIN ", last) || strings.HasPrefix(last, "-----END ") && !strings.HasSuffix(last, "-----")
-}
-
-// toUTF8 removes a byte order mark, and converts UTF-16.
-func toUTF8(raw []byte) string {
-	if text, ok := textfile.FromUTF16(raw); ok {
-		return text
-	}
-	return strings.TrimPrefix(string(raw), "\ufeff")
 }
 
 // loaded is what the files say.
@@ -121,15 +113,24 @@ func (o *Options) parse(t texts) (*loaded, error) {
 		}
 	}
 	l.until = endOf(l.client)
-	l.server = serverConfig(l.client)
-	// Some proxies and clients of Redis have no TLS 1.3. Rule keeps nodes from using 1.2.
-	l.server.MinVersion, l.server.CipherSuites = tls.VersionTLS12, modernCiphers()
-	// Who resumes a session does not show its certificate again, although its authority may be gone.
-	l.server.SessionTicketsDisabled = true
+	clientAuth := tls.NoClientCert
 	if t.ca != "" {
-		l.server.ClientCAs, l.server.ClientAuth = l.client.RootCAs, tls.RequireAndVerifyClientCert
+		clientAuth = tls.RequireAndVerifyClientCert
 	}
+	l.server = serverOfOwn(l.client, clientAuth)
 	return l, nil
+}
+
+// serverOfOwn is serverConfig for a configuration that this package has made. The server checks clients against the
+// same authorities.
+func serverOfOwn(client *tls.Config, clientAuth tls.ClientAuthType) *tls.Config {
+	server := serverConfig(client)
+	// Some proxies and clients of Redis have no TLS 1.3. Rule keeps nodes from using 1.2.
+	server.MinVersion, server.CipherSuites = tls.VersionTLS12, modernCiphers()
+	// Who resumes a session does not show its certificate again, although its authority may be gone.
+	server.SessionTicketsDisabled = true
+	server.ClientCAs, server.ClientAuth = client.RootCAs, clientAuth
+	return server
 }
 
 // modernCiphers returns the ciphers of TLS 1.2 that have forward secrecy and authenticated encryption, like all of 1.3.

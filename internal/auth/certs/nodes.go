@@ -62,15 +62,19 @@ type Rule struct {
 	Plain bool
 	// TLS13 refuses older versions of TLS. Clients may use them on the same port, so the handshake cannot.
 	TLS13 bool
+	// NoPeers refuses all connections, for a node that has users and cannot tell nodes from clients.
+	NoPeers bool
 }
 
 // AllowsAll reports whether Nodes refuses no connection.
-func (r Rule) AllowsAll() bool { return !r.NodeCertificates && !r.TLS13 }
+func (r Rule) AllowsAll() bool { return !r.NodeCertificates && !r.TLS13 && !r.NoPeers }
 
 // Nodes returns the nodes that can be at the other side of a connection with this TLS state, which is
 // nil without TLS. It returns an error if the connection is not allowed.
 func (r Rule) Nodes(state *tls.ConnectionState) (Nodes, error) {
 	switch {
+	case r.NoPeers:
+		return nil, errors.New("this node has users, so it accepts peers only with secret-file, node-certificates or insecure")
 	case r.TLS13 && state != nil && state.Version < tls.VersionTLS13:
 		return nil, fmt.Errorf("the connection has %s, and nodes need TLS 1.3", tls.VersionName(state.Version))
 	case !r.NodeCertificates, state == nil && r.Plain:

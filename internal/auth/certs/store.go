@@ -34,6 +34,7 @@ type Options struct {
 // concurrent use.
 type Store struct {
 	options Options
+	changes bool // current may be replaced
 	current atomic.Pointer[loaded]
 
 	checking sync.Mutex // held by the goroutine that reads the files; others do not wait for it
@@ -43,7 +44,7 @@ type Store struct {
 // Open reads the files. The caller has checked which of them are set.
 func Open(o Options) (*Store, error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	s := &Store{options: o, checked: time.Now()}
+	s := &Store{options: o, changes: true, checked: time.Now()}
 	t, err := o.Files.read()
 	if err != nil {
 		return nil, err
@@ -154,9 +155,9 @@ func (s *Store) ExpiresSoon(now time.Time) bool {
 // Config returns the present configuration for connections to others. The caller must not change it.
 func (s *Store) Config() *tls.Config { return s.load().client }
 
-// Server returns the configuration of a server. It uses changed files for new connections.
+// Server returns the configuration of a server. It uses the latest certificate for new connections.
 func (s *Store) Server() *tls.Config {
-	if s.options.Files == (Files{}) {
+	if !s.changes {
 		return s.current.Load().server
 	}
 	return &tls.Config{
@@ -167,10 +168,13 @@ func (s *Store) Server() *tls.Config {
 
 // Client encrypts a connection to the host and port addr. If that fails, it closes the connection.
 func (s *Store) Client(ctx context.Context, c net.Conn, addr string) (net.Conn, error) {
-	config := s.load().client.Clone()
-	var err error
-	if config.ServerName, _, err = net.SplitHostPort(addr); err != nil {
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
 		return nil, errors.Join(err, c.Close())
+	}
+	config := s.load().client.Clone()
+	if config.ServerName != anyNode {
+		config.ServerName = host
 	}
 	secure := tls.Client(c, config)
 	if err := secure.HandshakeContext(ctx); err != nil {

@@ -29,13 +29,16 @@ const (
 
 // Guard knows the users of a node. A nil Guard lets everybody do everything.
 type Guard struct {
-	path   string
+	path   string // of the users file; empty in a guard of ForDefault
 	logger *slog.Logger
 	key    [32]byte // of marks
 	decoy  *secret  // for unknown names while no user has a secret
 	table  atomic.Pointer[table]
 	turns  turns
 	hashes chan struct{} // limits the hashes that are computed at once; each of them needs much memory
+
+	anonymous     *entry // stands for clients without the password; nil: they are refused
+	lastAnonymous atomic.Pointer[AnonymousRequest]
 
 	wrong, computed atomic.Uint64
 
@@ -59,17 +62,25 @@ type table struct {
 
 type entry struct {
 	*User
-	secret *secret // nil if the user has none
+	secret    *secret // nil if the user has none
+	passwords []mark  // in place of secret; see SetPasswords
 }
 
-// Open reads a file of users, and reads it again whenever it changes, until Close.
-func Open(path string, logger *slog.Logger) (*Guard, error) {
+// newGuard returns a guard without a table.
+func newGuard(logger *slog.Logger) *Guard {
 	g := &Guard{
-		path: path, logger: logger, turns: turns{all: map[string]*turn{}},
+		logger: logger, turns: turns{all: map[string]*turn{}}, cancel: func() {},
 		hashes: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 		decoy:  &secret{time: hashTime, memory: hashMemory, threads: hashThreads, salt: make([]byte, saltBytes), sum: make([]byte, sumBytes)},
 	}
 	_, _ = rand.Read(g.key[:]) // it never returns an error
+	return g
+}
+
+// Open reads a file of users, and reads it again whenever it changes, until Close.
+func Open(path string, logger *slog.Logger) (*Guard, error) {
+	g := newGuard(logger)
+	g.path = path
 	content, err := readContent(path)
 	if err != nil {
 		return nil, err
@@ -135,7 +146,7 @@ func newTable(f *File, before *table) (*table, error) {
 func (g *Guard) check(ctx context.Context, t *table, c credentials.Credentials, from string) (*entry, error) {
 	mark := g.mark(c)
 	user := t.entries[c.Name]
-	if user != nil && user.secret != nil && user.secret.proves(mark) {
+	if user != nil && (user.hasPassword(mark) || user.secret != nil && user.secret.proves(mark)) {
 		return user, nil
 	}
 	if t.isWrong(mark) {

@@ -16,6 +16,7 @@ type Need struct {
 	// databases are those in which the client needs the rights. The zero value stands for all, so a server that does not call In
 	// cannot grant too much.
 	databases kvstore.Databases
+	noRequest bool // the check does not count as an anonymous request
 }
 
 // In returns the need for a request that uses only one database, which is 0 for ordinary keys and rows.
@@ -26,6 +27,9 @@ func (n Need) In(database uint8) Need {
 
 // NeedOfOp returns what an operation needs, in any API.
 func NeedOfOp(op clientop.Op) Need { return Need{Op: op, rights: []clientop.Right{op.Info().Right}} }
+
+// NeedOfKnown returns the need that any user meets, for a server that asks who a client is before its first request.
+func NeedOfKnown() Need { return Need{noRequest: true} }
 
 // NeedOfAdmin returns what a client needs to change the cluster, or to see the clients of other users.
 func NeedOfAdmin() Need { return Need{rights: []clientop.Right{clientop.RightAdmin}, all: true} }

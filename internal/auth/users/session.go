@@ -116,6 +116,9 @@ func (s *Session) Check(ctx context.Context, n Need, keys string) error {
 	if s.err != nil {
 		return s.err
 	}
+	if s.user == s.guard.anonymous && !n.noRequest {
+		s.guard.noteAnonymous(s.client.Addr)
+	}
 	needed := cmp.Or(n.databases, kvstore.AllDatabases)
 	if n.all {
 		keys = ""
@@ -131,6 +134,9 @@ func (s *Session) Check(ctx context.Context, n Need, keys string) error {
 
 // identify returns the user that a client is, or a *Refused.
 func (g *Guard) identify(ctx context.Context, t *table, c *Client) (*entry, error) {
+	if g.anonymous != nil {
+		return g.defaultOrAnonymous(t, c), nil
+	}
 	if c.Authorization != "" {
 		given, err := parseAuthorization(c.Authorization)
 		if err != nil {
@@ -141,6 +147,9 @@ func (g *Guard) identify(ctx context.Context, t *table, c *Client) (*entry, erro
 			host = c.Addr
 		}
 		return g.check(ctx, t, given, host)
+	}
+	if g.path == "" {
+		return nil, unauthenticated("this cluster has a secret; send the user name %s and the password that 'dynamo secret password' prints", Default)
 	}
 	if c.Certificate == "" {
 		return nil, unauthenticated("this cluster has users; send a name and a secret, or use a client certificate")

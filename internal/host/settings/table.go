@@ -117,11 +117,11 @@ func requests() []Setting {
 		setting("Shards", "shards", 0, orZero("one per core, at most one per 256 MiB of memory, from 2 to 32", between(1, core.MaxShards-1)),
 			"number of event loops for the partitions, %s"),
 		setting("Users", "users", "", nil,
-			"file with the users who may use the cluster, and their rights; if empty, everybody may do everything"),
+			"file with the users who may use the cluster, and their rights; if empty, the user default of SecretFile may do everything, or everybody without a secret"),
 		setting("CORSOrigins", "cors-origins", []string(nil), nil,
 			"origins whose pages may use the HTTP API in a browser, such as https://shop.example; if empty, none"),
 		setting("AllowedHosts", "allowed-hosts", []string(nil), nil,
-			"additional host names by which browsers may reach this node, such as db.example or *.db.example"),
+			"additional host names by which browsers may reach this node, such as db.example or *.db.example; with SecretFile, its certificate has them too"),
 		setting("Console", "console", true, nil,
 			"serve the web console at this node's address"),
 		setting("RedisAddr", "redis-listen", "", nil,
@@ -273,6 +273,12 @@ func observation() []Setting {
 
 func security() []Setting {
 	return []Setting{
+		setting("SecretFile", "secret-file", "", nil,
+			"file with the cluster secret from dynamo secret new, the same on all nodes; turns TLS on, and gives the user default a password"),
+		setting("Insecure", "insecure", false, nil,
+			"let the node listen beyond loopback although anyone who reaches it can read and change all data; with SecretFile, also accept peers and clients that do not use the secret yet"),
+		setting("PlainClients", "plain-clients", false, nil,
+			"also accept clients on other machines without TLS; they need a password, which anyone on the network can then read"),
 		setting("TLSCert", "tls-cert", "", nil,
 			"file with this node's certificate, for the host of its address; turns TLS on"),
 		setting("TLSKey", "tls-key", "", nil,

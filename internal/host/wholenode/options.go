@@ -46,6 +46,10 @@ type Options struct {
 	CertFiles   certs.Files   // in place of TLS
 	PeerRule    certs.Rule    // which connections nodes may use between each other
 
+	SecretFile   string // has the cluster secret, in place of TLS and CertFiles; empty: none
+	PlainClients bool   // clients on other machines need no TLS
+	Open         bool   // strangers on other machines can use the node, so it warns
+
 	RequestMemory int64 // bytes for the requests of all clients; 0: see rules.NewBudget
 
 	RedisAdvertise  string   // host:port that Sentinel names for this node; if empty, it follows from RedisAddr and Advertise

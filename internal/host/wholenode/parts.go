@@ -119,6 +119,9 @@ func (s *Service) startParts(addr string, forRedis redisAddrs, seeds []string) (
 		p.routines.Go(func() { s.watchValidity(ctx) })
 		p.routines.Go(func() { s.watchExpiry(ctx, p.Mux.Certificates()) })
 	}
+	if s.secrets != nil {
+		p.routines.Go(func() { s.watchSecrets(ctx, p) })
+	}
 	if len(seeds) > 0 {
 		p.routines.Go(func() { s.watchSeeds(ctx, p, seeds) })
 	}
@@ -141,6 +144,10 @@ func (s *Service) open(p *Parts, seeds []string) (err error) {
 	if err != nil {
 		p.closeTracer()
 		return err
+	}
+	if s.lacksItsPeers(engine) {
+		p.closeTracer()
+		return errors.Join(ErrHasPeers, engine.Close())
 	}
 	p.Engine = engine
 	s.listAside()

@@ -5,17 +5,19 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/httpjson"
 )
 
 const (
 	// seedInterval is the pause before each look at the seeds, and limits the time for one of them.
 	seedInterval = 2 * time.Second
-	// maxLiveBytes limits the answer to /live.
-	maxLiveBytes = 4 << 10
+	// maxHelloBytes limits the answer of a seed.
+	maxHelloBytes = 4 << 10
 )
 
 // SeedFault returns how the TLS of a seed differs from that of this node, or nothing.
@@ -52,11 +54,17 @@ func (s *Service) watchSeeds(ctx context.Context, p *Parts, seeds []string) {
 func (s *Service) compareTLS(ctx context.Context, client *nodehttp.Client, seed string) string {
 	ctx, cancel := context.WithTimeout(ctx, seedInterval)
 	defer cancel()
-	switch _, err := client.Do(ctx, &nodehttp.Request{Addr: seed, Path: "/live"}, maxLiveBytes); {
-	case err == nil, nodehttp.DialError(err) != nil:
+	switch answer, err := client.Do(ctx, &nodehttp.Request{Addr: seed, Path: httpjson.HelloPath}, maxHelloBytes); {
+	case err == nil && answer.Status != http.StatusForbidden, nodehttp.DialError(err) != nil:
 	case s.certs == nil && s.speaksTLS(ctx, seed):
-		return fmt.Sprintf("the seed %s uses TLS, and this node does not; make its certificate with 'dynamo cert node %s HOST', "+
-			"and set tls-cert, tls-key and tls-ca", seed, s.id)
+		return fmt.Sprintf("the seed %s uses TLS, and this node does not; set secret-file to a copy of the cluster's secret, "+
+			"or make its certificate with 'dynamo cert node %s HOST', and set tls-cert, tls-key and tls-ca", seed, s.id)
+	case err == nil:
+		return fmt.Sprintf("the seed %s does not accept this node as a peer; both need the same secret-file, or node certificates of one authority", seed)
+	case s.secrets != nil && certs.IsPlain(err):
+		return fmt.Sprintf("this node has a secret, and the seed %s does not; set insecure while the cluster moves to the secret", seed)
+	case s.secrets != nil && certs.IsRefusal(err):
+		return fmt.Sprintf("this node and the seed %s have different secrets; copy the cluster's secret file to this node: %v", seed, err)
 	case certs.IsPlain(err):
 		return fmt.Sprintf("this node uses TLS, and the seed %s does not; set tls-optional while the cluster moves to TLS", seed)
 	case certs.IsRefusal(err):

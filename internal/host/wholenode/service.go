@@ -43,6 +43,7 @@ type Service struct {
 	logger  *slog.Logger
 	metrics *metrics.Collector
 	certs   *certs.Store          // nil without TLS
+	secrets *secretFile           // nil without a secret file
 	parts   atomic.Pointer[Parts] // nil before Start
 	done    chan struct{}         // closed when the node has stopped
 
@@ -50,7 +51,7 @@ type Service struct {
 	stopped bool         // guarded by mu
 	monitor *monitor     // guarded by mu; nil if there is none
 	reopens reopens      // guarded by mu
-	users   *users.Guard // set by Start; nil if there is no file of users
+	users   *users.Guard // set by Start; nil if everybody may do everything
 
 	failure   atomic.Pointer[error]    // why the node has stopped by itself
 	seedFault atomic.Pointer[string]   // see SeedFault; may be nil
@@ -90,12 +91,9 @@ func (s *Service) Start() error {
 		return contract.ErrAlreadyStarted
 	}
 	s.checkSecrets()
-	if s.options.Users != "" {
-		guard, err := users.Open(s.options.Users, s.logger)
-		if err != nil {
-			return fmt.Errorf("read the users file: %w", err)
-		}
-		s.users = guard
+	s.logAccess()
+	if err := s.openUsers(); err != nil {
+		return err
 	}
 	m, err := s.startMonitor()
 	if err != nil {

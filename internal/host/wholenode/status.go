@@ -21,6 +21,7 @@ func (s *Service) describe(p *Parts, st *telemetry.ClusterStatus, at *time.Locat
 	out.NotJoined = cmp.Or(out.NotJoined, s.SeedFault())
 	out.SetAside = slices.Clone(s.SetAside())
 	out.TLS = s.TLS()
+	out.Secret = s.describeSecret(at)
 	out.ClientCertificates = p.Mux.Certificates().FirstToExpire()
 	out.UsersFault = s.users.Fault()
 	out.Disk = p.Top.Disk()

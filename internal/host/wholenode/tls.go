@@ -2,7 +2,6 @@ package wholenode
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"net"
 	"time"
@@ -26,6 +25,9 @@ func (s *Service) openCerts() (err error) {
 		self = s.id
 	}
 	switch {
+	case o.SecretFile != "":
+		err = s.openSecretFile()
+		o.PeerRule.TLS13 = true // as below
 	case o.TLS != nil:
 		s.certs, err = certs.Fixed(o.TLS, self)
 	case o.CertFiles != certs.Files{}:
@@ -38,13 +40,17 @@ func (s *Service) openCerts() (err error) {
 // withTLS returns the listener, with TLS if that is on. The mux still finds the protocol of a
 // connection from its first bytes after decryption.
 func (s *Service) withTLS(l net.Listener) net.Listener {
-	switch {
-	case s.certs == nil:
+	if s.certs == nil {
 		return l
-	case s.options.PeerRule.Plain:
-		return mux.OptionalTLS(l, s.forUsers(s.certs.Server()))
 	}
-	return tls.NewListener(frame.ListenerBelowTLS(l), s.forUsers(s.certs.Server()))
+	plain := mux.PlainForNobody
+	switch {
+	case s.options.PeerRule.Plain || s.options.PlainClients:
+		plain = mux.PlainForAll
+	case s.secrets != nil: // the password is enough where nobody can read it in transit
+		plain = mux.PlainForLoopback
+	}
+	return mux.WithTLS(l, s.forUsers(s.certs.Server()), plain)
 }
 
 // checkCertificate warns if others will refuse the certificate, because it is for another host.

@@ -52,6 +52,7 @@ func (st *Status) Notes(now time.Time) []Note {
 	n.addRedisOrderWaits(st.RedisOrderWaits)
 	n.addSentinelSwitches(st.SentinelSwitches, now)
 	n.addCertificate(&st.TLS, now)
+	n.addSecret(&st.Secret)
 	n.addClientCertificates(st.ClientCertificates, now)
 	n.urgentWhen(st.UsersFault != "", "the users file cannot be used, so removed users keep their access, and the node would not start again: %s", st.UsersFault)
 	return n
@@ -192,6 +193,19 @@ func (n *noteList) addCertificate(t *TLS, now time.Time) {
 		last = "the last one was open at " + t.LastPlain.Format(time.RFC3339)
 	}
 	n.when(t.Optional, "this node also accepts connections without TLS; %s", last)
+}
+
+// addSecret adds the notes about the secret file, and about requests without the password.
+func (n *noteList) addSecret(s *Secret) {
+	n.urgentWhen(s.Fault != "", "the secret file cannot be used, so the node keeps its secrets, and would not start again: %s", s.Fault)
+	if len(s.IDs) > 1 {
+		n.when(true, "the secret is being rotated: this node uses %s, and also accepts %s", s.IDs[0], strings.Join(s.IDs[1:], ", "))
+	}
+	last := "there have been none since startup"
+	if !s.LastAnonymous.IsZero() {
+		last = "the last one came from " + s.LastAnonymousFrom + " at " + s.LastAnonymous.Format(time.RFC3339)
+	}
+	n.when(s.Optional, "this node also accepts requests without the password; %s", last)
 }
 
 // plural returns "1 node" or "2 nodes".

@@ -70,6 +70,7 @@ type Status struct {
 	Room              Room        `json:"room,omitzero"`            // free space, and the limits below which it is low and full; absent if it is not measured
 	Disk              Disk        `json:"disk,omitzero" public:"-"` // absent if the node has neither read nor synced lately
 	TLS               TLS         `json:"tls,omitzero"`             // absent without TLS
+	Secret            Secret      `json:"secret,omitzero"`          // absent without --secret-file
 	// Replication has the lag to and from each other datacentre with its own copies. It is absent without anti-entropy.
 	Replication []Replication `json:"replication,omitempty"`
 	Drain       *Drain        `json:"drain,omitempty"` // absent unless this node's datacentre is leaving
@@ -119,10 +120,22 @@ type TLS struct {
 	Until   time.Time `json:"certificate_until,omitzero"` // when others stop accepting the certificate; absent if that is not known
 	Fault   string    `json:"fault,omitempty"`            // why changed files are not used
 	Invalid string    `json:"invalid,omitempty"`          // why others refuse the certificate at this time
-	// Optional means that the node also accepts connections without TLS (--tls-optional).
+	// Optional means that the node also accepts connections without TLS (--tls-optional, or --insecure with a secret).
 	Optional bool `json:"optional,omitzero"`
 	// LastPlain is when the node last had a connection without TLS. It is absent if there has been none since startup.
 	LastPlain time.Time `json:"last_plain_connection,omitzero"`
+}
+
+// Secret is what a node knows of its secret file, and of clients that lack the password.
+type Secret struct {
+	// IDs has a short public hash of each secret that the node accepts. The first secret issues its certificate.
+	IDs   []string `json:"ids"`
+	Fault string   `json:"fault,omitempty"` // why the file cannot be used, so that the node keeps the secrets that it had
+	// Optional means that the node also accepts requests without the password (--insecure).
+	Optional bool `json:"optional,omitzero"`
+	// LastAnonymous is when the node last accepted such a request. It is absent if there has been none since startup.
+	LastAnonymous     time.Time `json:"last_anonymous_request,omitzero"`
+	LastAnonymousFrom string    `json:"last_anonymous_address,omitempty"` // the address of that request's client
 }
 
 // Member is a member of the cluster.

@@ -27,20 +27,6 @@ func BelowTLS(c net.Conn) net.Conn {
 	return &records{Conn: c, socket: s}
 }
 
-// ListenerBelowTLS returns a listener whose connections are those of BelowTLS.
-func ListenerBelowTLS(ln net.Listener) net.Listener { return recordsListener{ln} }
-
-type recordsListener struct{ net.Listener }
-
-// Accept implements net.Listener.
-func (l recordsListener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return BelowTLS(c), nil
-}
-
 // readMode says what package tls gets when it reads.
 type readMode uint8
 

@@ -23,14 +23,14 @@ func securePair(t *testing.T) (server, client *frame.Conn) {
 		t.Fatal(err)
 	}
 	dialed, dialErr := new(net.Dialer).DialContext(t.Context(), "tcp", ln.Addr().String())
-	accepted, acceptErr := frame.ListenerBelowTLS(ln).Accept()
+	accepted, acceptErr := ln.Accept()
 	if err := errors.Join(dialErr, acceptErr, ln.Close()); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _, _ = dialed.Close(), accepted.Close() })
 	config := tlstest.Config(t)
 	config.ServerName = "127.0.0.1"
-	s, c, shaken := tls.Server(accepted, config), tls.Client(dialed, config), make(chan error, 1)
+	s, c, shaken := tls.Server(frame.BelowTLS(accepted), config), tls.Client(dialed, config), make(chan error, 1)
 	go func() { shaken <- s.HandshakeContext(t.Context()) }()
 	if err := errors.Join(c.HandshakeContext(t.Context()), <-shaken); err != nil {
 		t.Fatal(err)

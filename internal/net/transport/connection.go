@@ -26,7 +26,8 @@ type connection struct {
 	partBytes int
 	nodes     certs.Nodes // who the peer can be
 	born      time.Time
-	pauses    uint64 // pause count of this process before it connected
+	pauses    uint64     // pause count of this process before it connected
+	renewed   *time.Time // Transport.renewed before it connected
 
 	right  bool // it has led to the receiver of a message
 	astray bool // it has only led to another node, so it must be replaced
@@ -45,7 +46,7 @@ func (t *Transport) connect(ctx context.Context, carrier *Carrier, addr string, 
 			return nil, err
 		}
 	}
-	c := &connection{partBytes: carrier.PartBytes, pauses: t.pauses.Now()}
+	c := &connection{partBytes: carrier.PartBytes, pauses: t.pauses.Now(), renewed: t.renewed.Load()}
 	if err := t.handshake(ctx, c, carrier, addr, r); err != nil {
 		return nil, err
 	}

@@ -187,10 +187,12 @@ func (p *peer) ready() bool {
 			p.pace.failed()
 		case c.pauses != p.t.pauses.Now(): // its messages may be too old
 			p.replace()
-		case c.alive() && c.finish() == nil:
-			return true
-		default:
+		case !c.alive() || c.finish() != nil:
 			p.disconnect()
+		case p.mustRenew():
+			p.renew()
+		default:
+			return true
 		}
 	}
 	if !p.pace.due() {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
@@ -62,9 +63,10 @@ type Transport struct {
 	options  Options
 	count    counters
 	pauses   *Pauses
-	encoders sync.Pool  // of *wire.Encoder; concurrent senders need several
-	memory   *memory    // of all incomplete messages from peers
-	large    *assembler // for ReceiveJSON, whose parts may come over different connections
+	encoders sync.Pool                 // of *wire.Encoder; concurrent senders need several
+	memory   *memory                   // of all incomplete messages from peers
+	renewed  atomic.Pointer[time.Time] // of the latest Renew; nil if there was none
+	large    *assembler                // for ReceiveJSON, whose parts may come over different connections
 
 	// Peers decide how often these happen, so their log lines are limited.
 	logs struct{ tooLarge, wrongNode, refusedPeer, refusedPart, malformed LogLimiter }

@@ -81,3 +81,9 @@ func IsPublic(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Mode().IsRegular() && info.Mode()&0o004 != 0 && runtime.GOOS != "windows"
 }
+
+// IsWritableByAll reports whether the mode of an open file lets all users change it.
+func IsWritableByAll(f *os.File) bool {
+	info, err := f.Stat()
+	return err == nil && info.Mode().IsRegular() && info.Mode()&0o002 != 0 && runtime.GOOS != "windows"
+}

@@ -4,6 +4,7 @@ package textfile
 import (
 	"bytes"
 	"encoding/binary"
+	"strings"
 	"unicode/utf16"
 )
 
@@ -24,4 +25,12 @@ func FromUTF16(raw []byte) (text string, ok bool) {
 		units[i] = order.Uint16(raw[2+2*i:])
 	}
 	return string(utf16.Decode(units)), true
+}
+
+// ToUTF8 returns the text of a file. It removes a byte order mark, and converts UTF-16.
+func ToUTF8(raw []byte) string {
+	if text, ok := FromUTF16(raw); ok {
+		return text
+	}
+	return strings.TrimPrefix(string(raw), "\ufeff")
 }

@@ -25,7 +25,7 @@ import (
 const redisVersion = "7.2.4"
 
 // defaultUser is the user of clients that only send a secret.
-const defaultUser = "default"
+const defaultUser = users.Default
 
 // ping answers only while the node serves keys, because load balancers and probes ask with it. The Sentinel port
 // always answers, because such a node can still name others.

@@ -199,5 +199,5 @@ func (t *session) mayUse(cmd *command, database uint8, key kvstore.Key) error {
 
 // isStranger reports whether the cluster has users and the client is none of them.
 func (t *session) isStranger() bool {
-	return t.access != nil && t.allows(t.server.needs.user, "") != nil
+	return t.access != nil && t.allows(users.NeedOfKnown(), "") != nil
 }

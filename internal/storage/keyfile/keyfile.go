@@ -11,7 +11,6 @@ package keyfile
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -19,11 +18,13 @@ import (
 	"os"
 	"regexp"
 	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/osutil/textfile"
 )
 
 const (
 	// KeyBytes is the length of a key.
-	KeyBytes = 32
+	KeyBytes = textfile.KeyBytes
 	// MaxKeys limits the keys of a file. Old ones can be removed as soon as all nodes have
 	// started with a new one.
 	MaxKeys = 100
@@ -147,31 +148,10 @@ func parseLine(line string) (k Key, err error) {
 			return k, errors.New("the name of the key is invalid; it must have 1 to 64 letters, digits, dots, dashes or underscores")
 		}
 	}
-	secret, err := decodeKey(fields[len(fields)-1])
-	if err != nil {
-		return k, err
+	if k.Secret, err = textfile.DecodeKey(fields[len(fields)-1]); err != nil {
+		return k, fmt.Errorf("%w; %s", err, advice)
 	}
-	k.Secret = [KeyBytes]byte(secret)
 	return k, k.check()
-}
-
-// decodeKey decodes a key in hexadecimal digits, or in base64 of any kind.
-func decodeKey(text string) ([]byte, error) {
-	b, err := hex.DecodeString(text)
-	if errors.Is(err, hex.ErrLength) { // 43 digits would also be a key in base64
-		return nil, fmt.Errorf("the key has %d hexadecimal digits instead of %d, so it may be truncated; %s", len(text), 2*KeyBytes, advice)
-	}
-	if err != nil {
-		standard := strings.NewReplacer("-", "+", "_", "/").Replace(strings.TrimRight(text, "="))
-		b, err = base64.RawStdEncoding.DecodeString(standard)
-	}
-	if err != nil {
-		return nil, errors.New("the key is neither in hexadecimal digits nor in base64; " + advice)
-	}
-	if len(b) != KeyBytes {
-		return nil, fmt.Errorf("the key has %d bytes; %s", len(b), advice)
-	}
-	return b, nil
 }
 
 // check returns an error for a key that is certainly not random.

@@ -35,7 +35,9 @@ const (
 )
 
 // Commands returns the commands of this package.
-func Commands() []*cobra.Command { return []*cobra.Command{newCert(), newUser(), newProfile()} }
+func Commands() []*cobra.Command {
+	return []*cobra.Command{newSecret(), newCert(), newUser(), newProfile()}
+}
 
 // certificate has the flags of the commands that make certificates.
 type certificate struct {

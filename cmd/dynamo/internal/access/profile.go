@@ -18,9 +18,9 @@ func newProfile() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "profile",
 		Short: "Show or save the default addresses and files for commands",
-		Long: `Show the profile: your defaults for --addr, --tls-ca, --tls-cert, --tls-key and
---credentials-file. With it, commands such as 'dynamo status' need no flags.
-Nodes do not read it, and it exists only after you have saved it.
+		Long: `Show the profile: your defaults for --addr, --tls-ca, --tls-cert, --tls-key,
+--credentials-file and --secret-file. With it, commands such as 'dynamo status'
+need no flags. Nodes do not read it, and it exists only after you have saved it.
 
 It is the YAML file dynamo/profile.yaml in your configuration folder, which is
 ~/.config on Linux. DYNAMO_PROFILE names another file, such as one for each
@@ -28,7 +28,11 @@ cluster. In scripts that must not use it, set DYNAMO_PROFILE=off.
 
 Flags and environment variables override the profile. If you set a certificate,
 a key or credentials that way, all three are ignored in the profile. If you set
-a CA, the whole profile is ignored, because it may be for another cluster.`,
+a CA or a secret file, the whole profile is ignored, because it may be for
+another cluster.
+
+Without a profile and without these flags, commands on a node use the address
+and the secret-file in its settings: /etc/dynamo.yaml, or DYNAMO_CONFIG.`,
 		Example: `  dynamo profile
   dynamo profile save --addr 10.0.0.1:7171,10.0.0.2:7171 --tls-ca certs/ca.pem
   dynamo profile remove`,

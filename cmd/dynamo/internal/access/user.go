@@ -76,7 +76,7 @@ user without a secret needs a client certificate with the user's name.`,
 		Args: cli.Arguments(1, 1+maxRights),
 	}
 	a.register(cmd)
-	cmd.Flags().StringVar(&a.secretFile, "secret-file", "", "file with the user's secret; nothing is printed")
+	cmd.Flags().StringVar(&a.secretFile, "secret-file", "", "file with this user's password, not the cluster secret; nothing is printed")
 	cmd.Flags().BoolVar(&a.without, "no-secret", false, "the user has no secret, and needs a client certificate")
 	cmd.Flags().BoolVar(&a.replace, "replace", false, "give an existing user these rights; the secret is kept unless a flag changes it")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return a.run(cmd, args[0], args[1:]) }

@@ -32,7 +32,7 @@ type selfCluster struct {
 func ownSettings() []string {
 	return []string{
 		"id", "listen", "data", "join", "advertise-addr", "advertise-ip", "zone", "weight", "layout-delay", "force-serve",
-		"tls-cert", "tls-key", "tls-ca", "users",
+		"tls-cert", "tls-key", "tls-ca", "users", "secret-file", "plain-clients",
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
+	"github.com/dynamo-kv/dynamo/internal/auth/secret"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
@@ -26,6 +27,7 @@ import (
 type Access struct {
 	cert, key, ca   string // names of PEM files
 	credentialsFile string
+	secretFile      string // has the cluster secret, in place of the other files
 }
 
 // Register adds the flags, and the one for the profile. The command must also have the flag addr.
@@ -46,16 +48,32 @@ func (s *Access) RegisterFiles(cmd *cobra.Command) {
 		"file with the certificate's private key; DYNAMO_TLS_KEY sets the default")
 	f.StringVar(&s.credentialsFile, "credentials-file", os.Getenv(cli.EnvPrefix+"CREDENTIALS_FILE"),
 		"file with NAME:SECRET, if the cluster has users; DYNAMO_CREDENTIALS_FILE sets the default, and DYNAMO_CREDENTIALS can hold the text itself")
+	f.StringVar(&s.secretFile, secretFlag, os.Getenv(variableOf(secretFlag)),
+		"file with the cluster secret, in place of a CA and a password; DYNAMO_SECRET_FILE sets the default")
 }
 
 // HasTLS reports whether a file for TLS is named.
-func (s *Access) HasTLS() bool { return s.cert != "" || s.key != "" || s.ca != "" }
+func (s *Access) HasTLS() bool {
+	return s.cert != "" || s.key != "" || s.ca != "" || s.secretFile != ""
+}
 
 // Options reads the certificates and the credentials.
 func (s *Access) Options() (o nodehttp.Options, err error) {
-	if o.TLS, err = s.certificates(); err == nil {
-		o.User, err = s.credentials()
+	if o.User, err = s.credentials(); err != nil {
+		return o, err
 	}
+	// A CA may be that of another cluster, which must not get this cluster's password.
+	if s.secretFile == "" || s.ca != "" {
+		o.TLS, err = s.certificates()
+		return o, err
+	}
+	secrets, err := secret.Read(s.secretFile)
+	if err != nil {
+		return o, err
+	}
+	authorities, err := secrets.Authorities()
+	o.TLS = certs.Trusting(authorities)
+	o.User = cmp.Or(o.User, credentials.Credentials{Name: users.Default, Secret: secrets[0].Password()})
 	return o, err
 }
 
@@ -65,7 +83,10 @@ func (s *Access) Profile(list string) (Profile, error) {
 	if err == nil {
 		_, err = s.Options()
 	}
-	return Profile{"addr": strings.Join(addrs, ","), "tls-ca": s.ca, "tls-cert": s.cert, "tls-key": s.key, "credentials-file": s.credentialsFile}, err
+	return Profile{
+		"addr": strings.Join(addrs, ","), "tls-ca": s.ca, "tls-cert": s.cert, "tls-key": s.key, "credentials-file": s.credentialsFile,
+		secretFlag: s.secretFile,
+	}, err
 }
 
 // certificates returns the certificates of a client, or nil if TLS is off.

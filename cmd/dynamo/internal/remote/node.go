@@ -28,6 +28,9 @@ const (
 	// maxAnswer limits an answer, in bytes. It is enough for the merged siblings of several
 	// nodes that were separated, with 32 MiB each, in base64.
 	maxAnswer = 1 << 30
+
+	tlsHint    = "If the nodes use TLS, set --tls-ca to their certificate authority."
+	secretHint = "On a node of a cluster with a secret, --secret-file supplies the authority and the password of the user default."
 )
 
 // Node is the node that a command asks, with the flags of all client commands. If there are several addresses, it is one
@@ -196,7 +199,7 @@ func (n *Node) noAnswer(ctx context.Context, r *nodehttp.Request, err error) err
 	case ctx.Err() != nil:
 		err = errors.New("interrupted")
 	case errors.Is(err, io.EOF) && !n.Access.HasTLS():
-		hint = "If the nodes use TLS, set --tls-ca to their certificate authority."
+		hint = tlsHint
 	}
 	e := &cli.Error{Code: cli.ExitUnreachable, Hint: hint, Err: fmt.Errorf("no answer from the node at %s: %w", r.Addr, err)}
 	switch {
@@ -229,8 +232,10 @@ func check(r *nodehttp.Request, a nodehttp.Answer) error {
 		e.Code = cli.ExitNotFound
 	case f.Code == "condition_failed":
 		e.Code = cli.ExitCondition
+	case a.Header.Get("Upgrade") != "": // the node demands TLS
+		e.Code, e.Hint = cli.ExitUnreachable, tlsHint+"\n"+secretHint
 	case a.Status == http.StatusUnauthorized:
-		e.Code, e.Hint = cli.ExitUsage, "Set --credentials-file, or DYNAMO_CREDENTIALS to NAME:SECRET."
+		e.Code, e.Hint = cli.ExitUsage, "Set --credentials-file, or DYNAMO_CREDENTIALS to NAME:SECRET.\n"+secretHint
 	case a.Status < 500 && a.Status != http.StatusConflict:
 		e.Code = cli.ExitUsage
 	case r.Method != http.MethodGet && f.Outcome == "unknown", changesCluster(r) && f.Code == "timeout":

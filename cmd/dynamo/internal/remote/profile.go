@@ -49,9 +49,12 @@ func NoProfileWith(cmd *cobra.Command, flag string) { annotate(cmd, offlineKey, 
 // UseProfile sets the flags of a command that neither the command line nor the environment has set. Only the
 // root command calls it, so tests of single commands never read the profile of the user.
 func UseProfile(cmd *cobra.Command) error {
+	if !mayUseProfile(cmd) {
+		return nil
+	}
 	path := profileFor(cmd)
 	if path == "" {
-		return nil
+		return useOwnNode(cmd)
 	}
 	p, err := ReadProfile(path)
 	if err != nil {
@@ -72,14 +75,18 @@ func UseProfile(cmd *cobra.Command) error {
 	return nil
 }
 
-// profileFor returns the path of the profile that a command must read, or nothing.
-func profileFor(cmd *cobra.Command) string {
+// mayUseProfile reports whether a command asks a cluster, and may take defaults from files.
+func mayUseProfile(cmd *cobra.Command) bool {
 	flags := cmd.Flags()
 	named, err := flags.GetString(profileFlag)
-	offline, _ := flags.GetBool(cmd.Annotations[offlineKey]) // false without such a flag
-	if err != nil || offline || isGiven(flags, "tls-ca") {   // another authority may be that of another cluster
-		return ""
-	}
+	offline, _ := flags.GetBool(cmd.Annotations[offlineKey])               // false without such a flag
+	hasAuthority := isGiven(flags, "tls-ca") || isGiven(flags, secretFlag) // it may be that of another cluster
+	return err == nil && !strings.EqualFold(named, profileOff) && !offline && !hasAuthority
+}
+
+// profileFor returns the path of the profile that a command must read, or nothing.
+func profileFor(cmd *cobra.Command) string {
+	named := cmd.Flag(profileFlag).Value.String()
 	path, err := ProfilePath(named)
 	if err != nil {
 		return ""
@@ -93,7 +100,7 @@ func profileFor(cmd *cobra.Command) string {
 // openFlags returns the flags that the profile may set. The certificate, its key and the credentials together
 // say who the client is, so the profile sets none of them if one is given.
 func openFlags(flags *pflag.FlagSet) []string {
-	open := []string{"tls-ca"}
+	open := []string{"tls-ca", secretFlag}
 	if !isGiven(flags, "addr") {
 		open = slices.Insert(open, 0, "addr")
 	}

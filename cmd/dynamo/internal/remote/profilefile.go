@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -17,7 +16,7 @@ import (
 )
 
 const (
-	// maxProfileBytes limits the size of a profile, which has some addresses and four paths.
+	// maxProfileBytes limits the size of a profile, which has some addresses and five paths.
 	maxProfileBytes = 64 << 10
 
 	profileHeader = "# Defaults for the commands that connect to a cluster. 'dynamo profile --help' describes this file.\n"
@@ -28,7 +27,7 @@ type Profile map[string]string
 
 // ProfileFlags returns the names of the flags that a profile can set. All but addr name files.
 func ProfileFlags() []string {
-	return []string{"addr", "tls-ca", "tls-cert", "tls-key", "credentials-file"}
+	return []string{"addr", "tls-ca", "tls-cert", "tls-key", "credentials-file", secretFlag}
 }
 
 // ReadProfile reads a profile. Relative paths in it begin at its folder.
@@ -62,7 +61,7 @@ func readProfileFile(path string) ([]byte, error) {
 		return nil, fmt.Errorf("read the profile: %w", err)
 	}
 	defer func() { _ = f.Close() }() // after reading only
-	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && info.Mode()&0o002 != 0 && runtime.GOOS != "windows" {
+	if safefile.IsWritableByAll(f) {
 		return nil, fmt.Errorf("all users can change the profile %s; check its content, and protect it with chmod 600", path)
 	}
 	raw, err := io.ReadAll(io.LimitReader(f, maxProfileBytes+1))

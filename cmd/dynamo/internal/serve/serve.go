@@ -2,6 +2,7 @@ package serve
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/host/settings"
 )
 
@@ -36,6 +36,9 @@ func newServe() *cobra.Command {
 
 Without --join a new node forms its own cluster. With --join it joins the
 cluster of the nodes at these addresses, and waits until one of them answers.
+
+A node that listens beyond loopback needs --secret-file (see 'dynamo secret'),
+client certificates (see 'dynamo cert'), or --insecure.
 
 You can give each setting as a flag, an environment variable (DYNAMO_ID for
 --id, DYNAMO_REQUEST_TIMEOUT for --request-timeout) or in a YAML file
@@ -87,12 +90,10 @@ func (s *nodeSettings) serve(cmd *cobra.Command) error {
 	if err != nil {
 		return cli.Usagef(cmd, "%s", explainConfig(err))
 	}
-	if err := node.Start(); err != nil {
+	if err := node.Start(); errors.Is(err, dynamo.ErrInvalidConfig) {
+		return cli.Usagef(cmd, "%s", explainConfig(err))
+	} else if err != nil {
 		return cli.Exit(cli.ExitNode, err)
-	}
-	isPublic := func(addr string) bool { return addr != "" && !credentials.IsLoopback(addr) }
-	if missing := s.missingSecurity(); missing != "" && (isPublic(s.listen) || isPublic(s.config.RedisAddr) || isPublic(s.config.SentinelAddr)) {
-		logger.Warn("other machines can reach this node, and "+missing+"; use it only in a network that you trust", "listen", s.listen)
 	}
 	err = s.runNode(cmd, node, debug)
 	return cmp.Or(err, cli.Exit(cli.ExitNode, node.Stop()))
@@ -118,19 +119,6 @@ func (s *nodeSettings) printConfig(cmd *cobra.Command) error {
 		return cli.Usagef(cmd, "%s", explainConfig(err))
 	}
 	return nil
-}
-
-// missingSecurity returns a text that says which security connections lack, or nothing.
-func (s *nodeSettings) missingSecurity() string {
-	switch {
-	case s.config.TLSCert == "":
-		return "connections are neither encrypted nor authenticated"
-	case s.config.TLSOptional:
-		return "connections may be neither encrypted nor authenticated, until it runs without tls-optional"
-	case s.config.TLSCA == "":
-		return "connections are encrypted but not authenticated"
-	}
-	return ""
 }
 
 // runNode prints the state of the node until the command is interrupted or the node fails.

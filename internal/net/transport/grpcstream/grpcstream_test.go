@@ -265,7 +265,7 @@ func TestTLS(t *testing.T) {
 		d := tls.Dialer{Config: c}
 		return d.DialContext(ctx, "tcp", addr)
 	})
-	split := mux.New(tls.NewListener(transporttest.Listen(t, ""), config), mux.LimitsFor(0, 0), slog.New(slog.DiscardHandler))
+	split := mux.New(mux.WithTLS(transporttest.Listen(t, ""), config, mux.PlainForNobody), mux.LimitsFor(0, 0), slog.New(slog.DiscardHandler))
 	t.Cleanup(func() { _ = split.Close() })
 	ln := split.HTTP2()
 	states := make(chan *tls.ConnectionState, 1)

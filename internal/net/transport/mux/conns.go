@@ -2,7 +2,7 @@ package mux
 
 import (
 	"container/list"
-	"crypto/tls"
+	"crypto/x509"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -17,11 +17,12 @@ type conns struct {
 	silentLimit int
 	clients     group
 	peers       group
-	hadClients  bool          // there has been a client
-	closed      uint64        // connections that were closed or refused because of a limit
-	noClients   chan struct{} // closed when there are no clients; nil if nobody waits for that
-	plain       int           // open connections without TLS
-	lastPlain   time.Time     // when there was last one
+	hadClients  bool               // there has been a client
+	closed      uint64             // connections that were closed or refused because of a limit
+	noClients   chan struct{}      // closed when there are no clients; nil if nobody waits for that
+	plain       int                // open connections without TLS
+	lastPlain   time.Time          // when there was last one
+	certified   map[*conn]struct{} // open connections with an authority
 }
 
 // group is a set of connections with a common limit.
@@ -56,7 +57,7 @@ func (s *conns) addSilent(c net.Conn) *list.Element {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	limit := s.silentLimit
-	if _, secure := c.(*tls.Conn); !secure {
+	if !needsTLS(c) {
 		limit += s.clients.limit - s.clients.open
 	}
 	if s.silent.Len() >= limit {
@@ -111,6 +112,9 @@ func (s *conns) addToGroup(c *conn, to *group) (victim *conn, ok bool) {
 	if c.plain {
 		s.plain++
 	}
+	if c.authority != nil {
+		s.certified[c] = struct{}{}
+	}
 	return victim, true
 }
 
@@ -130,6 +134,7 @@ func (s *conns) remove(c *conn) {
 	s.setRequests(c, 1) // removes it from the idle connections
 	c.group.open--
 	c.group = nil
+	delete(s.certified, c)
 	if c.plain {
 		s.plain--
 		s.lastPlain = time.Now()
@@ -202,6 +207,8 @@ type conn struct {
 	plain   bool        // it has no TLS
 	release func()      // ends its use of a client certificate
 	onClose atomic.Pointer[func()]
+
+	authority *x509.Certificate // of the other side's certificate; nil if it has shown none
 
 	// of.mu guards the fields below.
 	group    *group        // nil before and after it belongs to a group

@@ -9,8 +9,8 @@
 //	m.Close()
 //
 // A connection that begins with the preface of HTTP/2 goes to HTTP2, and one without a
-// known preface to HTTP1. The listener gets all bytes. With TLS, ln is a TLS listener or that of
-// OptionalTLS, and the Mux makes the handshake.
+// known preface to HTTP1. The listener gets all bytes. With TLS, ln is a listener of
+// WithTLS, and the Mux makes the handshake.
 //
 // A connection that begins with *, or with a line of text that cannot be HTTP, is that of a Redis client. Add accepts the
 // connections of an address of their own.

@@ -5,9 +5,11 @@ import (
 	"container/list"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"slices"
@@ -73,7 +75,7 @@ type Mux struct {
 // New starts to split the connections of ln within the limits. It takes over ln.
 func New(ln net.Listener, limits Limits, logger *slog.Logger) *Mux {
 	m := &Mux{ports: []net.Listener{ln}, logger: logger, stopping: make(chan struct{}), done: make(chan struct{}), closedLog: transport.LogLimiter{Every: closedLogInterval}, refusedLog: transport.LogLimiter{Every: closedLogInterval}}
-	m.silentLimit = limits.Silent
+	m.silentLimit, m.certified = limits.Silent, map[*conn]struct{}{}
 	m.clients.limit, m.peers.limit, m.peers.readIsUse = limits.Clients, limits.Peers, true
 	m.http1, m.http2, m.frames, m.clientFrames, m.redis = newListener(m, ln), newListener(m, ln), newListener(m, ln), newListener(m, ln), newListener(m, ln)
 	m.accepting.Go(func() { m.accept(ln, nil) })
@@ -171,6 +173,18 @@ func (m *Mux) Connections() Connections {
 // Certificates returns the certificates that clients use.
 func (m *Mux) Certificates() *certs.Clients { return &m.certificates }
 
+// CloseUntrusted closes the connections whose other side has shown a certificate of an authority that is no longer trusted.
+func (m *Mux) CloseUntrusted(trusts func(authority *x509.Certificate) bool) {
+	m.mu.Lock()
+	certified := slices.Collect(maps.Keys(m.certified))
+	m.mu.Unlock()
+	for _, c := range certified {
+		if !trusts(c.authority) {
+			_ = c.Close()
+		}
+	}
+}
+
 // HadClients reports whether a client has ever connected.
 func (m *Mux) HadClients() bool {
 	m.mu.Lock()
@@ -249,8 +263,12 @@ func (m *Mux) accept(ln net.Listener, only *listener) {
 }
 
 // route passes c to only, or to the listener for its protocol.
-func (m *Mux) route(c net.Conn, silent *list.Element, only *listener) {
-	to, c, head, err := m.detect(c, only)
+func (m *Mux) route(accepted net.Conn, silent *list.Element, only *listener) {
+	to, c, head, err := m.detect(accepted, only)
+	if err == nil && needsTLS(accepted) && certs.StateOf(c) == nil {
+		m.refusePlain(c, head, to)
+		err = errors.New("tls: the connection does not begin with a TLS handshake")
+	}
 	if err != nil {
 		m.removeSilent(silent)
 		_ = c.Close()
@@ -265,6 +283,10 @@ func (m *Mux) route(c net.Conn, silent *list.Element, only *listener) {
 	}
 	state, group := certs.StateOf(c), &m.clients
 	known := &conn{Conn: c, head: head, of: &m.conns, plain: state == nil, release: m.certificates.Add(state, c.RemoteAddr())}
+	if state != nil && len(state.VerifiedChains) > 0 {
+		chain := state.VerifiedChains[0]
+		known.authority = chain[len(chain)-1]
+	}
 	if to == m.http2 || to == m.frames || only == nil && strings.HasPrefix(string(head), peerHead) {
 		group = &m.peers
 	}

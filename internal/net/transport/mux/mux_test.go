@@ -242,7 +242,7 @@ func TestSilenceWithTLS(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		p, config := newPipes(), tlstest.Config(t)
 		config.ServerName, config.SessionTicketsDisabled = "127.0.0.1", true // a pipe has no buffer for tickets
-		m := New(tls.NewListener(p, config), LimitsFor(0, 0), slog.New(slog.DiscardHandler))
+		m := New(WithTLS(p, config, PlainForNobody), LimitsFor(0, 0), slog.New(slog.DiscardHandler))
 		defer func() { _ = m.Close() }()
 		stranger, quiet := p.dial(t), tls.Client(p.dial(t), config)
 		if err := quiet.HandshakeContext(t.Context()); err != nil {

@@ -17,12 +17,12 @@ import (
 
 // A client without TLS may not see why it is refused, so the node logs it.
 func TestRefusedHandshake(t *testing.T) {
-	ln, err := tls.Listen("tcp", "127.0.0.1:0", tlstest.Config(t))
+	ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	read, write := io.Pipe()
-	m := New(ln, LimitsFor(0, 0), slog.New(slog.NewTextHandler(write, nil)))
+	m := New(WithTLS(ln, tlstest.Config(t), PlainForNobody), LimitsFor(0, 0), slog.New(slog.NewTextHandler(write, nil)))
 	defer func() { _ = m.Close() }()
 	c, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", ln.Addr().String())
 	if err != nil {
@@ -30,6 +30,9 @@ func TestRefusedHandshake(t *testing.T) {
 	}
 	defer func() { _ = c.Close() }()
 	if _, err := io.WriteString(c, "GET / HTTP/1.1\r\n\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.(*net.TCPConn).CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
 	line, err := bufio.NewReader(read).ReadString('\n')
@@ -46,7 +49,7 @@ func TestOptionalTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := New(OptionalTLS(ln, config), LimitsFor(0, 0), slog.New(slog.DiscardHandler))
+	m := New(WithTLS(ln, config, PlainForAll), LimitsFor(0, 0), slog.New(slog.DiscardHandler))
 	defer func() { _ = m.Close() }()
 	check := func(name string, secure bool, first string, from net.Listener) {
 		t.Helper()

@@ -4,40 +4,71 @@ import (
 	"crypto/tls"
 	"net"
 
+	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 )
 
 // tlsRecord is the first byte of each connection with TLS. No other protocol of a node begins with it.
 const tlsRecord = 0x16
 
-// OptionalTLS returns a listener for connections with and without TLS. The Mux finds out which of them
-// a connection has.
-func OptionalTLS(ln net.Listener, c *tls.Config) net.Listener { return &optionalListener{ln, c} }
+// Plain says who may connect without TLS.
+type Plain uint8
 
-type optionalListener struct {
+// The values of Plain.
+const (
+	PlainForNobody Plain = iota
+	PlainForLoopback
+	PlainForAll
+)
+
+// WithTLS returns a listener for connections with TLS, and for those without it that plain allows. The Mux finds out
+// which of them a connection is, and tells other clients that they need TLS.
+func WithTLS(ln net.Listener, c *tls.Config, plain Plain) net.Listener {
+	return &tlsListener{ln, c, plain}
+}
+
+type tlsListener struct {
 	net.Listener
 	config *tls.Config
+	plain  Plain
 }
 
 // Accept implements net.Listener.
-func (l *optionalListener) Accept() (net.Conn, error) {
+func (l *tlsListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return &undecided{Conn: c, config: l.config}, nil
+	mayBePlain := l.plain == PlainForAll || l.plain == PlainForLoopback && credentials.IsLoopback(c.RemoteAddr().String())
+	return &undecided{Conn: c, config: l.config, needsTLS: !mayBePlain}, nil
 }
 
 // undecided is a connection whose first byte was not read yet.
 type undecided struct {
 	net.Conn
-	config *tls.Config
+	config   *tls.Config
+	needsTLS bool
+}
+
+// needsTLS reports whether a connection that a listener has returned must have TLS.
+func needsTLS(accepted net.Conn) bool {
+	u, ok := accepted.(*undecided)
+	return ok && u.needsTLS
 }
 
 // decide reads the first byte. It returns the connection with TLS, or without TLS and with this byte.
 func (u *undecided) decide() (c net.Conn, head []byte, err error) {
 	head = make([]byte, 1)
-	if _, err := u.Read(head); err != nil {
+	read := func() error {
+		_, err := u.Read(head)
+		return err
+	}
+	if u.needsTLS { // a client with TLS begins at once
+		err = withTimeout(u, read)
+	} else {
+		err = read()
+	}
+	if err != nil {
 		return nil, nil, err
 	}
 	if head[0] == tlsRecord {
