@@ -29,12 +29,20 @@ func TestEveryFieldIsUsed(t *testing.T) {
 		c.TLSCert, c.TLSKey, c.TLSCA = "cert.pem", "key.pem", "ca.pem" // so do the settings for TLS
 		return c
 	}
-	usual, users := options(t, base()), map[string]string{}
+	// Some fields need other settings than the rest.
+	prepare := map[string]func(*Config){
+		"TLS":          func(c *Config) { c.TLSCert, c.TLSKey, c.TLSCA = "", "", "" }, // it replaces the files
+		"SecretFile":   func(c *Config) { c.TLSCert, c.TLSKey, c.TLSCA = "", "", "" },
+		"Insecure":     func(c *Config) { c.Users = "users.txt" },
+		"PlainClients": func(c *Config) { c.Users, c.NodeCertificates = "users.txt", true },
+	}
+	users := map[string]string{}
 	for _, s := range append(settings.All(), settings.Setting{Field: "TLS"}, settings.Setting{Field: "Logger"}) {
 		c := base()
-		if s.Field == "TLS" { // it replaces the files
-			c.TLSCert, c.TLSKey, c.TLSCA = "", "", ""
+		if prepare[s.Field] != nil {
+			prepare[s.Field](c)
 		}
+		usual := options(t, c.clone())
 		change(t, s.Field, reflect.ValueOf(s.In(c)).Elem())
 		changed := differences(usual, options(t, c), "")
 		if len(changed) == 0 {
@@ -58,7 +66,7 @@ func change(t *testing.T, name string, v reflect.Value) {
 		"Admission.BytesPerSecond": int64(1 << 20), "RecordCacheBytes": int64(0), "MaxMemoryBytes": int64(1 << 20), "RequestMemoryBytes": int64(16 << 20), "Sync": SyncInterval, "Transport": TransportHTTP,
 		"Seeds": []string{"127.0.0.1:1"}, "Expect": 3, "MonitorAddr": "127.0.0.1:4", "RedisAddr": "127.0.0.1:5", "RedisConditions": RedisConditionsLocal, "Users": "users.txt", "AdvertiseAddr": "127.0.0.1:2", "AdvertiseIP": "127.0.0.2", "Zone": "z", "Datacentre": "d", "MoveFrom": "e",
 		"CacheLimit": "2=1GiB", "RedisUnordered": "2-15", "AllowedHosts": []string{"db.example"}, "CORSOrigins": []string{"https://shop.example"}, "Read.Fanout": FanoutAll, "Metrics.Buckets": []time.Duration{time.Second}, "Tracing.Endpoint": "http://127.0.0.1:3",
-		"SentinelAddr": "127.0.0.1:7", "SentinelAliases": []string{"cache"},
+		"SecretFile": "dynamo.secret", "SentinelAddr": "127.0.0.1:7", "SentinelAliases": []string{"cache"},
 		"RedisAdvertiseAddr": "127.0.0.1:6", "TLSCert": "other.pem", "TLSKey": "other-key.pem", "TLSCA": "other-ca.pem",
 		"TLS": &tls.Config{Certificates: []tls.Certificate{{}}}, "Logger": slog.Default(),
 	}

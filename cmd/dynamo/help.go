@@ -61,7 +61,7 @@ func groups() []group {
 		{"Copy data in and out", []string{"export", "import", "backup", "restore"}},
 		{"Check and change the cluster", []string{"status", "top", "explain", "layout", "leave", "replace", "remove"}},
 		{"Work on a data directory", []string{"doctor", "salvage", "migrate", "discard"}},
-		{"Set up access", []string{"cert", "user", "profile"}},
+		{"Set up access", []string{"secret", "cert", "user", "profile"}},
 		{"Plan and measure", []string{"size", "check-redis", "bench"}},
 		{"About this program", []string{"help", "exit-codes", "version", "completion"}},
 	}

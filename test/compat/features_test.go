@@ -65,7 +65,8 @@ func TestFeatures(t *testing.T) {
 func TestSettings(t *testing.T) {
 	long.Only(t)
 	t.Parallel()
-	if err := released.CheckSettings(t.Context(), program(t), filepath.Join("testdata", "settings.yaml")); err != nil {
+	// The file has users and tls-optional. A member with both needs insecure, because its peers could bypass the users.
+	if err := released.CheckSettings(t.Context(), program(t), filepath.Join("testdata", "settings.yaml"), "--insecure"); err != nil {
 		t.Error(err)
 	}
 	if err := released.CheckOldDefaults(t.Context(), program(t)); err != nil {

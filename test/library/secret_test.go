@@ -247,7 +247,9 @@ func (v visitor) wantOnlyPublicRoutes(paths []string) {
 			if method == http.MethodGet && slices.Contains(public, path) {
 				want = []int{http.StatusOK}
 			}
-			if code, body := v.http(mainPort, method, path); !slices.Contains(want, code) || strings.Contains(body, `"not_found"`) {
+			code, body := v.http(mainPort, method, path)
+			searchedKey := code == http.StatusNotFound && !strings.Contains(body, "no_such_path")
+			if !slices.Contains(want, code) || searchedKey {
 				t.Errorf("%v: %s %s answers %d %.200s", v, method, path, code, body)
 			}
 		}

@@ -43,6 +43,9 @@ func (g *Guard) SetPasswords(passwords []string) {
 	g.table.Store(&table{entries: map[string]*entry{Default: user}, wrong: map[mark]struct{}{}})
 }
 
+// HasFile reports whether the users are those of a file. Only they can lack rights.
+func (g *Guard) HasFile() bool { return g != nil && g.path != "" }
+
 // hasPassword reports whether m is the mark of one of the user's passwords.
 func (e *entry) hasPassword(m mark) bool {
 	return slices.ContainsFunc(e.passwords, func(password mark) bool { return hmac.Equal(password[:], m[:]) })

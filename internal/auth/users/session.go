@@ -148,7 +148,7 @@ func (g *Guard) identify(ctx context.Context, t *table, c *Client) (*entry, erro
 		}
 		return g.check(ctx, t, given, host)
 	}
-	if g.path == "" {
+	if !g.HasFile() {
 		return nil, unauthenticated("this cluster has a secret; send the user name %s and the password that 'dynamo secret password' prints", Default)
 	}
 	if c.Certificate == "" {

@@ -106,7 +106,7 @@ func (s *Service) parseGuardedKeys(m *dynamov1.GuardedKeysRequest) (rules.KeysQu
 	database, err := parseDatabase(m.Database)
 	return rules.KeysQuery{
 		Database: cmp.Or(database, kvstore.DefaultDatabase), Prefix: m.Prefix, Limit: int(m.Limit), Cursor: string(m.Cursor), Values: m.Values,
-		Private: s.Users != nil, // see KeysQuery.PassesOtherKeys
+		Private: s.Users.HasFile(), // see KeysQuery.PassesOtherKeys
 	}, err
 }
 

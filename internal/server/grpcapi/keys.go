@@ -45,7 +45,7 @@ func (s *Service) parseKeys(m *dynamov1.KeysRequest) (rules.KeysQuery, error) {
 	}
 	q := rules.KeysQuery{
 		Prefix: m.Prefix, Limit: int(m.Limit), Cursor: string(m.Cursor), Values: m.Values,
-		Options: options, Private: s.Users != nil && len(m.Prefix) > 0,
+		Options: options, Private: s.Users.HasFile() && len(m.Prefix) > 0,
 	}
 	return q, s.Limits.Check(&clientop.Request{Op: clientop.OpList, Options: q.Options})
 }

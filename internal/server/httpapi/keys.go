@@ -50,7 +50,7 @@ func (s *Server) sendKeys(w http.ResponseWriter, r *http.Request, q rules.KeysQu
 		s.fail(w, r, refusal(q.Op(), refused))
 		return
 	}
-	q.Private = s.Users != nil && q.PassesOtherKeys()
+	q.Private = s.Users.HasFile() && q.PassesOtherKeys()
 	release, ok := s.bodies.reserve(keysMemory)
 	if !ok {
 		s.fail(w, r, failed(q.Op(), clientop.Result{Code: contract.CodeOverloaded}))

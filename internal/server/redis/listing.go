@@ -69,7 +69,7 @@ func (c *call) inBackground(work func()) {
 func (l *listing) page(q rules.KeysQuery) (page rules.KeysPage, ok bool) {
 	t := l.call.session
 	q.Database, q.Prefix, q.Timeout = l.call.database, l.prefix, rules.KeysTimeout
-	q.Private = t.access != nil && q.PassesOtherKeys()
+	q.Private = t.server.Users.HasFile() && q.PassesOtherKeys()
 	page, result, err := rules.ListKeys(t.ctx, l.backend, q)
 	switch {
 	case err != nil:

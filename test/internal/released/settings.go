@@ -30,8 +30,8 @@ func shownSettings(ctx context.Context, program string, env []string, args ...st
 }
 
 // CheckSettings checks that a program understands each setting of a configuration file, from the
-// file, from flags and from environment variables.
-func CheckSettings(ctx context.Context, program, file string) error {
+// file, from flags and from environment variables. more has further flags.
+func CheckSettings(ctx context.Context, program, file string, more ...string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
@@ -50,7 +50,7 @@ func CheckSettings(ctx context.Context, program, file string) error {
 		"flags":                 {nil, flags},
 		"environment variables": {env, nil},
 	} {
-		got, err := shownSettings(ctx, program, run.env, run.args...)
+		got, err := shownSettings(ctx, program, run.env, append(run.args, more...)...)
 		faults = append(faults, err)
 		for name, value := range want {
 			if err == nil && got[name] != value {
@@ -76,6 +76,7 @@ func SettingsGaps(ctx context.Context, program, file string) error {
 	given := settings(string(text))
 	for name, value := range shown {
 		switch other, ok := given[name]; {
+		case name == "secret-file": // a node cannot have it together with the certificates in the file
 		case !ok:
 			faults = append(faults, fmt.Errorf("%s lacks the setting %s; add it with another value than%s", file, name, value))
 		case other == value:

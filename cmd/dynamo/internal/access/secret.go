@@ -14,7 +14,7 @@ import (
 func newSecret() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "secret",
-		Short: "Create a cluster secret, and print the password and the CA for clients",
+		Short: "Create a cluster secret, or print its password or CA",
 		Long: `One secret secures a cluster. Give all nodes the same file (dynamo serve
 --secret-file). They derive a certificate authority (CA) from it, issue their
 own certificates, and accept only peers that have the secret.
