@@ -22,6 +22,7 @@ import (
 type dynamo struct {
 	processes
 	program     string // empty: that of DYNAMO
+	label       string // of its column in a comparison in turns
 	engine      string
 	flags       []string // further ones of serve; {n} stands for the number of the node
 	datacentres []string // of each node; nil: all have the default

@@ -46,6 +46,7 @@ type jobFlags struct {
 	parts, nodeFlags string
 	inTurns          string
 	withTLS          bool
+	withSecret       bool
 	besideRate       float64
 }
 
@@ -77,6 +78,9 @@ func (c *command) measureJobs() error {
 		return err
 	}
 	c.load.ops = ops
+	if c.withSecret {
+		return c.compareSecret(names)
+	}
 	if c.inTurns != "" {
 		return c.eachSetup(func(_ int, with setup) error { return c.compareInTurns(c.clustersInTurns(names), with, 0) })
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -24,12 +25,42 @@ func (c *command) clustersInTurns(names []string) (clusters []*dynamo) {
 		for _, name := range names {
 			if name != jobsPeer {
 				nodes := c.newNodesFor(name)
-				nodes.program = program
+				nodes.program, nodes.label = program, filepath.Base(program)
 				clusters = append(clusters, nodes)
 			}
 		}
 	}
 	return clusters
+}
+
+// compareSecret compares a cluster with a secret to an open one in turns, for each kind of keys among some stores.
+func (c *command) compareSecret(names []string) error {
+	if err := refuseFlags("-secret", "in-turns", "tls", "parts"); err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp(c.dir, "peer-bench-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	secret, err := newSecretAccess(dir)
+	if err != nil {
+		return err
+	}
+	return c.eachSetup(func(_ int, with setup) error {
+		for _, name := range names {
+			if name == jobsPeer {
+				continue
+			}
+			open, closed := c.newNodesFor(name), c.newNodesFor(name)
+			open.label, open.flags = "insecure", append(open.flags, "--insecure")
+			closed.label, closed.access = "secret", secret
+			if err := c.compareInTurns([]*dynamo{open, closed}, with, 0); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // compareInTurns starts the clusters behind those that are started, and prints how all differ.
@@ -38,8 +69,10 @@ func (c *command) compareInTurns(clusters []*dynamo, with setup, started int) er
 		return c.printTurns(clusters, with.callers)
 	}
 	nodes := clusters[started]
-	nodes.access = with.access
-	return c.withServers(nodes.program, nodes, 1, func() error { return c.compareInTurns(clusters, with, started+1) })
+	if with.access.tls != nil {
+		nodes.access = with.access
+	}
+	return c.withServers(nodes.label, nodes, 1, func() error { return c.compareInTurns(clusters, with, started+1) })
 }
 
 // turnResult is what a cluster has needed for a job. It is zero if the cluster cannot run the job.
@@ -53,7 +86,7 @@ type turnResult struct {
 func (l load) printTurns(clusters []*dynamo, callers int) error {
 	head, rule := fmt.Sprintf("\n| %d callers |", callers), "|---|"
 	for _, d := range clusters {
-		head, rule = fmt.Sprintf("%s %s, database %d |", head, filepath.Base(d.program), d.database), rule+"--:|"
+		head, rule = fmt.Sprintf("%s %s, database %d |", head, d.label, d.database), rule+"--:|"
 	}
 	fmt.Printf("%s\n%s\n", head, rule)
 	var previous job

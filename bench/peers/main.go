@@ -84,6 +84,7 @@ func main() {
 	flag.StringVar(&c.nodeFlags, "node-flags", "", "with -jobs or -day: further flags of dynamo serve, separated by spaces; {n} stands for the number of the node")
 	flag.StringVar(&c.inTurns, "in-turns", "", "with -jobs or -day: compare only these builds of dynamo, separated by commas, in turns")
 	flag.BoolVar(&c.withTLS, "tls", false, "with -jobs: also measure the rates with TLS and a user, for the first number of callers")
+	flag.BoolVar(&c.withSecret, "secret", false, "with -jobs: compare only a cluster with a secret to one with --insecure, in turns")
 	flag.Float64Var(&c.besideRate, "beside-rate", 0, "with -jobs: requests a second beside a refill (default: a tenth of the peak); with -day: in place of -peak-share")
 	flag.IntVar(&c.manyKeys, "many-keys", 400_000, "with -jobs: number of sessions for the parts costs and refill")
 	flag.StringVar(&c.chart, "chart", "", "with -jobs: draw the rates of 64 callers beside those of Redis into this SVG file; with -day: the latest day")
@@ -148,7 +149,7 @@ func (c *command) run() error {
 	if c.jobs {
 		return c.measureJobs()
 	}
-	if err := refuseFlags("a run without -jobs", "parts", "node-flags", "in-turns", "tls", "beside-rate", "many-keys", "chart"); err != nil {
+	if err := refuseFlags("a run without -jobs", "parts", "node-flags", "in-turns", "tls", "secret", "beside-rate", "many-keys", "chart"); err != nil {
 		return err
 	}
 	if c.conditional || c.onlyRenewals {
