@@ -413,6 +413,9 @@ func TestDamagedSecretFile(t *testing.T) {
 		h := l.hosts[0]
 		writeSecrets(l.t, h.config.SecretFile)
 		l.await("the fault", func() bool { return strings.Contains(h.node.Status().Secret.Fault, "no secret") })
+		if got := value(l.t, h.node, "dynamo_certificate_files_unusable", ""); got != 1 {
+			l.t.Errorf("the metric is %v", got)
+		}
 		visitor{l, "app", trusting(l.t, s), s.Password()}.wantClientRoutes()
 		writeSecrets(l.t, h.config.SecretFile, s)
 		l.await("the fault to end", func() bool { return h.node.Status().Secret.Fault == "" })

@@ -51,6 +51,8 @@ type Reading struct {
 	Channels      pubsub.Stats
 	// UsersUnusable means that the node cannot use its file of users.
 	UsersUnusable bool
+	// SecretUnusable means the same of its secret file.
+	SecretUnusable bool
 	// LogDropped counts log lines that were not written, because standard error was too slow.
 	LogDropped uint64
 	// Buckets has the bounds of histograms that were never used, and so have no bounds.

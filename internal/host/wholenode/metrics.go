@@ -42,6 +42,7 @@ func (s *Service) reading() (r *metrics.Reading, ok bool) {
 		TLS:         s.TLS(),
 
 		UsersUnusable:      s.users.Fault() != "",
+		SecretUnusable:     s.describeSecret(time.UTC).Fault != "",
 		ClientCertificates: p.Mux.Certificates().FirstToExpire(),
 		RedisRefusals:      p.redis.Refusals(),
 		Channels:           p.redis.ChannelStats(),

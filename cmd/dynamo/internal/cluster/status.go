@@ -122,7 +122,7 @@ func (st *status) text(coloured bool) string {
 	for i := range st.Caches {
 		b.Linef("%v", &st.Caches[i])
 	}
-	if t := &st.TLS; !t.Until.IsZero() {
+	if t := &st.TLS; !t.Until.IsZero() && st.Secret.IDs == nil { // with a secret, the node renews it
 		b.Linef("the certificate expires at %s", t.Until.Format(time.RFC3339))
 	}
 	for _, note := range (*nodestatus.Status)(st).Notes(time.Now()) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
@@ -97,4 +98,20 @@ func TestOptionalTLS(t *testing.T) {
 	if last := m.Connections().LastPlain; last.Before(began) {
 		t.Errorf("a connection without TLS was last open at %v", last)
 	}
+}
+
+// Redis libraries ignore errors of the commands with which they begin, so each command of a client without TLS gets the error.
+func TestRedisClientWithoutTLS(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPipes()
+		m := New(WithTLS(p, tlstest.Config(t), PlainForLoopback), LimitsFor(0, 0), slog.New(slog.DiscardHandler))
+		defer func() { _ = m.Close() }()
+		c := p.dial(t)
+		go func() {
+			_, _ = io.WriteString(c, "*2\r\n$5\r\nHELLO\r\n$1\r\n3\r\n*2\r\n$4\r\nECHO\r\n$9000\r\n"+strings.Repeat("x", 9000)+"\r\n*1\r\n$4\r\nPING\r\n")
+		}()
+		if replies, err := io.ReadAll(c); err != nil || string(replies) != strings.Repeat("-ERR "+noTLS+"\r\n", 3) {
+			t.Errorf("the replies are %q, %v", replies, err)
+		}
+	})
 }
