@@ -69,8 +69,9 @@ func (d *dynamo) start(dir string, _ int) (err error) {
 		return err
 	}
 	d.clients = append(d.clients, d.client.Close)
+	i := 0 // outlasts an attempt, because a busy machine cannot write all keys in one
 	return retry(30*time.Second, func(ctx context.Context) error {
-		for i := range 64 { // until the owners of all partitions accept writes
+		for ; i < 64; i++ { // until the owners of all partitions accept writes
 			if _, err := d.client.Put(ctx, fmt.Sprint("ready", i), nil, nil, client.Overwrite(), client.WithW(3)); err != nil {
 				return err
 			}
