@@ -80,8 +80,8 @@ func TestListenWithTLS(t *testing.T) {
 	connectTLS(t, addr, config).want("+PONG", "PING")
 	c := connect(t, addr)
 	c.send("PING\r\n")
-	if text, err := c.read(); err == nil {
-		t.Errorf("a client without TLS got %s", text)
+	if text, err := c.read(); err != nil || !strings.HasPrefix(text, "-ERR this node requires TLS") {
+		t.Errorf("a client without TLS got %s, %v", text, err)
 	}
 }
 
