@@ -13,7 +13,7 @@ const secretAdvice = `
 For a new cluster, create one secret, copy the file to all nodes, and add the flag to their commands:
   dynamo secret new > dynamo.secret
   dynamo serve --secret-file dynamo.secret ...
-A cluster that is already running needs both SecretFile and Insecure at first; see "Move to a secret" in docs/runbook.md.`
+A cluster that is already running needs both SecretFile and Insecure at first; see "Move to a secret" in docs/runbook.md`
 
 // usersNeedProof is the error of a node with users whose peers could be anybody.
 const usersNeedProof = "Users is set, but nodes need no certificate, so anyone who reaches this node could act as another node; " +

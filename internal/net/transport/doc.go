@@ -27,7 +27,7 @@
 // that Options.ConnectFailed reports a crashed node at once. After a failed attempt the next one follows
 // after a pause, which grows from 50 ms to a second (pace.go). Until then all messages for the
 // address fail at once. Each attempt first tries the IP address that the node has announced, if there
-// is one (announce.go).
+// is one (announce.go). When the certificates change, Renew replaces the connections without losing messages (renew.go).
 //
 // # Guarantees
 //
