@@ -12,17 +12,18 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
 // A client without TLS may not see why it is refused, so the node logs it.
 func TestRefusedHandshake(t *testing.T) {
-	ln, err := tls.Listen("tcp", "127.0.0.1:0", tlstest.Config(t))
+	ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	read, write := io.Pipe()
-	m := New(ln, LimitsFor(0, 0), slog.New(slog.NewTextHandler(write, nil)))
+	m := New(WithTLS(ln, tlstest.Config(t), PlainForNobody), LimitsFor(0, 0), slog.New(slog.NewTextHandler(write, nil)))
 	defer func() { _ = m.Close() }()
 	c, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", ln.Addr().String())
 	if err != nil {
@@ -30,6 +31,9 @@ func TestRefusedHandshake(t *testing.T) {
 	}
 	defer func() { _ = c.Close() }()
 	if _, err := io.WriteString(c, "GET / HTTP/1.1\r\n\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.(*net.TCPConn).CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
 	line, err := bufio.NewReader(read).ReadString('\n')
@@ -46,7 +50,7 @@ func TestOptionalTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := New(OptionalTLS(ln, config), LimitsFor(0, 0), slog.New(slog.DiscardHandler))
+	m := New(WithTLS(ln, config, PlainForAll), LimitsFor(0, 0), slog.New(slog.DiscardHandler))
 	defer func() { _ = m.Close() }()
 	check := func(name string, secure bool, first string, from net.Listener) {
 		t.Helper()
@@ -94,4 +98,20 @@ func TestOptionalTLS(t *testing.T) {
 	if last := m.Connections().LastPlain; last.Before(began) {
 		t.Errorf("a connection without TLS was last open at %v", last)
 	}
+}
+
+// Redis libraries ignore errors of the commands with which they begin, so each command of a client without TLS gets the error.
+func TestRedisClientWithoutTLS(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPipes()
+		m := New(WithTLS(p, tlstest.Config(t), PlainForLoopback), LimitsFor(0, 0), slog.New(slog.DiscardHandler))
+		defer func() { _ = m.Close() }()
+		c := p.dial(t)
+		go func() {
+			_, _ = io.WriteString(c, "*2\r\n$5\r\nHELLO\r\n$1\r\n3\r\n*2\r\n$4\r\nECHO\r\n$9000\r\n"+strings.Repeat("x", 9000)+"\r\n*1\r\n$4\r\nPING\r\n")
+		}()
+		if replies, err := io.ReadAll(c); err != nil || string(replies) != strings.Repeat("-ERR "+noTLS+"\r\n", 3) {
+			t.Errorf("the replies are %q, %v", replies, err)
+		}
+	})
 }
