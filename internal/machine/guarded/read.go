@@ -24,8 +24,8 @@ const (
 // mayReadHere reports whether this node should try to answer a request itself, before it asks the key's proposer.
 func (r *request) mayReadHere() bool {
 	m := r.m
-	// Only the proposer knows the reservations, so it gets all reads of transactions.
-	isPlainRead := r.checks || r.Op == clientop.OpGuardedGet && r.Guarded.Step == nil
+	// Only the proposer knows the reservations, so it gets the reads of transactions that must respect them.
+	isPlainRead := r.checks || r.Op == clientop.OpGuardedGet && (r.Guarded.Step == nil || r.Guarded.AtAnyOwner)
 	if !isPlainRead || r.triedHere || len(r.asked) > 0 || !m.asksOnlyMajority(r.partition) {
 		return false
 	}

@@ -100,6 +100,9 @@ type Guarded struct {
 	// MayGuess says that an OpGuardedGet only prepares a conditional write. The node may then answer from its own record, and
 	// sets Result.Unconfirmed. That value may be outdated or undecided, and has no time left.
 	MayGuess bool
+	// AtAnyOwner lets a ReadStep without losses ignore the reservations of other attempts, which only the key's proposer knows. An
+	// owner then reads the key itself, as for a plain read.
+	AtAnyOwner bool
 	// ForDelete says that the caller of an OpGuardedList deletes all keys of the result. So the list reads no key whose state is open,
 	// but includes it, with a meaningless value.
 	ForDelete bool

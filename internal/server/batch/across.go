@@ -67,6 +67,8 @@ func (q *Across) Next(clock func() core.Now) ([]*clientop.Request, time.Duration
 			q.begin(now)
 		case a.phase == running:
 			q.run(clock, now)
+		case a.phase == verifying:
+			return a.nextRequests(), min(q.left(now, q.jobs[0]), a.verifyTime(now))
 		default:
 			q.sentAt = now.Mono
 			return a.nextRequests(), q.left(now, q.jobs[0])
@@ -92,8 +94,8 @@ func (q *Across) dropLateJobs(now core.Now) {
 // noteTimeout gives up the jobs that have used half of their time, because an earlier one has timed out. If more jobs arrive than
 // the keys can take, each further attempt would otherwise begin with an almost late job, and none would reach its commit.
 func (q *Across) noteTimeout(now core.Now) {
-	if q.isProbe || q.jobs[0].interruptions > 0 {
-		return // the job has lost its time at a stalled key, which says nothing about the others
+	if q.isProbe || q.jobs[0].interruptions > 0 || q.block() != nil {
+		return // the job has lost its time at a stalled key, or gives up early, which says nothing about the others
 	}
 	q.dropBefore = now.Mono - q.limits.Timeout/2
 }
@@ -106,6 +108,7 @@ func (q *Across) begin(now core.Now) {
 	}
 	*a = attempt{id: a.id, hasTurn: a.hasTurn, database: q.jobs[0].Database, began: now.Mono, until: core.Never, checkBy: core.Never}
 	q.sortKeys()
+	q.noteUses()
 	var lost []int
 	for i, k := range q.queues {
 		if h.lost[k] {
@@ -182,6 +185,25 @@ func (q *Across) sortKeys() {
 	}
 }
 
+// noteUses tells the attempt what its jobs may do with each key.
+func (q *Across) noteUses() {
+	a := &q.attempt
+	a.isBlock = q.block() != nil
+	a.onlyReads = !slices.ContainsFunc(q.jobs, func(j *Job) bool { return !j.ReadOnly })
+	a.uses = make([]keyUse, len(a.keys))
+	for _, j := range q.jobs {
+		for n, k := range j.queues {
+			switch i, isKnown := q.indexes[k]; {
+			case !isKnown: // a probe has only one of the keys
+			case a.isBlock:
+				a.uses[i] = j.block.uses[n]
+			default:
+				a.uses[i].add(j)
+			}
+		}
+	}
+}
+
 // mostShared returns the one of some keys that other transactions most likely need. Of equal keys it returns the last one.
 func (q *Across) mostShared(keys []int) int {
 	losses := func(i int) int {
@@ -234,6 +256,13 @@ func (q *Across) run(clock func() core.Now, now core.Now) {
 	a := &q.attempt
 	env := newEnv(now.Wall, &q.limits, q.random)
 	a.prepareValues(now)
+	if b := q.block(); b != nil {
+		q.runBlock(b, env, clock)
+		q.ran = 1
+		q.orderBlockWrites()
+		q.plan()
+		return
+	}
 	jobs := q.jobs
 	if q.rounds > 0 {
 		jobs = jobs[:q.ran] // a further job would need further keys
@@ -263,8 +292,13 @@ func (q *Across) run(clock func() core.Now, now core.Now) {
 		}
 	}
 	q.orderWrites()
-	a.plan()
-	if a.isDecided() { // the jobs have used no key
+	q.plan()
+}
+
+// plan goes on after the jobs have run.
+func (q *Across) plan() {
+	q.attempt.plan()
+	if q.attempt.isDecided() { // the jobs have used no key
 		q.reply(clientop.NotExecuted(contract.CodeOK))
 	}
 }
@@ -407,6 +441,10 @@ func (q *Across) refuseAll(reply onekey.Reply) {
 
 // lose ends the attempt because other writes have come first at some keys. Its jobs run again.
 func (q *Across) lose(now core.Now, keys []int) {
+	if b := q.block(); b != nil {
+		q.cancelBlock(b, keys)
+		return
+	}
 	if q.attempt.losses > 0 {
 		q.lostAt = now.Mono
 		if q.attempt.phase == reading {
@@ -454,6 +492,10 @@ func (q *Across) giveUp(now core.Now, r clientop.Result, failedKeys []int) time.
 		a.enter(ended)
 		q.handover = handover{}
 		return q.failShared(now, q.ran, r)
+	}
+	if b := q.block(); b != nil {
+		q.cancelBlock(b, failedKeys)
+		return 0
 	}
 	var pause time.Duration
 	switch r.Code {

@@ -34,6 +34,8 @@ type attempt struct {
 	hasTurn         bool // it has waited on the waitlist of a key
 	holdsFirstAlone bool // it sends the other holds when the first one has succeeded
 	probesDisks     bool // its probe is a write
+	isBlock         bool
+	onlyReads       bool // none of its jobs can write
 
 	began time.Duration // Mono of the queue
 	until time.Duration // Mono of the node; afterwards a key that had no record may have been written and erased
@@ -51,7 +53,9 @@ type attempt struct {
 
 	gotOversized []int // the keys whose values were oversized
 
-	used []int // by the jobs, in the order of their writes
+	uses     []keyUse // that the jobs have declared; keys that previews have found have none
+	used     []int    // by the jobs, in the order of their writes
+	verified []int    // further used keys, which a block has only read
 
 	// These are ascending.
 	oversized []int // the keys that it reads with any size
@@ -73,6 +77,7 @@ const (
 	running          // the jobs
 	checking         // the jobs have written nothing, so it only reads the stamps again
 	holding          // the used keys but the last one
+	verifying        // a block reads the stamps of the keys that it does not hold
 	committing       // it writes the last used key
 	installing       // it ends the holds with their values
 	dropping         // the receipt
@@ -92,6 +97,17 @@ func (a *attempt) writes(i int) bool { return !onekey.Same(a.read[i], a.values[i
 func (a *attempt) isReserved(i int) bool {
 	_, found := slices.BinarySearch(a.reserved, i)
 	return found
+}
+
+// rereads reports whether the present phase compares the stamps of keys with those that the attempt has read.
+func (a *attempt) rereads() bool { return a.phase == checking || a.phase == verifying }
+
+// staysUnheld reports whether the attempt will probably neither hold nor reserve a key, so that its reads disturb no other attempt.
+func (a *attempt) staysUnheld(i int) bool {
+	if a.losses > 0 || a.phase == waiting {
+		return false
+	}
+	return a.rereads() || a.onlyReads || a.isBlock && !a.uses[i].writes
 }
 
 // writtenBytes returns the size of the values that the jobs have changed.
@@ -158,6 +174,8 @@ func (a *attempt) advance() {
 	case reading:
 		a.enter(running)
 	case holding:
+		a.enter(verifying)
+	case verifying:
 		a.enter(committing)
 	case committing:
 		a.enter(installing)
@@ -182,6 +200,8 @@ func (a *attempt) targets() (keys []int) {
 		return a.used
 	case holding:
 		return a.used[:len(a.used)-1]
+	case verifying:
+		return a.verified
 	case committing:
 		return []int{a.last()}
 	case installing:
@@ -240,7 +260,7 @@ func (a *attempt) step(i int) (s clientop.GuardedStep) {
 		s.Kind = clientop.DropReceiptStep
 	case releasing, probing: // a probe has nothing to release, but the owners sync their disks for it
 		s.Kind = clientop.ReleaseStep
-	case beginning, running, checking, ended:
+	case beginning, running, checking, verifying, ended:
 	}
 	return s
 }
@@ -256,6 +276,8 @@ func (a *attempt) request(i int, s clientop.GuardedStep) *clientop.Request {
 	if s.Kind == clientop.ReadStep || s.Kind == clientop.WaitStep {
 		q.Op = clientop.OpGuardedGet
 		s.AnySize = slices.Contains(a.oversized, i)
+		q.Guarded.Peeks = i < len(a.uses) && !a.uses[i].counts
+		q.Guarded.AtAnyOwner = a.staysUnheld(i)
 	}
 	if s.Writes {
 		v := withNewTime(a.read[i], a.values[i].GuardedValue)
@@ -268,9 +290,9 @@ func (a *attempt) request(i int, s clientop.GuardedStep) *clientop.Request {
 		// after its holds were ended, and only the last key would change.
 		q.Guarded.Until = a.until
 	}
-	if a.phase == checking {
-		// A key that is missing both times could have existed in between. That does not matter to an attempt that writes,
-		// because it holds all keys at the same time.
+	if a.rereads() {
+		// A key that is missing both times could have existed in between. That does not matter for the keys that an attempt
+		// holds, because it holds them all at the same time.
 		q.Guarded.Until = min(a.until, a.checkBy)
 	}
 	return q
@@ -311,7 +333,7 @@ func (a *attempt) keysWith(code contract.Code, results []clientop.Result) (keys 
 func (a *attempt) lostKeys(results []clientop.Result) (keys []int) {
 	for n, i := range a.asked {
 		r := &results[n]
-		hasNewStamp := a.phase == checking && r.Guarded.Stamp != a.read[i].Stamp
+		hasNewStamp := a.rereads() && r.Guarded.Stamp != a.read[i].Stamp
 		if hasNewStamp || r.Code == contract.CodeConditionFailed {
 			keys = append(keys, i)
 		}

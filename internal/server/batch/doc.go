@@ -14,6 +14,9 @@
 // Commands with several guarded keys wait in the Scheduler. It combines those with common keys, and an Across runs them as one
 // transaction.
 //
+// A Pipeline keeps the order of one connection's commands, and runs those for different keys as one transaction: see pipeline.go and
+// block.go. The simulator runs it too.
+//
 // A transaction asks for a very large value in a second attempt: see oversized.go.
 //
 // A script that uses a key without declaring it runs again with that key: see extend.go. If its keys change from run to run, the

@@ -23,6 +23,16 @@ type Job struct {
 	// Done is called once, from a method of the Queue. It must not block, nor use the Queue.
 	Done func(Result)
 
+	// These fields are for a Pipeline.
+
+	// Divide returns one job for each key of the command. It is called instead of Done if the command exceeds the limits of a
+	// transaction. It must not block. nil: the command cannot be divided.
+	Divide  func() []*Job
+	Deletes bool // it is also divided if the disks are full
+	PartOf  any  // is equal for the jobs of one divided command; otherwise nil
+	delayed bool
+	block   *block // nil unless it is the job of a block
+
 	reply   onekey.Reply // of the latest try
 	needs   needs        // of the latest try
 	losses  uint32       // tries whose write has lost
@@ -40,6 +50,9 @@ type Job struct {
 	queues        []*keyQueue // one for each key
 	interruptions int         // how often one of its keys has stalled an attempt
 }
+
+// WasDelayed reports whether a Pipeline has run the job without a block, after it has waited for jobs with other keys.
+func (j *Job) WasDelayed() bool { return j.delayed }
 
 // needsTimeLeft reports whether the reply may depend on how long the value lasts.
 func (j *Job) needsTimeLeft() bool { return j.ShowsTTL || j.Branches }

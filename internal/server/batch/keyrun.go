@@ -29,9 +29,12 @@ type queue interface {
 // keyRun executes the jobs of a key until there are none. While they are quick, it needs no goroutine: it queues each request, and the
 // event loop that has the result takes the next step. Otherwise it gets a goroutine, and keeps it.
 type keyRun struct {
-	runner  *Runner
-	name    name
-	arrived []*Job // that the queue does not have yet; Runner.mu guards it
+	runner *Runner
+	name   name
+
+	// Runner.mu guards these fields.
+	arrived []*Job              // that the queue does not have yet
+	latest  clientop.Connection // of the latest job
 
 	// The other fields belong to whoever takes the present step.
 	queue        queue

@@ -34,12 +34,13 @@ type Runner struct {
 	options Options
 	began   time.Time
 	random  *rand.Rand
-	running sync.WaitGroup // counts the keys with jobs, and the goroutines of attempts
+	running sync.WaitGroup // counts the keys with jobs, and the goroutines and requests of attempts
 	stopped chan struct{}
 
 	mu        sync.Mutex
 	keys      map[name]*keyRun
 	scheduler *Scheduler
+	pipelines *Pipelines
 }
 
 // name identifies a key.
@@ -58,19 +59,26 @@ func newRandom() *rand.Rand { return rand.New(sharedSource{}) }
 // New returns a Runner.
 func New(o Options) *Runner {
 	random := newRandom()
-	return &Runner{
+	r := &Runner{
 		options: o, began: time.Now(), random: random, stopped: make(chan struct{}),
 		keys: map[name]*keyRun{}, scheduler: NewScheduler(o.Limits, random),
 	}
+	r.pipelines = NewPipelines(r.scheduler, r.userOf)
+	return r
 }
 
 // Add adds jobs, whose keys must be valid. Jobs with the same keys take effect in the order in which they were added, and those of
 // one call can share a write. The caller limits their number. Add ends no job, so the caller may hold any lock. It must pass
 // the result to Start or Go.
-func (r *Runner) Add(jobs ...*Job) (added Added) {
+func (r *Runner) Add(jobs ...*Job) Added {
 	now := time.Since(r.began)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	return r.add(now, jobs)
+}
+
+// add is Add for a caller that holds r.mu.
+func (r *Runner) add(now time.Duration, jobs []*Job) (added Added) {
 	for _, j := range jobs {
 		j.Arrived = now - j.Spent
 		j.run = nil // it may have had fewer keys before
@@ -87,6 +95,7 @@ func (r *Runner) Add(jobs ...*Job) (added Added) {
 			added = append(added, k)
 		}
 		k.arrived = append(k.arrived, j)
+		k.latest = j.Connection
 	}
 	return added
 }
@@ -196,28 +205,69 @@ func (r *Runner) pause(d time.Duration) {
 
 // doAll executes the requests of an attempt at the same time. Some results are missing if the Scheduler interrupts it.
 func (r *Runner) doAll(q *Across, requests []*clientop.Request, timeout time.Duration) []clientop.Result {
-	step := NewStep(r.now(), len(requests))
-	results := make([]clientop.Result, len(requests))
-	answered := make(chan int, len(requests))
+	all := &stepRun{runner: r, step: NewStep(r.now(), len(requests)), complete: make(chan struct{})}
+	receivers := make([]stepReceiver, len(requests))
+	r.running.Add(len(requests))
 	for i, request := range requests {
-		r.running.Go(func() {
-			results[i] = r.do(request, timeout)
-			answered <- i
-		})
+		whole, endTrace := r.prepare(request, timeout)
+		receivers[i] = stepReceiver{all, i, endTrace}
+		r.options.Backend.Enqueue(request, whole, &receivers[i])
 	}
+	r.options.Backend.Process() // once, so that the requests share messages and syncs
 	check := time.NewTicker(StallCheck)
 	defer check.Stop()
-	for done := false; !done; {
+	for {
 		select {
-		case i := <-answered:
-			done = step.Add(r.now(), i, results[i])
+		case <-all.complete:
+			return all.step.Results
 		case <-check.C:
-			r.mu.Lock()
-			done = len(answered) == 0 && r.scheduler.Interrupt(r.now(), q, step)
-			r.mu.Unlock()
+			if all.interrupt(q) {
+				return all.step.Results
+			}
 		}
 	}
-	return step.Results
+}
+
+// stepRun collects the results of doAll.
+type stepRun struct {
+	runner   *Runner
+	complete chan struct{} // is closed when all results have arrived
+
+	mu          sync.Mutex
+	step        *Step
+	interrupted bool // further results are dropped
+}
+
+// interrupt stops waiting for the missing results if the Scheduler says so, and reports whether it did.
+func (s *stepRun) interrupt(q *Across) bool {
+	r := s.runner
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.interrupted = r.scheduler.Interrupt(r.now(), q, s.step)
+	return s.interrupted
+}
+
+// stepReceiver takes the result of one request of a stepRun.
+type stepReceiver struct {
+	*stepRun
+	position int
+	endTrace func(clientop.Result) // may be nil
+}
+
+// Take implements clientop.ResultReceiver.
+func (s *stepReceiver) Take(reply *clientop.Reply) clientop.Flusher {
+	defer s.runner.running.Done()
+	if s.endTrace != nil {
+		s.endTrace(reply.Result)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.interrupted && s.step.Add(s.runner.now(), s.position, reply.Result) {
+		close(s.complete)
+	}
+	return nil
 }
 
 func (r *Runner) now() core.Now {

@@ -28,9 +28,10 @@ type Scheduler struct {
 // keyQueue has the jobs that wait for one key. A job waits in the queues of all its keys.
 type keyQueue struct {
 	name    name
-	waiting []*Job  // in the order of their arrival
-	user    *Across // nil: no attempt has the key
-	parked  []*Job  // they have arrived while the user is a probe, and are in no queue
+	waiting []*Job              // in the order of their arrival
+	user    *Across             // nil: no attempt has the key
+	latest  clientop.Connection // of the latest job
+	parked  []*Job              // they have arrived while the user is a probe, and are in no queue
 }
 
 // NewScheduler returns the Scheduler of a node.
@@ -68,6 +69,7 @@ func (s *Scheduler) enqueue(j *Job) bool {
 		}
 		at, _ := slices.BinarySearchFunc(k.waiting, j, byArrival)
 		k.waiting = slices.Insert(k.waiting, at, j)
+		k.latest = j.Connection
 		j.queues = append(j.queues, k)
 	}
 	return true
@@ -196,6 +198,9 @@ func (q *Across) fits(j *Job, maxKeys int) bool {
 	switch {
 	case len(q.jobs) == 0:
 		return true
+	case j.block != nil, q.block() != nil:
+		// A block gives up at the first failure, and the other jobs would lose their attempt with it.
+		return false
 	case keys > clientop.SmallTransactionKeys:
 		// A large attempt is slow, and may be refused as a whole. That must not happen to a job with other keys.
 		return keys == len(q.queues) && keys == len(j.queues)

@@ -62,7 +62,7 @@ func (s *Step) patience(timeout time.Duration, j *Job) time.Duration {
 // Interrupt reports whether an attempt should stop waiting, because the missing results are overdue and other jobs do not need them.
 // The user then calls Across.Finish with the results so far.
 func (s *Scheduler) Interrupt(now core.Now, q *Across, step *Step) bool {
-	if p := q.attempt.phase; p < reserving || p > holding {
+	if p := q.attempt.phase; p < reserving || p > verifying {
 		return false
 	}
 	stalled := q.queuesAt(q.attempt.keysWith(noResult, step.Results))
@@ -74,6 +74,9 @@ func (s *Scheduler) Interrupt(now core.Now, q *Across, step *Step) bool {
 	}
 	if now.Mono-step.latest < patience {
 		return false
+	}
+	if q.block() != nil {
+		return true // most of its members do not need the stalled keys
 	}
 	couldRun := func(j *Job) bool { return !j.usesAny(stalled) }
 	blocksOthers := func(k *keyQueue) bool { return slices.ContainsFunc(k.waiting, couldRun) }

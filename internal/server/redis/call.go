@@ -36,12 +36,11 @@ type call struct {
 	observed observed
 
 	// The order of calls depends on these fields. The goroutine that reads commands sets them.
-	database uint8
-	keys     int         // number of keys, or allKeys
-	key      kvstore.Key // the first one
-	writes   bool
-	// keySet has the keys, sorted and each once, if they are 2 to clientop.MaxTransactionKeys guarded keys and the call is not unordered.
-	keySet     []string
+	database   uint8
+	keys       int         // number of keys, or allKeys
+	key        kvstore.Key // the first one
+	writes     bool
+	sequenced  bool // it names its keys, and the batch.Pipeline of the session keeps its order
 	unordered  bool // it names its keys, and they are in a database of Options.Unordered
 	onlyQueued bool // it names its keys, and follows MULTI
 

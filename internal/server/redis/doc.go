@@ -10,7 +10,7 @@
 //	write.go       replies
 //	session.go     the queue of calls, and their replies
 //	order.go       which earlier calls a call waits for; order_waits.go counts these waits for the status
-//	keyorder.go    the order of each key, for scripts and in the databases of --redis-unordered
+//	keyorder.go    the order of each key in the databases of --redis-unordered; batch.Pipeline keeps that of the others
 //	rerun.go       keeps that order when a script runs again with further keys
 //	unread.go      the limits of a pipeline whose client reads no replies
 //	call.go        a command that runs, and its requests to the runtime
@@ -20,6 +20,7 @@
 //	writing.go     starts the writes that package syntax has parsed
 //	strings.go …   the requests of these writes, one file for each group
 //	guarded.go     the commands of the databases 1 to 15, which are in package onekey and run in package batch
+//	manykeys.go    MGET, MSET, DEL and EXISTS with several guarded keys
 //	ordinary.go    transactions, conditions and scripts in database 0, which use these packages too
 //	scripts.go     EVAL and SCRIPT; package script runs them
 //	subscribe.go   subscribers and their queue of messages; package pubsub connects the nodes

@@ -118,7 +118,7 @@ func (t *session) check(c *call, args [][]byte) string {
 		c.keys = allKeys
 	}
 	c.writes = c.writes || cmd.Has(commands.Writes|commands.Barrier)
-	t.describeOrder(c, args)
+	t.describeOrder(c)
 	return ""
 }
 

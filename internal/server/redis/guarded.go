@@ -2,7 +2,7 @@ package redis
 
 import (
 	"slices"
-	"sync/atomic"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -18,7 +18,7 @@ import (
 func runAsJob(spec *onekey.Spec) handler {
 	return func(c *call, args [][]byte) {
 		if c.keys > 1 && c.session.transaction == nil && !spec.Has(commands.Atomic) {
-			c.runForEachKey(spec, args)
+			c.runWithManyKeys(spec, args)
 			return
 		}
 		cmd, line := spec.Parse(cloneAll(args))
@@ -120,20 +120,35 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 
 // startJobWith is startJob for a command that is known to need some keys which it has not declared.
 func (c *call) startJobWith(cmd onekey.Command, unread [][]byte, size int64, then func(onekey.Reply)) bool {
+	if !c.await(maxKeysAtOnce - 1) {
+		return false
+	}
+	j := c.newJob(cmd, size, then)
+	if j == nil {
+		return false
+	}
+	if unread != nil {
+		j.Extend(unread) // one key always fits
+	}
+	c.queueJob(j)
+	return true
+}
+
+// newJob returns the job of a guarded command that needs size bytes, which the caller must run. It passes its reply to then unless it
+// fails. newJob does not wait. It returns nil if the call has failed for lack of memory.
+func (c *call) newJob(cmd onekey.Command, size int64, then func(onekey.Reply)) *batch.Job {
 	op := clientop.OpGuardedWrite
 	if cmd.ReadOnly {
 		op = clientop.OpGuardedGet
 	}
 	many := c.keys > 1
-	if !c.reserve(op, size) || !c.beginKey() {
-		return false
+	if !c.reserve(op, size) {
+		return nil
 	}
+	c.countKeyAsOpen()
 	cmd.Apply = c.reserving(op, cmd.Apply)
 	j := &batch.Job{Command: cmd, Quick: c.isQuick(size)}
-	if unread != nil {
-		j.Extend(unread) // one key always fits
-	}
-	c.addJob(j, func(r batch.Result) {
+	c.expect(j, func(r batch.Result) {
 		if r.Code != contract.CodeOK {
 			c.failWith(op, r.Code, failureOfJob(op, &r))
 		} else {
@@ -142,11 +157,14 @@ func (c *call) startJobWith(cmd onekey.Command, unread [][]byte, size int64, the
 		if r.Outcome == clientop.Written && !cmd.ReadOnly {
 			c.session.wroteGuarded(&r.Result)
 		}
+		if c.sequenced && j.PartOf == nil {
+			c.session.server.waits.add(time.Now(), c.database, j.WasDelayed(), c.session.conn.RemoteAddr())
+		}
 		if many {
 			c.release(size)
 		}
 	})
-	return true
+	return j
 }
 
 // isQuick returns batch.Job.Quick for a job of the call that needs size bytes.
@@ -161,48 +179,34 @@ func (c *call) isQuick(size int64) bool {
 
 // addJob starts a job after beginKey, and passes its result to done.
 func (c *call) addJob(j *batch.Job, done func(batch.Result)) {
+	c.expect(j, done)
+	c.queueJob(j)
+}
+
+// expect makes the call wait for a job, and passes its result to done.
+func (c *call) expect(j *batch.Job, done func(batch.Result)) {
 	j.Database, j.Patient = c.database, c.pipelined || c.keys > 1
 	j.Connection = c.connection()
 	j.Done = func(r batch.Result) {
 		c.countJob(j)
 		done(r)
-		c.endKey()
-		if c.end() {
-			j.FlushSoon(c.session)
-		}
+		c.endJob(j)
 	}
 	c.running.Add(1)
+}
+
+// endJob ends the wait for a job.
+func (c *call) endJob(j *batch.Job) {
+	c.endKey()
+	if c.end() {
+		j.FlushSoon(c.session)
+	}
+}
+
+// queueJob keeps a job for runJobs. Only a handler may call it.
+func (c *call) queueJob(j *batch.Job) {
 	c.session.jobs = append(c.session.jobs, j)
-}
-
-// runJobs passes the jobs that were started to the runner. It gets them together, so that those of a pipeline share one write.
-// The caller must call Process afterwards.
-func (t *session) runJobs() {
-	switch {
-	case len(t.jobs) == 0:
-	case t.needsKeyOrder():
-		if t.keyOrder == nil {
-			t.keyOrder = newKeyOrder(t.server.Batches)
-		}
-		t.keyOrder.add(t.jobs)
-	default:
-		t.server.Batches.Start(t.server.Batches.Add(t.jobs...))
-	}
-	t.jobs = nil
-}
-
-// needsKeyOrder reports whether the jobs that were started go through the keyOrder. They are all ordinary, all unordered, or all for one
-// other database, because calls of different kinds wait for each other.
-func (t *session) needsKeyOrder() bool {
-	database := t.jobs[0].Database
-	switch {
-	case database == 0:
-		return false
-	case t.server.isUnordered(database), t.keyOrder != nil && t.keyOrder.isBusy():
-		return true
-	}
-	// A script may have to run again with further keys, and the jobs behind it must wait for that.
-	return slices.ContainsFunc(t.jobs, func(j *batch.Job) bool { return j.Branches })
+	c.session.jobsAreSequenced = c.sequenced
 }
 
 // reserving returns apply with a step that reserves the memory for its reply. That must happen before the write: without the
@@ -219,36 +223,5 @@ func (c *call) reserving(op clientop.Op, apply onekey.Apply) onekey.Apply {
 		}
 		reserved += more
 		return v, reply
-	}
-}
-
-// runForEachKey executes MGET, MSET, DEL or EXISTS for each key on its own.
-func (c *call) runForEachKey(spec *onekey.Spec, args [][]byte) {
-	if (len(args)-1)%spec.Step() != 0 {
-		c.fail(syntax.WrongArity(spec.Name))
-		return
-	}
-	var then func(i int, r onekey.Reply)
-	switch spec.Name {
-	case "mset":
-		then = func(int, onekey.Reply) {}
-	case "mget":
-		if !c.reserve(clientop.OpGuardedGet, int64(c.keys)*onekey.ItemBytes) {
-			return
-		}
-		values := make([]onekey.Reply, c.keys)
-		c.reply = func(_ *call, w *writer) { w.reply(onekey.Array(values...)) }
-		then = func(i int, r onekey.Reply) { copy(values[i:], r.Items) }
-	default:
-		var sum atomic.Int64
-		c.reply = func(_ *call, w *writer) { w.integer(sum.Load()) }
-		then = func(_ int, r onekey.Reply) { sum.Add(r.Number) }
-	}
-	for i := range c.keys {
-		one := cloneAll(slices.Concat(args[:1], args[1+i*spec.Step():][:spec.Step()]))
-		cmd, _ := spec.Parse(one) // it has one key and the right number of arguments
-		if !c.startJob(cmd, sizeOf(one), func(r onekey.Reply) { then(i, r) }) {
-			return
-		}
 	}
 }

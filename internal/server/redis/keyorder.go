@@ -8,7 +8,7 @@ import (
 )
 
 // keyOrder passes the jobs of one connection to the runner, each when the earlier jobs with a common key allow it. It serves the
-// databases of Options.Unordered, and the scripts of all guarded databases. It is safe for concurrent use. maxRunning and
+// databases of Options.Unordered. It is safe for concurrent use. maxRunning and
 // maxKeysAtOnce limit its jobs.
 //
 // The runner keeps the order of jobs only if they have the same keys. So keyOrder collects such jobs in a jobGroup, and starts a
@@ -55,13 +55,6 @@ type orderedJob struct {
 
 func newKeyOrder(runner *batch.Runner) *keyOrder {
 	return &keyOrder{runner: runner, latest: map[databaseKey]*jobGroup{}}
-}
-
-// isBusy reports whether a job has not ended.
-func (o *keyOrder) isBusy() bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return len(o.jobs) > 0
 }
 
 // add takes the next jobs of the connection. It does not wait. The timeout of a job begins when the runner gets it.

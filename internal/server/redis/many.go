@@ -24,10 +24,15 @@ func (c *call) beginKey() bool {
 	if !c.await(maxKeysAtOnce - 1) {
 		return false
 	}
+	c.countKeyAsOpen()
+	return true
+}
+
+// countKeyAsOpen is beginKey without the wait.
+func (c *call) countKeyAsOpen() {
 	c.session.mu.Lock()
 	c.open++
 	c.session.mu.Unlock()
-	return true
 }
 
 func (c *call) endKey() {

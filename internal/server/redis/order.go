@@ -2,16 +2,14 @@ package redis
 
 import (
 	"slices"
-	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 )
 
 // The commands of a connection run at the same time wherever the order that their database promises allows it. A command that
-// must wait for an earlier one stops the goroutine that reads commands, so all later commands wait too. In the databases of
-// Options.Unordered, commands that name their keys do not wait here: their jobs wait in a keyOrder.
+// must wait for an earlier one stops the goroutine that reads commands, so all later commands wait too. Guarded commands that name their
+// keys do not wait here for each other: their jobs wait in a batch.Pipeline, or with Options.Unordered in a keyOrder.
 
 // allKeys is the number of keys of a command that depends on any key.
 const allKeys = 1 << 30
@@ -20,7 +18,7 @@ const allKeys = 1 << 30
 func (s *Server) isUnordered(database uint8) bool { return slices.Contains(s.Unordered, database) }
 
 // describeOrder sets the fields that the order of a call depends on, beside those that check has set.
-func (t *session) describeOrder(c *call, args [][]byte) {
+func (t *session) describeOrder(c *call) {
 	isExec := c.command.Name == "exec"
 	switch {
 	case c.keys == 0, c.keys == allKeys:
@@ -29,26 +27,9 @@ func (t *session) describeOrder(c *call, args [][]byte) {
 	case c.database == 0:
 	case t.server.isUnordered(c.database):
 		c.unordered = true
-	case c.keys == 1, c.keys > clientop.MaxTransactionKeys:
-	case isExec:
-		c.keySet = newKeySet(t.transaction.keys)
-		c.atomic = true
 	default:
-		c.keySet = newKeySet(slices.Collect(c.command.keysIn(args)))
-		c.atomic = c.command.Has(commands.Atomic)
+		c.sequenced = isExec || c.command.Has(commands.Queues) // WATCH and MEMORY are no single jobs
 	}
-}
-
-// newKeySet returns copies of keys, sorted and each once.
-func newKeySet(keys [][]byte) []string {
-	set := make([]string, 0, len(keys))
-	for _, key := range keys {
-		if len(key) > 0 { // a script can have empty placeholders
-			set = append(set, string(key))
-		}
-	}
-	slices.Sort(set)
-	return slices.Compact(set)
 }
 
 // awaitTurn waits until c may begin, or the connection has ended. The caller holds t.mu, which is unlocked meanwhile.
@@ -57,13 +38,7 @@ func (t *session) awaitTurn(c *call) {
 	if c.keys == 0 || c.onlyQueued {
 		return
 	}
-	blocker := t.blockerOf(c)
-	if c.database != 0 && c.keys != allKeys && !c.unordered {
-		t.countWait(c, blocker)
-	}
-	if blocker != nil {
-		t.waitWhile(func() bool { return !t.closed && t.blockerOf(c) != nil })
-	}
+	t.waitWhile(func() bool { return !t.closed && t.mustWait(c) })
 }
 
 // becomeBarrier waits until all earlier calls have ended, and makes later ones wait for c. It is for a call that turns out to have keys.
@@ -74,36 +49,37 @@ func (c *call) becomeBarrier(first kvstore.Key) {
 	t.waitWhile(func() bool { return t.running > 1 })
 	c.keys = allKeys
 	c.key = first
+	c.sequenced = !t.server.isUnordered(c.database) // its Pipeline makes the later sequenced calls wait
 	c.writes = true
 }
 
-// blockerOf returns a call that must end before c begins, or nil. The caller holds t.mu.
-func (t *session) blockerOf(c *call) *call {
+// mustWait reports whether a call must end before c begins. The caller holds t.mu.
+func (t *session) mustWait(c *call) bool {
 	if t.running == 0 {
-		return nil
+		return false
 	}
 	for _, earlier := range t.queue[t.ready:] {
 		switch {
 		case earlier.done || earlier.keys == 0:
 		case c.conflicts(earlier):
-			return earlier
+			return true
 		case c.database != 0:
-			// The other running calls have the same keys as this one, or all are unordered. So none of them conflicts.
-			return nil
+			// The other running calls are all sequenced, or all unordered. So none of them conflicts.
+			return false
 		}
 	}
-	return nil
+	return false
 }
 
 // conflicts reports whether c may only begin when an earlier call has ended. Both have keys.
 func (c *call) conflicts(earlier *call) bool {
 	switch {
-	case c.unordered && earlier.unordered:
+	case c.unordered && earlier.unordered, c.sequenced && earlier.sequenced:
 		return false
 	case c.database != 0 || earlier.database != 0:
 		// Commands for guarded keys keep their order also if their keys differ. Otherwise a lock could be released before
 		// the write that it protects.
-		return !c.sharesQueueWith(earlier)
+		return true
 	case !c.writes && !earlier.writes:
 		return false
 	case c.keys == 1 && earlier.keys == 1:
@@ -112,42 +88,23 @@ func (c *call) conflicts(earlier *call) bool {
 	return true
 }
 
-// sharesQueueWith reports whether each of two calls is one job for the same guarded keys. Package batch keeps the order of such
-// jobs, and lets them share a write.
-func (c *call) sharesQueueWith(other *call) bool {
+// runJobs passes the jobs that were started to the runner. It gets them together, so that those of a pipeline share their requests.
+// They are all of one kind, because calls of different kinds wait for each other. The caller must call Process afterwards.
+func (t *session) runJobs() {
 	switch {
-	case c.database != other.database:
-		return false
-	case c.keys == 1 && other.keys == 1:
-		return c.key.Equal(other.key)
-	case !c.atomic || !other.atomic:
-		// MSET and its like have a job for each key. If two of them ran together, the second could write one key before the
-		// first has written the other.
-		return false
+	case len(t.jobs) == 0:
+	case t.jobsAreSequenced:
+		if t.sequence == nil {
+			t.sequence = t.server.Batches.NewSequence(t.pausesJobs)
+		}
+		t.sequence.Add(t.jobs)
+	case t.jobs[0].Database != 0 && t.server.isUnordered(t.jobs[0].Database):
+		if t.keyOrder == nil {
+			t.keyOrder = newKeyOrder(t.server.Batches)
+		}
+		t.keyOrder.add(t.jobs)
+	default:
+		t.server.Batches.Start(t.server.Batches.Add(t.jobs...))
 	}
-	return c.keySet != nil && slices.Equal(c.keySet, other.keySet)
-}
-
-// countWait tells the server's orderWaits whether Options.Unordered would have saved c a wait. blocker may be nil.
-func (t *session) countWait(c, blocker *call) {
-	if blocker != nil && blocker.database == c.database && !c.mayHaveKeyOf(blocker) {
-		t.delayed = true
-	}
-	t.server.waits.add(time.Now(), c.database, t.delayed, t.conn.RemoteAddr())
-}
-
-// mayHaveKeyOf reports whether two calls of a database that keeps its order may have a common key.
-func (c *call) mayHaveKeyOf(other *call) bool {
-	if c.keys == 1 {
-		return other.mayHaveKey(c.key.String())
-	}
-	return c.keySet == nil || slices.ContainsFunc(c.keySet, other.mayHaveKey)
-}
-
-func (c *call) mayHaveKey(key string) bool {
-	if c.keys == 1 {
-		return c.key.String() == key
-	}
-	_, found := slices.BinarySearch(c.keySet, key)
-	return found || c.keySet == nil
+	t.jobs = nil
 }

@@ -33,7 +33,7 @@ func (b *stepper) runInRounds(commands ...string) (rounds []string) {
 func TestWhatWaits(t *testing.T) {
 	for commands, want := range map[string]string{
 		"SELECT 1; SET a 1; SET b 1; SET a 2":                     "a; b; a",
-		"SELECT 1; MSET a 1 b 1; MSET a 2 b 2":                    "a b; a b",
+		"SELECT 1; SET a 1; WATCH b c; SET d 1":                   "a; b c; d",
 		"SELECT 1; RENAME a b; RENAMENX b a":                      "a b; a b", // one read, and one check
 		"SELECT 2; SET a 1; SET b 1; SET a 2; MSET b 2 c 2":       "a b c",
 		"SELECT 2; SET a 1; RENAME a b; SET b 1; SET c 1":         "a c; a b; a b; b",
@@ -72,11 +72,12 @@ func TestUnorderedKeysAreLimited(t *testing.T) {
 func TestStatusSuggestsUnordered(t *testing.T) {
 	withStepper(t, func(b *stepper) {
 		b.server.Unordered = []uint8{2}
-		manyKeys := each("SET %d v", 1, 10)
+		fewKeys := each("SET %d v", 1, 5)
 		for database, commands := range map[string][]string{
-			"0": manyKeys, "1": manyKeys, "2": manyKeys,
+			"0": fewKeys, "1": fewKeys, "2": fewKeys,
 			"3": {"SET data 1", "SET lock 0"},           // only half of them wait
 			"4": {"SET a 1", "MSET a 1 b 1", "SET b 1"}, // they would wait with the setting too
+			"5": each("GET %d", 1, 10),                  // they run as a block
 		} {
 			b.ask("SELECT "+database, "+OK")
 			for range minWaits {
@@ -87,7 +88,7 @@ func TestStatusSuggestsUnordered(t *testing.T) {
 		b.runInRounds("SELECT 1", "SET a 1") // a quiet period does not end the note
 		status := nodestatus.Status{Serving: true, RedisOrderWaits: b.server.OrderWaits()}
 		notes := status.Notes(time.Now())
-		if len(notes) != 1 || !strings.HasPrefix(notes[0].Text, "1800 of 2000 Redis commands in database 1 waited") {
+		if len(notes) != 1 || !strings.HasPrefix(notes[0].Text, "800 of 1000 Redis commands in database 1 waited") {
 			b.t.Errorf("the notes are %v; want one about database 1", notes)
 		}
 		time.Sleep(waitsShownFor)

@@ -13,17 +13,19 @@ func TestOperatorSeesOrderWaits(t *testing.T) {
 	long.Only(t)
 	nodes := startCluster(t, func(c *dynamo.Config) { c.RedisUnordered = "2-15" })
 	c := connectGuarded(t, nodes[1])
-	const keys = 400
+	const keys = 5 // too few for a block
 	var pipeline strings.Builder
 	for i := range keys {
 		pipeline.WriteString(encode("INCR", fmt.Sprint(i)))
 	}
 	for _, database := range []string{"1", "2"} {
 		c.want("+OK", "SELECT", database)
-		c.send(pipeline.String())
-		for range keys {
-			if got := c.reply(); got != ":1" {
-				t.Fatalf("INCR in database %s gets %s", database, got)
+		for round := range 80 {
+			c.send(pipeline.String())
+			for range keys {
+				if got := c.reply(); got != fmt.Sprint(":", round+1) {
+					t.Fatalf("INCR in database %s gets %s", database, got)
+				}
 			}
 		}
 	}

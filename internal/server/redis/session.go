@@ -56,6 +56,7 @@ type session struct {
 	writing  bool       // the sender has replies that are not sent yet
 	waitedAt time.Time  // when admit has last begun to wait
 	stalled  bool       // since then, the client has read nothing for refuseAfter
+	paused   bool       // the sequence waits until replies were sent; see pausesJobs
 	running  int        // calls that are not done
 	window   int        // limit for running; see request.repeat
 	slow     bool       // writing or logging a reply would block the goroutine that sends it
@@ -82,9 +83,10 @@ type input struct {
 	hurried bool         // the connection has a read deadline, because a large command is arriving
 	silence silence
 	listed  *time.Timer // see noteListing; nil unless the latest commands were SENTINEL
-	// delayed is true if a call since the last endBatch has waited for other keys. The calls behind it have then waited too.
-	delayed  bool
-	keyOrder *keyOrder // nil until the first job that needs it
+	// jobsAreSequenced is true if jobs are for sequence.
+	jobsAreSequenced bool
+	sequence         *batch.Sequence // nil until the first job that needs it; others may use it while session.paused
+	keyOrder         *keyOrder       // the same
 	// subscribed is true if the client was last told that it has subscriptions.
 	subscribed bool
 	// Changes of the next two need session.mu, because other connections read them for CLIENT LIST.
@@ -165,7 +167,6 @@ func (t *session) endBatch() {
 		return
 	}
 	t.fresh = false
-	t.delayed = false
 	t.mu.Lock()
 	if n := len(t.queue); n > 0 {
 		t.queue[n-1].last = true
@@ -263,7 +264,7 @@ func (t *session) Sent() {
 	t.writing, t.stalled = false, false
 	t.progress.Signal()
 	ends := t.leaving && len(t.queue) == 0
-	t.mu.Unlock()
+	t.unlockAndResume()
 	if ends {
 		_ = t.conn.Close()
 	}
@@ -332,7 +333,7 @@ func (t *session) close() {
 	}
 	t.closed = true
 	t.progress.Broadcast()
-	t.mu.Unlock()
+	t.unlockAndResume()
 }
 
 // end closes the connection and releases everything.

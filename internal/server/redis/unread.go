@@ -55,6 +55,28 @@ func (t *session) holdsTooMuch() bool {
 	return held > rules.SmallBytes && t.server.memory.IsShort(held)
 }
 
+// pausesJobs reports whether the jobs that wait for their turn must also wait until replies were sent. Their commands were admitted
+// when the sizes of the earlier replies were not known, and would fail for lack of memory.
+func (t *session) pausesJobs() bool {
+	if !t.holdsTooMuch() {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.paused = !t.closed && (t.writing || t.due(0) > 0)
+	return t.paused
+}
+
+// unlockAndResume unlocks t.mu, and lets paused jobs go on if they can.
+func (t *session) unlockAndResume() {
+	paused := t.paused
+	t.paused = false
+	t.mu.Unlock()
+	if paused {
+		t.sequence.Resume()
+	}
+}
+
 // pack replaces the next calls that are due by one call with their encoded replies. These need far less memory than calls: five
 // bytes for a SET. The caller holds t.mu, which is unlocked meanwhile.
 func (t *session) pack() {
@@ -89,7 +111,7 @@ func (t *session) noticeStall(_ watchdog.Step, lasted time.Duration) {
 	lasted = min(lasted, time.Since(t.waitedAt))
 	t.stalled = lasted >= refuseAfter
 	t.progress.Signal() // also because other sessions may have released memory
-	t.mu.Unlock()
+	t.unlockAndResume()
 	if held := t.held.Load(); lasted >= rules.MaxStall && t.server.memory.IsShort(held) {
 		rules.CloseStalled(carrier{t.conn, t}, held, t.server.Logger)
 	}

@@ -24,14 +24,19 @@ type RedisStats struct {
 	Counted                             uint64 // among Across: a crowd has named their keys after one counter
 	Reservations                        uint64
 	Decisions                           uint64 // messages that ask the last key, because a hold or a receipt was left
+
+	// These count the commands of pipelines.
+	Pipelined, PipelinedUnknown uint64
+	Blocks                      uint64 // that have begun
 }
 
 // String lists the counts.
 func (s *RedisStats) String() string {
 	return fmt.Sprintf("%d replies, %d unknown, %d transactions aborted; %d shared requests, %d writes after a loss; "+
-		"across keys %d replies (%d large, %d that had to succeed, %d of them during faults), %d unknown, %d failed, %d interrupted, %d reservations, %d decisions, %d discarded runs, %d with counted keys",
+		"across keys %d replies (%d large, %d that had to succeed, %d of them during faults), %d unknown, %d failed, %d interrupted, %d reservations, %d decisions, %d discarded runs, %d with counted keys; "+
+		"in pipelines %d replies, %d unknown, %d blocks",
 		s.Replies, s.Unknown, s.Aborted, s.Shared, s.Retries, s.Across, s.Large, s.Contended, s.ContendedInFaults,
-		s.AcrossUnknown, s.AcrossFailed, s.Interrupted, s.Reservations, s.Decisions, s.Discarded, s.Counted)
+		s.AcrossUnknown, s.AcrossFailed, s.Interrupted, s.Reservations, s.Decisions, s.Discarded, s.Counted, s.Pipelined, s.PipelinedUnknown, s.Blocks)
 }
 
 // guardedSender submits a guarded request at a running process. It calls done with the result, unless the process crashes first.

@@ -96,16 +96,9 @@ func (r *redisRun) awaitCrowd(c *redisCrowd) {
 func (r *redisRun) checkCrowd(c *redisCrowd) bool {
 	r.awaitCrowd(c)
 	calls := slices.Clone(c.calls)
-	final := make([]int, c.members)
-	for i := range c.members {
-		// INCRBY makes DEL write also if the key is missing, as in checkEnd.
-		if !r.mustSucceed(c.redisKey, i, [][]string{{"incrby", "0"}}) {
-			return false
-		}
-		final[i] = c.calls[len(c.calls)-1].number(0)
-		if !r.mustSucceed(c.redisKey, i, [][]string{{"del"}}) {
-			return false
-		}
+	final, ok := r.takeCounters(c.redisKey)
+	if !ok {
+		return false
 	}
 	if c.retiredAt != 0 {
 		return true // an accepted loss has ended the history
@@ -114,6 +107,21 @@ func (r *redisRun) checkCrowd(c *redisCrowd) bool {
 		r.w.fail("redis", "%s: %v", c.name, err)
 	}
 	return true
+}
+
+// takeCounters reads and deletes all members of a key, which are counters. ok is false if one is not available.
+func (r *redisRun) takeCounters(k *redisKey) (values []int, ok bool) {
+	for i := range k.members {
+		// INCRBY makes DEL write also if the key is missing, as in checkEnd.
+		if !r.mustSucceed(k, i, [][]string{{"incrby", "0"}}) {
+			return nil, false
+		}
+		values = append(values, k.calls[len(k.calls)-1].number(0))
+		if !r.mustSucceed(k, i, [][]string{{"del"}}) {
+			return nil, false
+		}
+	}
+	return values, true
 }
 
 // number returns the reply to one of the call's increments.

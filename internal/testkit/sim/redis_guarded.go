@@ -60,6 +60,7 @@ type redisRun struct {
 	keys      [4]*redisKey // in use; every second one has several members
 	all       []*redisKey
 	crowds    []*redisCrowd
+	pipelines []*pipelineKeys
 	nodes     map[redisServer]*redisNode // of their latest starts
 	serial    int                        // makes values unique
 	busyUntil time.Duration
@@ -85,8 +86,10 @@ type redisNode struct {
 	redisServer
 	gen       uint32
 	clock     func() core.Now
-	queues    map[string]*batch.Queue // of the keys with jobs
+	queues    map[string]*batch.Queue        // of the keys with jobs
+	users     map[string]clientop.Connection // of the latest job in each of queues
 	scheduler *batch.Scheduler
+	pipelines *batch.Pipelines
 }
 
 // redisQueue is a batch.Across or a singleQueue.
@@ -180,6 +183,9 @@ func (r *redisRun) replaceKeys() {
 	for _, c := range r.crowds {
 		c.retiredAt = r.w.now
 	}
+	for _, k := range r.pipelines {
+		k.retiredAt = r.w.now
+	}
 }
 
 // startBurst lets the clients work for a while.
@@ -202,6 +208,9 @@ func (r *redisRun) work() {
 	}
 	if r.randomCrowds < maxCrowds && rng.IntN(crowdShare) == 0 {
 		r.startCrowd(2+rng.IntN(30), rng.IntN(2) == 0)
+	}
+	if len(r.pipelines) < maxPipelineKeys && rng.IntN(pipelineShare) == 0 {
+		r.startPipelines()
 	}
 	w.queue.push(w.now+drawTime(rng, redisPause), r.work)
 }
@@ -445,8 +454,10 @@ func (r *redisRun) add(s redisServer, job *batch.Job) {
 	case len(job.Others) > 0:
 		r.stepAcross(n, n.scheduler.Add(job)...)
 	case n.queues[key] != nil:
+		n.users[key] = job.Connection
 		n.queues[key].Add(job)
 	default:
+		n.users[key] = job.Connection
 		n.queues[key] = batch.NewQueue(s.limits(), job.Database, kvstore.NewKey(key), r.rng)
 		n.queues[key].Add(job)
 		r.step(n, key)
@@ -461,12 +472,20 @@ func (p redisPace) limits() batch.Limits {
 func (r *redisRun) nodeOf(s redisServer) *redisNode {
 	p := s.p
 	if n := r.nodes[s]; n == nil || n.gen != p.gen {
-		r.nodes[s] = &redisNode{
-			redisServer: s, gen: p.gen, queues: map[string]*batch.Queue{}, scheduler: batch.NewScheduler(s.limits(), r.rng),
-			clock: func() core.Now { return core.Now{Mono: r.w.mono(p), Wall: r.w.wall(p)} },
+		n = &redisNode{
+			redisServer: s, gen: p.gen, queues: map[string]*batch.Queue{}, users: map[string]clientop.Connection{},
+			scheduler: batch.NewScheduler(s.limits(), r.rng),
+			clock:     func() core.Now { return core.Now{Mono: r.w.mono(p), Wall: r.w.wall(p)} },
 		}
+		n.pipelines = batch.NewPipelines(n.scheduler, n.userOf)
+		r.nodes[s] = n
 	}
 	return r.nodes[s]
+}
+
+func (n *redisNode) userOf(_ uint8, key string) (clientop.Connection, bool) {
+	c, hasQueue := n.users[key]
+	return c, hasQueue
 }
 
 // step executes the next request for a key, and goes on until its queue is empty.
@@ -475,6 +494,7 @@ func (r *redisRun) step(n *redisNode, key string) {
 	request, timeout := q.Next(n.clock)
 	if request == nil {
 		delete(n.queues, key)
+		delete(n.users, key)
 		return
 	}
 	r.execute(n, singleQueue{q}, []*clientop.Request{request}, timeout, func() { r.step(n, key) })
@@ -551,6 +571,11 @@ func (r *redisRun) sendAll(n *redisNode, queue redisQueue, requests []*clientop.
 
 // checkEnd reads and deletes all keys when the cluster has healed, and judges their histories.
 func (r *redisRun) checkEnd() {
+	for _, k := range r.pipelines {
+		if !r.checkPipelines(k) {
+			return
+		}
+	}
 	for _, k := range r.all {
 		for i := range k.members {
 			// SET makes DEL write also if the key is missing, so that no owner keeps a value that was never decided.

@@ -48,6 +48,7 @@ func (s *Spec) parseSeveral(args [][]byte) (Command, string) {
 		return s.atomic(vs, args, env)
 	})
 	c.ReadOnly = !s.Has(commands.Writes)
+	c.Peeks = peeks(s.Name)
 	return c, ""
 }
 

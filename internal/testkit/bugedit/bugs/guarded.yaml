@@ -363,7 +363,7 @@
   mistake: A transaction that only reads may check a missing key of a cache after its tombstone can have been erased.
   edits:
     - in: server/batch.attempt.request
-      skip: if a.phase == checking
+      skip: if a.rereads()
 
 - name: cache-abort-erased
   mistake: An abort keeps the record of the last key only if it has changed the stamp itself.
@@ -580,6 +580,27 @@
   edits:
     - in: server/redis/onekey.Command.Repeatable
       start: return c
+
+- name: block-unverified
+  mistake: A block commits without verifying the keys that it has only read.
+  search: {plans: disruptions, seeds: 60, checkers: [pipeline]}
+  edits:
+    - in: server/batch.Across.orderBlockWrites
+      skip: a.verified =
+
+- name: block-passes-discarded
+  mistake: The members of a block go on behind a script that must run again.
+  search: {plans: disruptions, seeds: 60, checkers: [pipeline]}
+  edits:
+    - in: server/batch.Across.runBlock
+      skip: if m.reply.Kind
+
+- name: block-rerun-after-unknown
+  mistake: The members of a block run again after its commit had an unknown outcome.
+  search: {plans: disruptions, seeds: 60, checkers: [pipeline]}
+  edits:
+    - in: server/batch.block.end
+      start: r.Outcome = clientop.NotWritten
 
 - name: preview-stays
   mistake: After previews, the jobs run again on the values that the previews have left.

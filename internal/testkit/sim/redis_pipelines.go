@@ -1,0 +1,196 @@
+//go:build !js
+
+package sim
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+)
+
+// Some clients send pipelines, which a batch.Pipeline runs. Their commands only increment and read counters, so each reply has a place in
+// the history of its key. redis_order.go judges these places.
+
+const (
+	// One in pipelineShare groups of clients comes with pipelines, until a run has had maxPipelineKeys sets of counters.
+	pipelineShare   = 4
+	maxPipelineKeys = 10
+
+	// pipelineRounds is the most pipelines that a connection sends, one after the other.
+	pipelineRounds = 4
+
+	// pipelineEndTime limits the time in which the pipelines must end when the cluster has healed.
+	pipelineEndTime = 5 * time.Minute
+)
+
+// The scripts of pipelines increment two counters. The second script does not declare the second key.
+const (
+	declaredScript   = "return {redis.call('incr', KEYS[1]), redis.call('incr', KEYS[2])}"
+	undeclaredScript = "return {redis.call('incr', KEYS[1]), redis.call('incr', ARGV[1])}"
+)
+
+// pipelineKeys are counters that several connections use.
+type pipelineKeys struct {
+	*redisKey
+	connections []*redisConnection
+	history     []*counterCall
+}
+
+// redisConnection is a connection that sends pipelines. It ends with its process.
+type redisConnection struct {
+	id       clientop.Connection
+	keys     *pipelineKeys
+	node     *redisNode
+	pipeline *batch.Pipeline
+	rounds   int // the pipelines that it has not sent yet
+	open     int // the commands without a reply
+}
+
+func (c *redisConnection) isBusy() bool {
+	p := c.node.p
+	return p.up && p.gen == c.node.gen && c.rounds+c.open > 0
+}
+
+// startPipelines opens connections that use new counters.
+func (r *redisRun) startPipelines() {
+	k := &pipelineKeys{redisKey: &redisKey{
+		name: fmt.Sprint("pipeline", len(r.pipelines)), members: pick(r.rng, 4, 12, 40), pace: redisPace{timeout: defaultRequest},
+	}}
+	r.pipelines = append(r.pipelines, k)
+	for range 2 + r.rng.IntN(3) {
+		p := r.w.load.chooseNode(&client{rng: r.rng})
+		if !p.up {
+			continue
+		}
+		c := &redisConnection{
+			id: clientop.Connection(1 + len(k.connections)), keys: k, node: r.nodeOf(redisServer{p, k.pace}), rounds: 1 + r.rng.IntN(pipelineRounds),
+		}
+		goOn := func() { r.after(c.node, 0, func() { r.runPipeline(c) }) }
+		c.pipeline = c.node.pipelines.New(goOn, func() bool { return false })
+		k.connections = append(k.connections, c)
+		r.sendPipeline(c)
+	}
+}
+
+// sendPipeline sends the next pipeline of a connection after a pause. It arrives in two parts.
+func (r *redisRun) sendPipeline(c *redisConnection) {
+	parts := [2]int{pick(r.rng, 3, 12, 30), pick(r.rng, 1, 12)}
+	c.rounds--
+	c.open = parts[0] + parts[1]
+	arrive := func(commands int) {
+		for range commands {
+			c.pipeline.Add(r.newCounterJob(c))
+		}
+		r.runPipeline(c)
+	}
+	r.after(c.node, drawTime(r.rng, pick(r.rng, redisThinkTime/25, redisThinkTime)), func() {
+		arrive(parts[0])
+		r.after(c.node, drawTime(r.rng, 4*r.w.plan.Latency), func() { arrive(parts[1]) })
+	})
+}
+
+// runPipeline starts the next jobs of a connection, as batch.Sequence does.
+func (r *redisRun) runPipeline(c *redisConnection) {
+	n := c.node
+	jobs := c.pipeline.Next(r.w.mono(n.p))
+	if len(jobs) == 1 && jobs[0].Apply == nil { // a block has no command of its own
+		r.stats.Blocks++
+	}
+	for _, job := range jobs {
+		r.add(n.redisServer, job)
+	}
+}
+
+// newCounterJob returns the job of a command that has just arrived.
+func (r *redisRun) newCounterJob(c *redisConnection) *batch.Job {
+	call := &counterCall{connection: c.id, began: r.w.now, ended: core.Never, finalFrom: core.Never}
+	c.keys.history = append(c.keys.history, call)
+	job := &batch.Job{Command: r.drawCounterCommand(c.keys.redisKey, call), Database: c.keys.database(), Connection: c.id, Patient: true}
+	duplicates := r.w.net.stats.Duplicated
+	job.Done = func(result batch.Result) {
+		r.finishCounterCall(call, job.ReadOnly, &result)
+		if call.finalFrom != core.Never && r.w.net.stats.Duplicated > duplicates {
+			// As for a guardedCall: a copy of the write, which a real connection never delivers, may begin until its timeout.
+			call.finalFrom += c.keys.pace.timeout
+		}
+		r.w.trace.printf(r.w.now, "a pipeline has %v for %s: %v", result.Code, c.keys.name, call)
+		if c.open--; c.open == 0 && c.rounds > 0 {
+			r.sendPipeline(c)
+		}
+	}
+	return job
+}
+
+// drawCounterCommand returns a command, script or transaction, and notes its keys in call.
+func (r *redisRun) drawCounterCommand(k *redisKey, call *counterCall) onekey.Command {
+	first := r.rng.IntN(k.members)
+	second := (first + 1 + r.rng.IntN(k.members-1)) % k.members
+	x, y := k.member(first), k.member(second)
+	parse := func(name string, keys ...[]byte) onekey.Command {
+		c, _ := r.commands[name].Parse(append([][]byte{[]byte(name)}, keys...))
+		return c
+	}
+	both := []counterUse{{member: first, increments: true}, {member: second, increments: true}}
+	switch n := r.rng.IntN(40); {
+	case n < 13:
+		call.uses = both[:1]
+		return parse("incr", x)
+	case n < 32:
+		call.uses = []counterUse{{member: first}}
+		return parse("get", x)
+	case n < 35:
+		call.uses = []counterUse{{member: first}, {member: second}}
+		return parse("mget", x, y)
+	case n < 37:
+		call.uses = []counterUse{both[0], {member: second}}
+		return onekey.Transaction([]onekey.Command{parse("incr", x), parse("get", y)}, nil)
+	case n < 39:
+		call.uses = both
+		return r.script(k, declaredScript, [][]byte{x, y}, nil)
+	}
+	call.uses = both
+	return r.script(k, undeclaredScript, [][]byte{x}, [][]byte{y})
+}
+
+// finishCounterCall records the result of a call when its node has it.
+func (r *redisRun) finishCounterCall(call *counterCall, readOnly bool, result *batch.Result) {
+	switch {
+	case result.Code != contract.CodeOK && result.Outcome == clientop.Unknown && !readOnly:
+		r.stats.PipelinedUnknown++
+		if result.Code != contract.CodeStopped { // its write may still begin
+			call.finalFrom = r.w.now
+		}
+	case result.Code != contract.CodeOK, result.Reply.Aborts: // scripts have a limit in real time
+		call.outcome = redisFailed
+	default:
+		r.stats.Pipelined++
+		call.noteReplies(r.w.now, showReplies(result.Reply, len(call.uses) > 1))
+	}
+}
+
+// checkPipelines reads and deletes some counters, and judges their history. It reports whether they were available.
+func (r *redisRun) checkPipelines(k *pipelineKeys) bool {
+	w := r.w
+	end := w.now + pipelineEndTime
+	for _, c := range k.connections {
+		for c.isBusy() && !w.aborted && w.now < end {
+			w.runUntil(w.now + 50*time.Millisecond)
+		}
+		if c.isBusy() && !w.aborted {
+			w.fail("availability", "a pipeline for %s does not end after all faults have ended", k.name)
+			return false
+		}
+	}
+	final, ok := r.takeCounters(k.redisKey)
+	if ok && k.retiredAt == 0 { // otherwise an accepted loss has ended the history
+		if err := judgeCounters(k.history, final); err != nil {
+			w.fail("pipeline", "%s: %v", k.name, err)
+		}
+	}
+	return ok
+}
