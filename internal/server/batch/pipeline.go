@@ -14,7 +14,7 @@ import (
 //   - consecutive jobs with the same keys, which share a request in their Queue or Across
 //   - the parts of one command, which need no order among themselves
 //
-// Without blocks, each group takes a round trip. A block takes three or four, and two to three times as much work per key. It also
+// Without blocks, each group takes a round trip. A block takes three or four, and two or three times as much work per key. It also
 // makes others wait for its keys. So a pipeline forms blocks only of keys that nobody else seems to use, and only while they succeed.
 
 const (
@@ -37,7 +37,7 @@ const (
 	maxParts = 256
 
 	// hotFor is for how long blocks avoid a key that others have used, or that has failed. maxHotKeys limits these keys.
-	hotFor     = time.Second
+	hotFor     = 5 * time.Second
 	maxHotKeys = 4096
 )
 
@@ -46,7 +46,7 @@ type Pipelines struct {
 	scheduler *Scheduler
 	userOf    func(database uint8, key string) (clientop.Connection, bool)
 	hotUntil  map[name]time.Duration // Mono
-	busy      int                    // the pipelines with at least minSaved jobs that have not ended
+	busy      int                    // the pipelines that had at least minSaved waiting jobs when their latest group began
 }
 
 // NewPipelines returns the Pipelines of a node. userOf returns the connection of the latest job in the Queue of a key, if it has one.
@@ -135,6 +135,14 @@ func (p *Pipeline) take(n int) {
 	clear(p.waiting[:n])
 	p.waiting = p.waiting[n:]
 	p.delayed = max(0, p.delayed-n)
+}
+
+// takeWaiting removes and returns all waiting jobs.
+func (p *Pipeline) takeWaiting() []*Job {
+	jobs := slices.Clone(p.waiting)
+	p.take(len(jobs))
+	p.setBusy(false)
+	return jobs
 }
 
 func (p *Pipeline) setBusy(yes bool) {

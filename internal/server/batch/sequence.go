@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 )
 
 // Sequence runs a Pipeline in a Runner. It is safe for concurrent use.
@@ -26,6 +27,23 @@ func (s *Sequence) Add(jobs []*Job) { s.runner.Start(s.next(jobs)) }
 
 // Resume starts the next jobs if it is their turn. An event loop may call it.
 func (s *Sequence) Resume() { s.runner.Go(s.next(nil)) }
+
+// Abandon ends the jobs that have not started, because their connection has ended. If they ran, they could undo what their client has
+// written since through a new connection.
+func (s *Sequence) Abandon() {
+	r := s.runner
+	r.mu.Lock()
+	jobs := s.pipeline.takeWaiting()
+	r.mu.Unlock()
+
+	watch := newStopwatch(r.began, clientop.CauseQueue)
+	for _, j := range jobs {
+		j.Arrived = time.Since(r.began)
+		j.run = nil
+		watch.start([]*Job{j})
+		j.Done(Result{Result: clientop.NotExecuted(contract.CodeStopped)})
+	}
+}
 
 func (s *Sequence) next(arrived []*Job) Added {
 	r := s.runner

@@ -64,6 +64,7 @@ func times(n int, reply string) []string { return slices.Repeat([]string{reply},
 
 func TestBlockHasOneCommitAndAReplyForEachCommand(t *testing.T) {
 	withStore(t, nil, func(s *faultyStore) {
+		// The first use of a script starts the commands in front of it, which would then have a block of their own.
 		s.pipe([]string{`SCRIPT LOAD "return redis.call('incr', KEYS[1])"`, `SCRIPT LOAD "redis.call('incr', KEYS[1]) error('no')"`}, "", "")
 		s.pipe(append(each("SET %d text", 1, 20),
 			"INCR 1", "GET 2", "GET missing", `EVAL "return redis.call('incr', KEYS[1])" 1 n`, `EVAL "redis.call('incr', KEYS[1]) error('no')" 1 n`,
@@ -142,10 +143,11 @@ func TestBlocksAvoidAKeyAtWhichOneHasLost(t *testing.T) {
 func TestCommandsWithSeveralKeysAreAtomic(t *testing.T) {
 	withStore(t, nil, func(s *faultyStore) {
 		s.pipe([]string{"MSET a 1 b 2", "MGET a b c", "EXISTS a a c", "DEL a b c"}, "+OK", "*3", "1", "2", "$-1", ":2", ":2")
-		s.wantWrites(2)
+		s.pipe([]string{"MSET a 1 a 2", "MGET a a", "EXISTS a a", "DEL a a"}, "+OK", "*2", "2", "2", ":2", ":1")
+		s.wantWrites(4)
 		s.server.Unordered = []uint8{1}
 		s.pipe([]string{"MSET a 1 b 2"}, "+OK")
-		s.wantWrites(4)
+		s.wantWrites(6)
 	})
 }
 
@@ -181,6 +183,20 @@ func TestDelWorksOnFullDisks(t *testing.T) {
 	withStore(t, fault, func(s *faultyStore) {
 		s.fill(20, 1)
 		s.pipe([]string{"MSET 1 x 2 x", "DEL " + strings.Join(each("%d", 1, 20), " "), "GET 20"}, "-OOM", ":20", "$-1")
+	})
+}
+
+func TestClosedConnectionStartsNoFurtherCommand(t *testing.T) {
+	withStepper(t, func(b *stepper) {
+		b.ask("SELECT 1", "+OK")
+		b.send("SET a 1")
+		b.send("SET b 1\r\nSET c 1")
+		_ = b.conn.Close()
+		b.answerGuarded(clientop.OpGuardedWrite, "a", contract.CodeOK) // its reply cannot be sent
+		synctest.Wait()
+		if len(b.waiting) > 0 { // it may start before the node has noticed the end
+			b.answerGuarded(clientop.OpGuardedWrite, "b", contract.CodeOK)
+		}
 	})
 }
 

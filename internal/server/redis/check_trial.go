@@ -56,7 +56,7 @@ func (t *trial) run(c *seenCommand, spec *onekey.Spec) refusal.Reason {
 			return refusal.Limit
 		}
 	case c.isAlone() && spec != nil && spec.Step() > 0 && !spec.Has(commands.Atomic):
-		// MSET and its like then use each key on its own, so the limits of a transaction do not apply.
+		// MSET and its like are then divided if necessary, so the limits of a transaction do not apply.
 		if writes {
 			return t.runForEachKey(spec, c.Args)
 		}

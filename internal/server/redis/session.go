@@ -346,6 +346,9 @@ func (t *session) end() {
 	_ = t.conn.Close()
 	t.cancel()
 	t.close()
+	if t.sequence != nil {
+		t.sequence.Abandon()
+	}
 	t.lists.Wait()
 	t.sender.End()
 	t.mu.Lock()

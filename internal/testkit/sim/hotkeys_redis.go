@@ -9,10 +9,16 @@ import (
 )
 
 // startHotClients lets Redis clients use two hot keys until a time: a set and a rate limiter. Each command goes to a
-// random node, whose own record may be out of date.
+// random node, whose own record may be out of date. Further clients send pipelines.
 func (r *redisRun) startHotClients(until time.Duration) {
 	r.useHotKey(r.newHotKey(), until, r.drawSetCall)
 	r.useHotKey(r.newHotKey(), until, r.drawLimiterCall)
+	r.startPipelines()
+	r.w.queue.push((r.w.now+until)/2, func() {
+		if !r.w.healing {
+			r.startPipelines()
+		}
+	})
 }
 
 func (r *redisRun) newHotKey() *redisKey {

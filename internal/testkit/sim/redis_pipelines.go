@@ -4,6 +4,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
@@ -18,8 +19,11 @@ import (
 
 const (
 	// One in pipelineShare groups of clients comes with pipelines, until a run has had maxPipelineKeys sets of counters.
-	pipelineShare   = 4
-	maxPipelineKeys = 10
+	pipelineShare   = 2
+	maxPipelineKeys = 12
+
+	// pipelineConnections is the most connections that share counters.
+	pipelineConnections = 4
 
 	// pipelineRounds is the most pipelines that a connection sends, one after the other.
 	pipelineRounds = 4
@@ -39,6 +43,8 @@ type pipelineKeys struct {
 	*redisKey
 	connections []*redisConnection
 	history     []*counterCall
+	// oneWriter says that each counter is incremented by one connection alone. Blocks then conflict only at the keys that they read.
+	oneWriter bool
 }
 
 // redisConnection is a connection that sends pipelines. It ends with its process.
@@ -59,10 +65,11 @@ func (c *redisConnection) isBusy() bool {
 // startPipelines opens connections that use new counters.
 func (r *redisRun) startPipelines() {
 	k := &pipelineKeys{redisKey: &redisKey{
-		name: fmt.Sprint("pipeline", len(r.pipelines)), members: pick(r.rng, 4, 12, 40), pace: redisPace{timeout: defaultRequest},
+		name: fmt.Sprint("pipeline", len(r.pipelines)), members: pipelineConnections * pick(r.rng, 2, 3, 8), pace: redisPace{timeout: defaultRequest},
 	}}
+	k.oneWriter = r.rng.IntN(2) == 0
 	r.pipelines = append(r.pipelines, k)
-	for range 2 + r.rng.IntN(3) {
+	for range 2 + r.rng.IntN(pipelineConnections-1) {
 		p := r.w.load.chooseNode(&client{rng: r.rng})
 		if !p.up {
 			continue
@@ -110,7 +117,7 @@ func (r *redisRun) runPipeline(c *redisConnection) {
 func (r *redisRun) newCounterJob(c *redisConnection) *batch.Job {
 	call := &counterCall{connection: c.id, began: r.w.now, ended: core.Never, finalFrom: core.Never}
 	c.keys.history = append(c.keys.history, call)
-	job := &batch.Job{Command: r.drawCounterCommand(c.keys.redisKey, call), Database: c.keys.database(), Connection: c.id, Patient: true}
+	job := &batch.Job{Command: r.drawCounterCommand(c, call), Database: c.keys.database(), Connection: c.id, Patient: true}
 	duplicates := r.w.net.stats.Duplicated
 	job.Done = func(result batch.Result) {
 		r.finishCounterCall(call, job.ReadOnly, &result)
@@ -127,29 +134,33 @@ func (r *redisRun) newCounterJob(c *redisConnection) *batch.Job {
 }
 
 // drawCounterCommand returns a command, script or transaction, and notes its keys in call.
-func (r *redisRun) drawCounterCommand(k *redisKey, call *counterCall) onekey.Command {
-	first := r.rng.IntN(k.members)
-	second := (first + 1 + r.rng.IntN(k.members-1)) % k.members
+func (r *redisRun) drawCounterCommand(c *redisConnection, call *counterCall) onekey.Command {
+	k, kind := c.keys.redisKey, r.rng.IntN(40)
+	members := r.rng.Perm(k.members)
+	if increments := kind < 13 || kind >= 35; increments && c.keys.oneWriter {
+		members = slices.DeleteFunc(members, func(member int) bool { return member%pipelineConnections != int(c.id)-1 })
+	}
+	first, second := members[0], members[1]
 	x, y := k.member(first), k.member(second)
 	parse := func(name string, keys ...[]byte) onekey.Command {
-		c, _ := r.commands[name].Parse(append([][]byte{[]byte(name)}, keys...))
-		return c
+		parsed, _ := r.commands[name].Parse(append([][]byte{[]byte(name)}, keys...))
+		return parsed
 	}
 	both := []counterUse{{member: first, increments: true}, {member: second, increments: true}}
-	switch n := r.rng.IntN(40); {
-	case n < 13:
+	switch {
+	case kind < 13:
 		call.uses = both[:1]
 		return parse("incr", x)
-	case n < 32:
+	case kind < 32:
 		call.uses = []counterUse{{member: first}}
 		return parse("get", x)
-	case n < 35:
+	case kind < 35:
 		call.uses = []counterUse{{member: first}, {member: second}}
 		return parse("mget", x, y)
-	case n < 37:
+	case kind < 37:
 		call.uses = []counterUse{both[0], {member: second}}
 		return onekey.Transaction([]onekey.Command{parse("incr", x), parse("get", y)}, nil)
-	case n < 39:
+	case kind < 39:
 		call.uses = both
 		return r.script(k, declaredScript, [][]byte{x, y}, nil)
 	}

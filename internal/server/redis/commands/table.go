@@ -35,7 +35,7 @@ func forStrings() []Command {
 		{"get", 2, OneKey, Reads, Everywhere, "the value of a key", ""},
 		{"set", -3, OneKey, Writes, Everywhere, "replaces a value; with EX, PX, EXAT, PXAT, KEEPTTL and GET, and for guarded keys NX and XX", ""},
 		{"mget", -2, OnlyKeys, Reads, Everywhere, "the values of several keys", ""},
-		{"mset", -3, Pairs, Writes, Everywhere, "writes several keys, each independently", ""},
+		{"mset", -3, Pairs, Writes, Everywhere, "writes several keys, atomically if they are guarded", ""},
 		{"getdel", 2, OneKey, Reads | Writes, Everywhere, "reads and deletes a key", ""},
 		{"getex", -2, OneKey, Reads | Writes, Everywhere, "reads a value and changes when it expires", ""},
 		{"getset", 3, OneKey, Reads | Writes, Everywhere, "SET with GET", ""},
