@@ -122,6 +122,21 @@ func TestBlockHoldsOnlyWrittenKeys(t *testing.T) {
 	})
 }
 
+// Another client changes a key that the block has read, and could then have seen none of the block's earlier writes.
+func TestBlockVerifiesWhatItHasRead(t *testing.T) {
+	fault := func(s *faultyStore, q *clientop.Request) (r clientop.Result) {
+		if q.Guarded.Step.Is(clientop.HoldStep) && q.Key.String() == "1" {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.store(map[string]clientop.GuardedValue{"y": {Type: types.Value, Data: []byte("new")}})
+		}
+		return r
+	}
+	withStore(t, fault, func(s *faultyStore) {
+		s.pipe(append(each("INCR %d", 1, 10), "GET x", "GET y"), append(times(10, ":1"), "$-1", "new")...)
+	})
+}
+
 func TestBlocksAvoidAKeyAtWhichOneHasLost(t *testing.T) {
 	holds := 0
 	fault := func(s *faultyStore, q *clientop.Request) (r clientop.Result) {

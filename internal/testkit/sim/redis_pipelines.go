@@ -65,7 +65,7 @@ func (c *redisConnection) isBusy() bool {
 // startPipelines opens connections that use new counters.
 func (r *redisRun) startPipelines() {
 	k := &pipelineKeys{redisKey: &redisKey{
-		name: fmt.Sprint("pipeline", len(r.pipelines)), members: pipelineConnections * pick(r.rng, 2, 3, 8), pace: redisPace{timeout: defaultRequest},
+		name: fmt.Sprint("pipeline", len(r.pipelines)), members: pipelineConnections * pick(r.rng, 2, 4, 8), pace: redisPace{timeout: defaultRequest},
 	}}
 	k.oneWriter = r.rng.IntN(2) == 0
 	r.pipelines = append(r.pipelines, k)
@@ -77,8 +77,6 @@ func (r *redisRun) startPipelines() {
 		c := &redisConnection{
 			id: clientop.Connection(1 + len(k.connections)), keys: k, node: r.nodeOf(redisServer{p, k.pace}), rounds: 1 + r.rng.IntN(pipelineRounds),
 		}
-		goOn := func() { r.after(c.node, 0, func() { r.runPipeline(c) }) }
-		c.pipeline = c.node.pipelines.New(goOn, func() bool { return false })
 		k.connections = append(k.connections, c)
 		r.sendPipeline(c)
 	}
@@ -87,6 +85,14 @@ func (r *redisRun) startPipelines() {
 // sendPipeline sends the next pipeline of a connection after a pause. It arrives in two parts.
 func (r *redisRun) sendPipeline(c *redisConnection) {
 	parts := [2]int{pick(r.rng, 3, 12, 30), pick(r.rng, 1, 12)}
+	pause := drawTime(r.rng, pick(r.rng, redisThinkTime/25, redisThinkTime))
+	if c.keys.oneWriter { // so that the first blocks of all connections run at the same time
+		parts[0] = 30
+		pause = 0
+	}
+	// After a small block has failed, a Pipeline would form no further one in so short a connection.
+	goOn := func() { r.after(c.node, 0, func() { r.runPipeline(c) }) }
+	c.pipeline = c.node.pipelines.New(goOn, func() bool { return false })
 	c.rounds--
 	c.open = parts[0] + parts[1]
 	arrive := func(commands int) {
@@ -95,7 +101,7 @@ func (r *redisRun) sendPipeline(c *redisConnection) {
 		}
 		r.runPipeline(c)
 	}
-	r.after(c.node, drawTime(r.rng, pick(r.rng, redisThinkTime/25, redisThinkTime)), func() {
+	r.after(c.node, pause, func() {
 		arrive(parts[0])
 		r.after(c.node, drawTime(r.rng, 4*r.w.plan.Latency), func() { arrive(parts[1]) })
 	})
@@ -160,7 +166,7 @@ func (r *redisRun) drawCounterCommand(c *redisConnection, call *counterCall) one
 	case kind < 37:
 		call.uses = []counterUse{both[0], {member: second}}
 		return onekey.Transaction([]onekey.Command{parse("incr", x), parse("get", y)}, nil)
-	case kind < 39:
+	case kind < 39, c.keys.oneWriter: // an undeclared key would end its block early
 		call.uses = both
 		return r.script(k, declaredScript, [][]byte{x, y}, nil)
 	}
