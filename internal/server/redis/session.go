@@ -56,7 +56,7 @@ type session struct {
 	writing  bool       // the sender has replies that are not sent yet
 	waitedAt time.Time  // when admit has last begun to wait
 	stalled  bool       // since then, the client has read nothing for refuseAfter
-	paused   bool       // the sequence waits until replies were sent; see pausesJobs
+	unpause  func()     // set while the sequence waits until replies were sent; see pausesJobs
 	running  int        // calls that are not done
 	window   int        // limit for running; see request.repeat
 	slow     bool       // writing or logging a reply would block the goroutine that sends it
@@ -85,7 +85,7 @@ type input struct {
 	listed  *time.Timer // see noteListing; nil unless the latest commands were SENTINEL
 	// jobsAreSequenced is true if jobs are for sequence.
 	jobsAreSequenced bool
-	sequence         *batch.Sequence // nil until the first job that needs it; others may use it while session.paused
+	sequence         *batch.Sequence // nil until the first job that needs it; its jobs read this field too
 	keyOrder         *keyOrder       // the same
 	// subscribed is true if the client was last told that it has subscriptions.
 	subscribed bool

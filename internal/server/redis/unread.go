@@ -63,17 +63,20 @@ func (t *session) pausesJobs() bool {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.paused = !t.closed && (t.writing || t.due(0) > 0)
-	return t.paused
+	sendsReplies := !t.closed && (t.writing || t.due(0) > 0)
+	if sendsReplies {
+		t.unpause = t.sequence.Resume
+	}
+	return sendsReplies
 }
 
 // unlockAndResume unlocks t.mu, and lets paused jobs go on if they can.
 func (t *session) unlockAndResume() {
-	paused := t.paused
-	t.paused = false
+	unpause := t.unpause
+	t.unpause = nil
 	t.mu.Unlock()
-	if paused {
-		t.sequence.Resume()
+	if unpause != nil {
+		unpause()
 	}
 }
 

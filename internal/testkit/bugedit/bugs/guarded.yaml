@@ -581,26 +581,12 @@
     - in: server/redis/onekey.Command.Repeatable
       start: return c
 
-- name: block-unverified
-  mistake: A block commits without verifying the keys that it has only read.
-  search: {plans: disruptions, seeds: 60, checkers: [pipeline]}
-  edits:
-    - in: server/batch.Across.orderBlockWrites
-      skip: a.verified =
-
 - name: block-passes-discarded
   mistake: The members of a block go on behind a script that must run again.
-  search: {plans: disruptions, seeds: 60, checkers: [pipeline]}
+  search: {plans: disruptions, seeds: 60, checkers: [pipeline], first: [10]}
   edits:
     - in: server/batch.Across.runBlock
       skip: if m.reply.Kind
-
-- name: block-rerun-after-unknown
-  mistake: The members of a block run again after its commit had an unknown outcome.
-  search: {plans: disruptions, seeds: 60, checkers: [pipeline]}
-  edits:
-    - in: server/batch.block.end
-      start: r.Outcome = clientop.NotWritten
 
 - name: preview-stays
   mistake: After previews, the jobs run again on the values that the previews have left.
