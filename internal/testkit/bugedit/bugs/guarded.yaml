@@ -369,7 +369,7 @@
   mistake: A transaction that only reads may check a missing key of a cache after its tombstone can have been erased.
   edits:
     - in: server/batch.attempt.request
-      skip: if a.phase == checking
+      skip: if a.rereads()
 
 - name: cache-abort-erased
   mistake: An abort keeps the record of the last key only if it has changed the stamp itself.
@@ -646,6 +646,13 @@
   edits:
     - in: server/redis/onekey.Command.Repeatable
       start: return c
+
+- name: block-passes-discarded
+  mistake: The members of a block go on behind a script that must run again.
+  search: {plans: disruptions, seeds: 60, checkers: [pipeline], first: [10]}
+  edits:
+    - in: server/batch.Across.runBlock
+      skip: if m.reply.Kind
 
 - name: preview-stays
   mistake: After previews, the jobs run again on the values that the previews have left.
