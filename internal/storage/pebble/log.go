@@ -163,6 +163,10 @@ func (g *ingester) writeTables(writes iter.Seq[kvstore.Write], split *splitter) 
 	size := 0
 	var end []byte // of the table; nil: only its size ends it
 	for w := range writes {
+		if len(w.Value) >= largeValueBytes {
+			end = toPebbleKey(w.Key)
+			split.large.add(end)
+		}
 		if table != nil && end != nil && bytes.Compare(toPebbleKey(w.Key), end) >= 0 {
 			if err := table.Close(); err != nil {
 				return nil, err

@@ -28,6 +28,7 @@ type splitter struct {
 	fs     vfs.FS
 	folder string
 	pieces atomic.Uint64 // a power of two; 0: tables are not split
+	large  largeKeys
 }
 
 // newSplitter changes the options of the library so that flushes and compactions follow the returned splitter.
@@ -70,9 +71,10 @@ func (s *splitter) update(storeBytes uint64) {
 
 // tableEnd returns the key before which a table must end, or nil. first is the table's first key.
 func (s *splitter) tableEnd(first []byte) (end []byte) {
+	end = s.large.tableEnd(first)
 	pieces := s.pieces.Load()
 	if pieces <= 1 {
-		return nil
+		return end
 	}
 	from, to := ring.Position(0), ^ring.Position(0)
 	if len(first) >= kvstore.KeyHeaderBytes && (kvstore.IsDataKey(first) || kvstore.IsGuardedKey(first)) {
