@@ -264,6 +264,7 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 	n.MaxHintBytes = uint64(c.MaxHintBytes)
 	n.CacheLimits, _ = settings.ParseCacheLimits(c.CacheLimit) // Validate has checked it
 	n.RecordCacheBytes, n.PackedCacheBytes = divideRecordCache(int(c.RecordCacheBytes))
+	n.ReadBytes = o.RequestMemory / readShare
 	n.LargeVersions, n.IndexBytes = largeVersions, int(c.RecordCacheBytes)/indexShare
 	if c.StorageEngine != memory.Name {
 		n.JournalBytes = share.Of(journalBytes, n.Shards)
@@ -331,6 +332,8 @@ const (
 	largeVersions = 64
 	// These indexes may take 1/indexShare of the cache of records.
 	indexShare = 4
+	// The large values of running reads may take 1/readShare of the budget for requests, in addition to it. Each has several copies.
+	readShare = 4
 )
 
 // journalBytes is the smallest lap in a shard's journal of hash trees. It is small beside the space that an engine needs anyway.

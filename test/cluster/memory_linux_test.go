@@ -61,6 +61,7 @@ func TestStalledClientsOfSmallNode(t *testing.T) {
 		"reads":               {members: 1},
 		"partial writes":      {members: 1, writes: true, cutAt: stalledValue * 9 / 10},
 		"writes in a cluster": {members: 3, writes: true},
+		"reads in a cluster":  {members: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSmallNode(t, how.members)

@@ -3458,7 +3458,11 @@ type Read struct {
 	// The hashes of some fields. The answer may be an excerpt for them. Since version 18.
 	Names []uint64 `protobuf:"fixed64,5,rep,packed,name=names,proto3" json:"names,omitempty"`
 	// The clock of the sender's replica. The answer may be a summary. Since version 18.
-	Since         []byte `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
+	Since []byte `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
+	// Allowance is the size of the largest set that the answer may have. 0 means any. It needs format 22.
+	Allowance uint32 `protobuf:"varint,7,opt,name=allowance,proto3" json:"allowance,omitempty"`
+	// Head says that the answer should leave out the data of whole values. It needs format 22.
+	Head          bool `protobuf:"varint,8,opt,name=head,proto3" json:"head,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3535,6 +3539,20 @@ func (x *Read) GetSince() []byte {
 	return nil
 }
 
+func (x *Read) GetAllowance() uint32 {
+	if x != nil {
+		return x.Allowance
+	}
+	return 0
+}
+
+func (x *Read) GetHead() bool {
+	if x != nil {
+		return x.Head
+	}
+	return false
+}
+
 // ReadReply has the sibling set. It is empty if there is none.
 type ReadReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3556,7 +3574,9 @@ type ReadReply struct {
 	// Whether set, or the set that same stands for, is only an excerpt.
 	Excerpt bool `protobuf:"varint,9,opt,name=excerpt,proto3" json:"excerpt,omitempty"`
 	// As in Apply.
-	Summary       []byte `protobuf:"bytes,10,opt,name=summary,proto3" json:"summary,omitempty"`
+	Summary []byte `protobuf:"bytes,10,opt,name=summary,proto3" json:"summary,omitempty"`
+	// Omitted is the size of a set that is left out, because it exceeds the allowance.
+	Omitted       uint32 `protobuf:"varint,11,opt,name=omitted,proto3" json:"omitted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3659,6 +3679,13 @@ func (x *ReadReply) GetSummary() []byte {
 		return x.Summary
 	}
 	return nil
+}
+
+func (x *ReadReply) GetOmitted() uint32 {
+	if x != nil {
+		return x.Omitted
+	}
+	return 0
 }
 
 // Forward asks an owner to coordinate a write.
@@ -4806,7 +4833,9 @@ type Propose struct {
 	// Step is present if the request is part of a transaction.
 	Step *ProposedStep `protobuf:"bytes,8,opt,name=step,proto3" json:"step,omitempty"`
 	// Peeks says that a read does not count as a use of the key in a cache.
-	Peeks         bool `protobuf:"varint,9,opt,name=peeks,proto3" json:"peeks,omitempty"`
+	Peeks bool `protobuf:"varint,9,opt,name=peeks,proto3" json:"peeks,omitempty"`
+	// Allowance is the size of the largest value whose data a read gets. 0 means any. It needs format 22.
+	Allowance     uint32 `protobuf:"varint,10,opt,name=allowance,proto3" json:"allowance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4902,6 +4931,13 @@ func (x *Propose) GetPeeks() bool {
 		return x.Peeks
 	}
 	return false
+}
+
+func (x *Propose) GetAllowance() uint32 {
+	if x != nil {
+		return x.Allowance
+	}
+	return 0
 }
 
 // ProposedStep is what a transaction across guarded keys does with one of them.
@@ -5127,7 +5163,9 @@ type ProposedValue struct {
 	// Stamp is set in the result of a step.
 	Stamp uint64 `protobuf:"varint,7,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	// Time is the highest TIME of the scripts that have written the value, in nanoseconds since 1970.
-	Time          int64 `protobuf:"fixed64,8,opt,name=time,proto3" json:"time,omitempty"`
+	Time int64 `protobuf:"fixed64,8,opt,name=time,proto3" json:"time,omitempty"`
+	// Omitted is the size of the data in the result of a read, if that is left out.
+	Omitted       uint32 `protobuf:"varint,9,opt,name=omitted,proto3" json:"omitted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5214,6 +5252,13 @@ func (x *ProposedValue) GetStamp() uint64 {
 func (x *ProposedValue) GetTime() int64 {
 	if x != nil {
 		return x.Time
+	}
+	return 0
+}
+
+func (x *ProposedValue) GetOmitted() uint32 {
+	if x != nil {
+		return x.Omitted
 	}
 	return 0
 }
@@ -5434,7 +5479,9 @@ type Prepare struct {
 	Known uint64 `protobuf:"varint,8,opt,name=known,proto3" json:"known,omitempty"`
 	// Only_use says that the sender has read the key of a cache without this owner, which only counts
 	// the use, and does not answer.
-	OnlyUse       bool `protobuf:"varint,9,opt,name=only_use,json=onlyUse,proto3" json:"only_use,omitempty"`
+	OnlyUse bool `protobuf:"varint,9,opt,name=only_use,json=onlyUse,proto3" json:"only_use,omitempty"`
+	// Allowance is as in Propose, for a question without ballots.
+	Allowance     uint32 `protobuf:"varint,10,opt,name=allowance,proto3" json:"allowance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5532,6 +5579,13 @@ func (x *Prepare) GetOnlyUse() bool {
 	return false
 }
 
+func (x *Prepare) GetAllowance() uint32 {
+	if x != nil {
+		return x.Allowance
+	}
+	return 0
+}
+
 // Prepared answers a Prepare.
 type Prepared struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5553,8 +5607,10 @@ type Prepared struct {
 	// Lost_promise says that the owner may have promised a higher ballot, and no longer knows for which key.
 	LostPromise bool `protobuf:"varint,9,opt,name=lost_promise,json=lostPromise,proto3" json:"lost_promise,omitempty"`
 	// Clock is the monotonic clock of the answering process start, in nanoseconds. Release 0.9 sends neither.
-	Start         uint64 `protobuf:"fixed64,10,opt,name=start,proto3" json:"start,omitempty"`
-	Clock         uint64 `protobuf:"varint,11,opt,name=clock,proto3" json:"clock,omitempty"`
+	Start uint64 `protobuf:"fixed64,10,opt,name=start,proto3" json:"start,omitempty"`
+	Clock uint64 `protobuf:"varint,11,opt,name=clock,proto3" json:"clock,omitempty"`
+	// Omitted is the size of the data that the state lacks, because it exceeds the allowance.
+	Omitted       uint32 `protobuf:"varint,12,opt,name=omitted,proto3" json:"omitted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5666,6 +5722,13 @@ func (x *Prepared) GetClock() uint64 {
 	return 0
 }
 
+func (x *Prepared) GetOmitted() uint32 {
+	if x != nil {
+		return x.Omitted
+	}
+	return 0
+}
+
 // Accept asks an owner to store a state, unless it has promised a higher ballot.
 type Accept struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -5691,8 +5754,10 @@ type Accept struct {
 	DataStart uint64 `protobuf:"fixed64,12,opt,name=data_start,json=dataStart,proto3" json:"data_start,omitempty"`
 	// Accept_by, unless it is 0, is the monotonic clock of the receiver's process start from which it
 	// refuses a short round, in nanoseconds.
-	Start         uint64 `protobuf:"fixed64,13,opt,name=start,proto3" json:"start,omitempty"`
-	AcceptBy      uint64 `protobuf:"varint,14,opt,name=accept_by,json=acceptBy,proto3" json:"accept_by,omitempty"`
+	Start    uint64 `protobuf:"fixed64,13,opt,name=start,proto3" json:"start,omitempty"`
+	AcceptBy uint64 `protobuf:"varint,14,opt,name=accept_by,json=acceptBy,proto3" json:"accept_by,omitempty"`
+	// Keeps_data says that the state lacks its data, which the receiver has with the same version. It needs format 22.
+	KeepsData     bool `protobuf:"varint,15,opt,name=keeps_data,json=keepsData,proto3" json:"keeps_data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5823,6 +5888,13 @@ func (x *Accept) GetAcceptBy() uint64 {
 		return x.AcceptBy
 	}
 	return 0
+}
+
+func (x *Accept) GetKeepsData() bool {
+	if x != nil {
+		return x.KeepsData
+	}
+	return false
 }
 
 // Accepted answers an Accept.
@@ -7639,7 +7711,9 @@ type Options struct {
 	Previous bool   `protobuf:"varint,7,opt,name=previous,proto3" json:"previous,omitempty"`
 	Repeat   Repeat `protobuf:"varint,8,opt,name=repeat,proto3,enum=dynamo.v1.Repeat" json:"repeat,omitempty"`
 	// If_exists asks to write nothing if a quorum has only tombstones of the key.
-	IfExists      bool `protobuf:"varint,9,opt,name=if_exists,json=ifExists,proto3" json:"if_exists,omitempty"`
+	IfExists bool `protobuf:"varint,9,opt,name=if_exists,json=ifExists,proto3" json:"if_exists,omitempty"`
+	// Head says that the previous siblings need no data of whole values. It needs format 22.
+	Head          bool `protobuf:"varint,10,opt,name=head,proto3" json:"head,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7733,6 +7807,13 @@ func (x *Options) GetRepeat() Repeat {
 func (x *Options) GetIfExists() bool {
 	if x != nil {
 		return x.IfExists
+	}
+	return false
+}
+
+func (x *Options) GetHead() bool {
+	if x != nil {
+		return x.Head
 	}
 	return false
 }
@@ -8064,14 +8145,16 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
 	"\x03set\x18\x02 \x01(\fR\x03set\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\"\b\n" +
-	"\x06Hinted\"\x8b\x01\n" +
+	"\x06Hinted\"\xbd\x01\n" +
 	"\x04Read\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05hints\x18\x02 \x01(\bR\x05hints\x12\x19\n" +
 	"\bwrite_id\x18\x03 \x01(\fR\awriteId\x12\x14\n" +
 	"\x05known\x18\x04 \x01(\x06R\x05known\x12\x14\n" +
 	"\x05names\x18\x05 \x03(\x06R\x05names\x12\x14\n" +
-	"\x05since\x18\x06 \x01(\fR\x05since\"\x88\x02\n" +
+	"\x05since\x18\x06 \x01(\fR\x05since\x12\x1c\n" +
+	"\tallowance\x18\a \x01(\rR\tallowance\x12\x12\n" +
+	"\x04head\x18\b \x01(\bR\x04head\"\xa2\x02\n" +
 	"\tReadReply\x12\x10\n" +
 	"\x03set\x18\x01 \x01(\fR\x03set\x12\x1a\n" +
 	"\breplaced\x18\x02 \x01(\bR\breplaced\x12#\n" +
@@ -8083,7 +8166,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04kept\x18\b \x01(\bR\x04kept\x12\x18\n" +
 	"\aexcerpt\x18\t \x01(\bR\aexcerpt\x12\x18\n" +
 	"\asummary\x18\n" +
-	" \x01(\fR\asummary\"\xc0\x02\n" +
+	" \x01(\fR\asummary\x12\x18\n" +
+	"\aomitted\x18\v \x01(\rR\aomitted\"\xc0\x02\n" +
 	"\aForward\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x06R\x05start\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x18\n" +
@@ -8166,7 +8250,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\amembers\x18\x02 \x01(\x06R\amembers\x12(\n" +
 	"\x04keys\x18\x03 \x03(\v2\x14.dynamo.v1.KeyDigestR\x04keys\"#\n" +
 	"\tForgotten\x12\x16\n" +
-	"\x06except\x18\x01 \x03(\rR\x06except\"\x87\x02\n" +
+	"\x06except\x18\x01 \x03(\rR\x06except\"\xa5\x02\n" +
 	"\aPropose\x12\x1a\n" +
 	"\bdatabase\x18\x01 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12.\n" +
@@ -8176,7 +8260,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05start\x18\x06 \x01(\x06R\x05start\x12\x19\n" +
 	"\bbegin_by\x18\a \x01(\x04R\abeginBy\x12+\n" +
 	"\x04step\x18\b \x01(\v2\x17.dynamo.v1.ProposedStepR\x04step\x12\x14\n" +
-	"\x05peeks\x18\t \x01(\bR\x05peeks\"\xf0\x01\n" +
+	"\x05peeks\x18\t \x01(\bR\x05peeks\x12\x1c\n" +
+	"\tallowance\x18\n" +
+	" \x01(\rR\tallowance\"\xf0\x01\n" +
 	"\fProposedStep\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x16\n" +
@@ -8195,7 +8281,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12.\n" +
 	"\x05value\x18\x03 \x01(\v2\x18.dynamo.v1.ProposedValueR\x05value\x12\x16\n" +
 	"\x06losses\x18\x04 \x01(\rR\x06losses\x12\x14\n" +
-	"\x05above\x18\x05 \x01(\x04R\x05above\"\xbb\x01\n" +
+	"\x05above\x18\x05 \x01(\x04R\x05above\"\xd5\x01\n" +
 	"\rProposedValue\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\rR\x04type\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x18\n" +
@@ -8204,7 +8290,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x03ttl\x18\x05 \x01(\x04R\x03ttl\x12\x12\n" +
 	"\x04left\x18\x06 \x01(\x04R\x04left\x12\x14\n" +
 	"\x05stamp\x18\a \x01(\x04R\x05stamp\x12\x12\n" +
-	"\x04time\x18\b \x01(\x10R\x04time\"\xe0\x01\n" +
+	"\x04time\x18\b \x01(\x10R\x04time\x12\x18\n" +
+	"\aomitted\x18\t \x01(\rR\aomitted\"\xe0\x01\n" +
 	"\bProposed\x12#\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x0f.dynamo.v1.CodeR\x04code\x12.\n" +
 	"\x05value\x18\x02 \x01(\v2\x18.dynamo.v1.ProposedValueR\x05value\x12\x14\n" +
@@ -8217,7 +8304,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05bytes\x18\x01 \x01(\rR\x05bytes\";\n" +
 	"\tGuardName\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\xec\x01\n" +
+	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\x8a\x02\n" +
 	"\aPrepare\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
@@ -8227,7 +8314,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06cleans\x18\x06 \x01(\bR\x06cleans\x12\x14\n" +
 	"\x05peeks\x18\a \x01(\bR\x05peeks\x12\x14\n" +
 	"\x05known\x18\b \x01(\x04R\x05known\x12\x19\n" +
-	"\bonly_use\x18\t \x01(\bR\aonlyUse\"\x91\x02\n" +
+	"\bonly_use\x18\t \x01(\bR\aonlyUse\x12\x1c\n" +
+	"\tallowance\x18\n" +
+	" \x01(\rR\tallowance\"\xab\x02\n" +
 	"\bPrepared\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\bR\agranted\x12\x1a\n" +
@@ -8240,7 +8329,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\flost_promise\x18\t \x01(\bR\vlostPromise\x12\x14\n" +
 	"\x05start\x18\n" +
 	" \x01(\x06R\x05start\x12\x14\n" +
-	"\x05clock\x18\v \x01(\x04R\x05clock\"\xf8\x02\n" +
+	"\x05clock\x18\v \x01(\x04R\x05clock\x12\x18\n" +
+	"\aomitted\x18\f \x01(\rR\aomitted\"\x97\x03\n" +
 	"\x06Accept\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
@@ -8257,7 +8347,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"data_start\x18\f \x01(\x06R\tdataStart\x12\x14\n" +
 	"\x05start\x18\r \x01(\x06R\x05start\x12\x1b\n" +
-	"\taccept_by\x18\x0e \x01(\x04R\bacceptBy\"\x96\x01\n" +
+	"\taccept_by\x18\x0e \x01(\x04R\bacceptBy\x12\x1d\n" +
+	"\n" +
+	"keeps_data\x18\x0f \x01(\bR\tkeepsData\"\x96\x01\n" +
 	"\bAccepted\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\bR\agranted\x12\x1a\n" +
@@ -8425,7 +8517,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"incomplete\x18\x06 \x01(\rR\n" +
 	"incomplete\x12\x1b\n" +
 	"\twaits_for\x18\a \x01(\tR\bwaitsFor\x12\x12\n" +
-	"\x04kept\x18\b \x01(\rR\x04kept\"\x87\x02\n" +
+	"\x04kept\x18\b \x01(\rR\x04kept\"\x9b\x02\n" +
 	"\aOptions\x12\f\n" +
 	"\x01r\x18\x01 \x01(\rR\x01r\x12\f\n" +
 	"\x01w\x18\x02 \x01(\rR\x01w\x12)\n" +
@@ -8435,7 +8527,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\aexpires\x18\x06 \x01(\x10R\aexpires\x12\x1a\n" +
 	"\bprevious\x18\a \x01(\bR\bprevious\x12)\n" +
 	"\x06repeat\x18\b \x01(\x0e2\x11.dynamo.v1.RepeatR\x06repeat\x12\x1b\n" +
-	"\tif_exists\x18\t \x01(\bR\bifExists\"\x90\x02\n" +
+	"\tif_exists\x18\t \x01(\bR\bifExists\x12\x12\n" +
+	"\x04head\x18\n" +
+	" \x01(\bR\x04head\"\x90\x02\n" +
 	"\x06Result\x12#\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x0f.dynamo.v1.CodeR\x04code\x12,\n" +
 	"\aoutcome\x18\x02 \x01(\x0e2\x12.dynamo.v1.OutcomeR\aoutcome\x12\"\n" +

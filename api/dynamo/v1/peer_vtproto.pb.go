@@ -3214,6 +3214,21 @@ func (m *Read) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Head {
+		i--
+		if m.Head {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x40
+	}
+	if m.Allowance != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Allowance))
+		i--
+		dAtA[i] = 0x38
+	}
 	if len(m.Since) > 0 {
 		i -= len(m.Since)
 		copy(dAtA[i:], m.Since)
@@ -3292,6 +3307,11 @@ func (m *ReadReply) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Omitted != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Omitted))
+		i--
+		dAtA[i] = 0x58
 	}
 	if len(m.Summary) > 0 {
 		i -= len(m.Summary)
@@ -4420,6 +4440,11 @@ func (m *Propose) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Allowance != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Allowance))
+		i--
+		dAtA[i] = 0x50
+	}
 	if m.Peeks {
 		i--
 		if m.Peeks {
@@ -4684,6 +4709,11 @@ func (m *ProposedValue) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Omitted != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Omitted))
+		i--
+		dAtA[i] = 0x48
+	}
 	if m.Time != 0 {
 		i -= 8
 		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Time))
@@ -4922,6 +4952,11 @@ func (m *Prepare) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Allowance != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Allowance))
+		i--
+		dAtA[i] = 0x50
+	}
 	if m.OnlyUse {
 		i--
 		if m.OnlyUse {
@@ -5021,6 +5056,11 @@ func (m *Prepared) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Omitted != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Omitted))
+		i--
+		dAtA[i] = 0x60
 	}
 	if m.Clock != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Clock))
@@ -5128,6 +5168,16 @@ func (m *Accept) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.KeepsData {
+		i--
+		if m.KeepsData {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x78
 	}
 	if m.AcceptBy != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.AcceptBy))
@@ -6835,6 +6885,16 @@ func (m *Options) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Head {
+		i--
+		if m.Head {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x50
+	}
 	if m.IfExists {
 		i--
 		if m.IfExists {
@@ -8435,6 +8495,12 @@ func (m *Read) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Allowance != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Allowance))
+	}
+	if m.Head {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -8477,6 +8543,9 @@ func (m *ReadReply) SizeVT() (n int) {
 	l = len(m.Summary)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Omitted != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Omitted))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -8904,6 +8973,9 @@ func (m *Propose) SizeVT() (n int) {
 	if m.Peeks {
 		n += 2
 	}
+	if m.Allowance != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Allowance))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -9009,6 +9081,9 @@ func (m *ProposedValue) SizeVT() (n int) {
 	if m.Time != 0 {
 		n += 9
 	}
+	if m.Omitted != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Omitted))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -9109,6 +9184,9 @@ func (m *Prepare) SizeVT() (n int) {
 	if m.OnlyUse {
 		n += 2
 	}
+	if m.Allowance != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Allowance))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -9152,6 +9230,9 @@ func (m *Prepared) SizeVT() (n int) {
 	}
 	if m.Clock != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Clock))
+	}
+	if m.Omitted != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Omitted))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -9207,6 +9288,9 @@ func (m *Accept) SizeVT() (n int) {
 	}
 	if m.AcceptBy != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.AcceptBy))
+	}
+	if m.KeepsData {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -9878,6 +9962,9 @@ func (m *Options) SizeVT() (n int) {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Repeat))
 	}
 	if m.IfExists {
+		n += 2
+	}
+	if m.Head {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -16702,6 +16789,45 @@ func (m *Read) UnmarshalVT(dAtA []byte) error {
 				m.Since = []byte{}
 			}
 			iNdEx = postIndex
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Allowance", wireType)
+			}
+			m.Allowance = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Allowance |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Head", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Head = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -16984,6 +17110,25 @@ func (m *ReadReply) UnmarshalVT(dAtA []byte) error {
 				m.Summary = []byte{}
 			}
 			iNdEx = postIndex
+		case 11:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Omitted", wireType)
+			}
+			m.Omitted = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Omitted |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -19687,6 +19832,25 @@ func (m *Propose) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Peeks = bool(v != 0)
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Allowance", wireType)
+			}
+			m.Allowance = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Allowance |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -20313,6 +20477,25 @@ func (m *ProposedValue) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Time = int64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
 			iNdEx += 8
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Omitted", wireType)
+			}
+			m.Omitted = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Omitted |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -20913,6 +21096,25 @@ func (m *Prepare) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.OnlyUse = bool(v != 0)
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Allowance", wireType)
+			}
+			m.Allowance = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Allowance |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -21169,6 +21371,25 @@ func (m *Prepared) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Clock |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 12:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Omitted", wireType)
+			}
+			m.Omitted = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Omitted |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -21512,6 +21733,26 @@ func (m *Accept) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 15:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KeepsData", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.KeepsData = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -25782,6 +26023,26 @@ func (m *Options) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.IfExists = bool(v != 0)
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Head", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Head = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -2,6 +2,7 @@
 // work a node does beside them. All types are calculators: they take the time as an argument.
 //
 //	RequestLimiter  decides for each client request of a shard: run it, let it wait or refuse it
+//	ByteLimiter     lets work on large values wait until there is memory for it
 //	Presence        says whether clients are present
 //	SlotPool        gives a shard's background slots to its machines in turn
 //	SlotLimiter     takes slots away while requests are slow

@@ -233,12 +233,12 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	if p.tracer != nil {
 		tracer = p.tracer
 	}
+	budget := rules.NewBudget(o.RequestMemory)
 	p.batches = batch.New(batch.Options{
 		Limits:  batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes, Agreed: p.Runtime.Agreed},
-		Backend: p.Runtime, Tracer: tracer, FirstOwner: o.LocalConditions,
+		Backend: p.Runtime, Tracer: tracer, FirstOwner: o.LocalConditions, Budget: budget,
 	})
 	p.backend = newBackend(p.Runtime, p.Top, p.batches)
-	budget := rules.NewBudget(o.RequestMemory)
 	p.watches = rules.NewWatches(p.backend, p.Runtime.Subscribe, connections.Clients, budget)
 	p.redis = redis.New(redis.Options{
 		Backend: p.Runtime, Batches: p.batches, Pollers: p.pollers, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,

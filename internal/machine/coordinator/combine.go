@@ -146,6 +146,9 @@ func (c *Coordinator) retryOtherConnections(refused clientop.Connection, parts [
 func (c *Coordinator) answerClient(q *clientop.Request, result clientop.Result, out *core.Out) {
 	parts, isCombined := c.increments.parts[q]
 	if !isCombined {
+		if q.Allowance != 0 {
+			c.shard.Reads.End(q, result.Size())
+		}
 		c.countAnswer(q.Op, result.Code)
 		out.Replies = append(out.Replies, clientop.Reply{Request: q, Result: result})
 		return

@@ -32,6 +32,8 @@ type findings struct {
 	// searches counts how often all members were to be asked for what the client has seen.
 	searches int
 	partial  partial
+	// omitted is the size of a set above the allowance, with which the request has ended; otherwise 0.
+	omitted int
 }
 
 // listOwners makes the owners the peers of the request.
@@ -50,6 +52,7 @@ func (r *request) readOwn(now core.Now, hint bool, out *core.Out) {
 	} else {
 		r.found.own, batch = r.c.readLocal(r.Key, hint, out)
 	}
+	r.found.own = r.trim(r.found.own)
 	r.found.ownComparing = r.c.IsComparing(r.Key)
 	r.awaitOwn(batch)
 	r.trace.awaitOwn(now, "read", r.own.State, out)
@@ -88,14 +91,20 @@ func (p *peer) withKnownSet(m core.Message) (whole core.Message, ok bool) {
 // mergeAnswer takes a peer's answer to a read.
 func (r *request) mergeAnswer(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
 	reply, ok := m.(*core.ReadReply)
+	if ok && reply.Omitted > 0 {
+		if r.allowance() == 0 { // it has no set, so it must not count as a vote
+			return then(wait)
+		}
+		return r.awaitMemory(int(reply.Omitted))
+	}
 	if !ok || reply.Summary != nil && !r.mergeSummary(now, p, reply.Summary, out) {
 		return then(wait)
 	}
 	if reply.Excerpt {
 		r.noteExcerpt()
 	}
-	p.answer, p.comparing, p.Unfilled = reply.Set, reply.Comparing, reply.Unfilled
-	if r.addAnswer(reply.Set) {
+	p.answer, p.comparing, p.Unfilled = r.trim(reply.Set), reply.Comparing, reply.Unfilled
+	if r.addAnswer(p.answer) {
 		r.found.replaced = core.JoinReplaced(r.found.replaced, reply.Replaced)
 		r.calls.succeeded(now, p, out)
 	} else {
@@ -221,6 +230,7 @@ func (r *request) writeAfterRead(ended quorum.Verdict) outcome {
 	if r.Options.Overwrite {
 		r.Context = r.Context.Join(r.found.merged.Clock)
 	}
+	r.wentOn = true
 	r.renew()
 	return outcome{next: write, read: ended}
 }

@@ -41,7 +41,11 @@ func (t *reading) prefetchOwn(out *core.Out) bool {
 		t.prefetching = false
 		r.waitedFor(now, r.own.Node)
 		r.readOwn(now, false, out)
-		r.run(now, then(settle), out)
+		next := then(settle)
+		if r.exceedsAllowance() {
+			next = r.awaitMemory(r.found.own.DataBytes())
+		}
+		r.run(now, next, out)
 		c.admitQueued(now, out)
 	}})
 	return true

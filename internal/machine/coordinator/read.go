@@ -63,6 +63,9 @@ func (t *reading) begin(now core.Now, out *core.Out) outcome {
 	r.listOwners(out)
 	if r.ownsRead() && !t.prefetchOwn(out) {
 		r.readOwn(now, false, out)
+		if r.exceedsAllowance() {
+			return r.awaitMemory(r.found.own.DataBytes())
+		}
 	}
 	if r.c.config.ReadAll || r.each || t.giveUpAt != core.Never {
 		t.askAll(now, out)
@@ -80,6 +83,7 @@ func (t *reading) message(_ core.Now, p *peer) (core.Message, int) {
 		m.Write = r.Options.WriteID
 	}
 	r.askForFields(m, p)
+	r.limitAnswer(m)
 	size := r.found.own.Size()
 	isExcerpt := m.Names != nil && r.found.partial.indexed
 	if isExcerpt || size >= cmp.Or(r.c.config.DigestBytes, digestBytes) {

@@ -200,9 +200,10 @@ func (t *repairing) answered(now core.Now, p *peer, m core.Message, out *core.Ou
 			return then(settle)
 		}
 	case *core.ReadReply:
-		if m.Excerpt && !p.repaired {
-			p.State = quorum.Failed // it says nothing about the other fields
-		} else if !m.Excerpt {
+		isPartial := m.Excerpt || m.Omitted > 0
+		if isPartial && !p.repaired {
+			p.State = quorum.Failed // it says nothing about the rest of the key
+		} else if !isPartial {
 			t.answeredLate(now, p, m.Set, out)
 		}
 		return then(settle)

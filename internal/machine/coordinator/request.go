@@ -43,6 +43,8 @@ type request struct {
 	standsIn bool
 	// limited is set if the limiter counts the request as running, until it is answered.
 	limited bool
+	// wentOn is set once a write has ended its read, which may have changed its context.
+	wentOn bool
 	// minted is set once this node has stored the version of the write.
 	minted bool
 	// replied is set if the request owes nobody a clientop.Result: it has sent one, or is background work. It may still be running.
@@ -228,6 +230,10 @@ func (r *request) answer(now core.Now, result clientop.Result, out *core.Out) {
 		}
 	}
 	r.trace.end(now, r.Op, result, out)
+	if r.found.omitted > 0 {
+		c.shard.Reads.Repeat(r.Request, r.found.omitted)
+		return
+	}
 	if r.from == nil {
 		result.Measured.KeyBytes = r.keyBytes()
 		c.answerClient(r.Request, result, out)

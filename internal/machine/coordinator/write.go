@@ -145,6 +145,9 @@ func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) o
 	if r.Options.Previous {
 		w.previous = res.Previous
 	}
+	if r.Options.Fetch == clientop.FetchHead {
+		w.previous, _ = w.previous.WithoutValues(clientop.HeadBytes(r.Allowance))
+	}
 	if !w.compared.open {
 		r.Value, r.Update, r.Restore = nil, nil, nil // they are in the set
 	}

@@ -175,6 +175,9 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 	if v.Accepted == q.Known {
 		answer.State = nil
 	}
+	if q.Last == 0 {
+		answer.State, answer.Omitted = stateWithin(answer.State, q.Allowance)
+	}
 	m.reply(now, e, answer, v.batch, out)
 }
 
@@ -203,7 +206,7 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 	if !votes {
 		return
 	}
-	q, buffer, isComplete := m.completed(q)
+	q, buffer, isComplete := m.completed(q, &v.Record)
 	next, err := keystate.DecodeState(q.State)
 	switch {
 	case !isComplete || err != nil || q.Ballot == 0:

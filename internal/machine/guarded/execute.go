@@ -21,6 +21,7 @@ func (r *rounds) decode(now core.Now, out *core.Out) bool {
 		// The value expires at a point in time. A node whose clock is ahead would end a lock that is still held.
 		code = r.m.clockCode(now)
 	}
+	r.next.Value.Omitted = r.found.Omitted
 	r.next.DeriveStamp(r.found.Accepted)
 	if code != contract.CodeOK {
 		r.fail(now, code, out)
@@ -39,6 +40,7 @@ func (r *rounds) execute(now core.Now, out *core.Out) {
 	if !r.decode(now, out) {
 		return
 	}
+	invariant.Require(r.found.Omitted == 0, "a round proposes no state that lacks its data")
 	r.next.Age(r.found.Age)
 	r.expire(now)
 	for _, p := range r.waiting {
@@ -154,9 +156,9 @@ func (r *rounds) succeed(now core.Now, value *clientop.GuardedValue, out *core.O
 
 // resultOf returns the answer to a running proposal.
 func (r *rounds) resultOf(p *proposal, value *clientop.GuardedValue) core.Proposed {
-	a := core.Proposed{Code: p.code, Value: *value, Delay: r.m.delayFor(p)}
+	a := core.Proposed{Code: p.code, Value: value.Within(p.Allowance), Delay: r.m.delayFor(p)}
 	switch reads := p.Write == nil && !p.Step.CleansUp(); {
-	case reads && p.Step != nil && !p.Step.AnySize && len(value.Data) > clientop.MaxTransactionBytes:
+	case reads && p.Step != nil && !p.Step.AnySize && len(a.Value.Data) > clientop.MaxTransactionBytes:
 		// A transaction reads hundreds of keys at a time, whose values could exhaust the memory of its node.
 		return core.Proposed{Code: contract.CodeSetTooLarge}
 	case reads && value.Exists():

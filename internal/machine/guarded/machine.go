@@ -44,6 +44,10 @@ type Config struct {
 	Served *core.Served
 	// CacheLimits says which databases are caches. Control decides when they are too large; see SetCacheTargets.
 	CacheLimits core.CacheLimits
+	// Reads is told when a request with an allowance ends.
+	Reads clientop.ReadLimiter
+	// RoundBytes limits the states above SmallBytes that the running rounds have. 0 means no limit, and clientop.SmallReadBytes.
+	RoundBytes, SmallBytes int
 }
 
 // Space limits what a node stores. Package replica implements it.
@@ -92,11 +96,12 @@ type Machine struct {
 // New returns a Machine for the content of store. It does nothing until it has a view with a guard, or gets a request.
 func New(c Config, store kvstore.Store, space Space, cache Cache, pool *admission.SlotPool) *Machine {
 	c.Served = cmp.Or(c.Served, new(core.Served))
+	c.SmallBytes = cmp.Or(c.SmallBytes, clientop.SmallReadBytes)
 	m := &Machine{
 		config: c, view: &core.View{Self: c.Self}, space: space, pool: pool, rng: core.Stream(c.Seed, "guarded/"+strconv.Itoa(c.Shard)),
 		sender: peercall.Sender{Caller: peercall.WithoutRetries(), Machine: core.MachineGuarded, Shard: c.Shard, Start: c.Start},
 		tasks:  map[core.ReqID]task{}, contacts: map[id.Node]*contact{},
-		clientRole: newClientRole(c), proposerRole: newProposerRole(), ownerRole: newOwnerRole(c, store, cache),
+		clientRole: newClientRole(c), proposerRole: newProposerRole(c), ownerRole: newOwnerRole(c, store, cache),
 	}
 	m.caches = newCaches(m)
 	m.copier.m, m.sweeper.m, m.catchUp.m = m, m, m
@@ -239,6 +244,7 @@ func (m *Machine) Tick(now core.Now, out *core.Out) {
 		t.current().due = core.Never
 		t.wake(now, out)
 	}
+	m.admitRounds(now, out)
 	m.indexer.tick(now, out)
 	m.copier.tick(now, out)
 	m.due.tick(now, out)
@@ -252,7 +258,7 @@ func (m *Machine) Tick(now core.Now, out *core.Out) {
 // Next returns when Tick is due, or core.Never.
 func (m *Machine) Next() time.Duration {
 	at := min(m.copier.nextStep(), m.sweeper.nextStep(), m.catchUp.nextStep(), m.nextClockStep(), m.limiter.Due())
-	at = min(at, m.indexer.nextStep(), m.due.nextStep(), m.nextCacheStep())
+	at = min(at, m.indexer.nextStep(), m.due.nextStep(), m.nextCacheStep(), m.memory.Due())
 	if t := m.nextTask(); t != nil {
 		at = min(at, t.current().due)
 	}

@@ -1,10 +1,12 @@
 package guarded
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -19,16 +21,18 @@ type proposerRole struct {
 	turns     map[string]*turn               // by store key
 	blocked   map[string]*blockedKey         // by store key
 	promises  map[ring.Partition]core.Ballot // the highest ones of the present guard that owners have reported, or short rounds have used
-	usualRead time.Duration                  // for how long the questions of reads have waited lately
+	memory    *admission.ByteLimiter[*rounds]
+	usualRead time.Duration // for how long the questions of reads have waited lately
 	proposals int
 	forPeers  int           // the proposals that peers wait for
 	needs     uint64        // see core.GuardedReport
 	needsTill time.Duration // Mono
 }
 
-func newProposerRole() proposerRole {
+func newProposerRole(c Config) proposerRole {
 	return proposerRole{
 		rounds: map[string]*rounds{}, turns: map[string]*turn{}, blocked: map[string]*blockedKey{}, promises: map[ring.Partition]core.Ballot{},
+		memory: admission.NewByteLimiter[*rounds](cmp.Or(c.RoundBytes, math.MaxInt)),
 	}
 }
 

@@ -27,9 +27,7 @@ func newLimiter(c Config) *admission.RequestLimiter[*request] {
 // admit begins a new request, lets it wait or refuses it.
 func (r *request) admit(now core.Now, out *core.Out) {
 	// An attempt that holds or reserves keys must not wait for the running requests, because they may wait for it.
-	step := r.Guarded.Step
-	blocksOthers := step != nil && (r.Op.IsWrite() || step.Losses > 0 || step.Is(clientop.WaitStep))
-	if blocksOthers || r.m.limiter.MayBegin(now.Mono, r.Connection) {
+	if r.Guarded.BlocksOthers(r.Op) || r.m.limiter.MayBegin(now.Mono, r.Connection) {
 		r.begin(now, out)
 	} else if code := r.m.limiter.Add(now.Mono, r); code != contract.CodeOK {
 		r.m.refused++

@@ -100,6 +100,7 @@ type ownAnswer struct {
 
 // Submit takes a client's request: it begins, waits or is refused.
 func (m *Machine) Submit(now core.Now, q *clientop.Request, out *core.Out) {
+	invariant.Require(q.Guarded.Write.Value.Omitted == 0, "no value is written without its data")
 	switch {
 	case m.view.ReadLayout() == nil:
 		m.finish(q, clientop.NotExecuted(contract.CodeNotReady), out)
@@ -133,7 +134,8 @@ func (m *Machine) Submit(now core.Now, q *clientop.Request, out *core.Out) {
 // answerWithGuess answers a read from this node's record, and reports whether it did.
 func (m *Machine) answerWithGuess(now core.Now, q *clientop.Request, out *core.Out) bool {
 	v, ok := m.guess(now, kvstore.NewGuardedKey(q.Guarded.Database, q.Key), out)
-	if ok {
+	v = v.Within(allowance(q))
+	if ok && m.endsRead(q, &v) {
 		result := clientop.Result{Code: contract.CodeOK, Outcome: clientop.NotWritten, Guarded: &v, Unconfirmed: true}
 		out.Replies = append(out.Replies, clientop.Reply{Request: q, Result: result})
 	}
@@ -142,6 +144,9 @@ func (m *Machine) answerWithGuess(now core.Now, q *clientop.Request, out *core.O
 
 // finish answers a client.
 func (m *Machine) finish(q *clientop.Request, result clientop.Result, out *core.Out) {
+	if !m.endsRead(q, result.Guarded) {
+		return
+	}
 	m.requests[q.Op][result.Code]++
 	out.Replies = append(out.Replies, clientop.Reply{Request: q, Result: result})
 }
@@ -186,7 +191,7 @@ func (r *request) askNext(now core.Now, out *core.Out) {
 }
 
 func (r *request) message() *core.Propose {
-	message := &core.Propose{Key: r.key, Step: r.Guarded.Step, Peeks: r.peeks()}
+	message := &core.Propose{Key: r.key, Step: r.Guarded.Step, Peeks: r.peeks(), Allowance: allowance(r.Request)}
 	if r.serial != 0 && !r.checks {
 		message.Write, message.Serial, message.Open = &r.Guarded.Write, r.serial+r.try, r.m.open[string(r.key.Data())][0]
 	}
@@ -207,6 +212,9 @@ func (r *request) forward(now core.Now, c *contact, out *core.Out) {
 	if r.needsClock = nil; r.Op.IsWrite() {
 		until := min(due+m.config.PeerTimeout, r.Deadline)
 		message.Start, message.BeginBy, r.unanswered = c.clock.start, c.clock.Earliest(until), append(r.unanswered, sentWrite{c.node, until})
+	}
+	if !m.omitsValues() {
+		message.Allowance = 0
 	}
 	if r.sent++; r.sent == 1 {
 		m.counters.Forwarded++

@@ -40,9 +40,11 @@ type rounds struct {
 	// prefetched says that a round has waited for this node's record already.
 	prefetched bool
 	short      shortRound
+	memory     roundMemory
 
 	question    *core.Prepare   // the latest first question
 	known       []byte          // this node's state when that was asked
+	omitted     int             // the size of the data that known lacks, because no read needs it
 	highest     core.Ballot     // the highest promise that this node knows
 	first, last core.Ballot     // of the present round, which proposes with the last one
 	found       *core.Prepared  // the answer with the highest accepted ballot
@@ -83,6 +85,7 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	}
 	if len(r.waiting) == 0 {
 		r.keepOwnPromise(out)
+		r.releaseMemory()
 		m.end(&r.ticket)
 		delete(m.rounds, string(r.key.Data()))
 		return
@@ -95,8 +98,13 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	if !ready {
 		return
 	}
-	r.question, r.known = &core.Prepare{Guard: m.view.Guard.Name, Key: r.key, Known: own.Accepted}, own.State
+	r.question = &core.Prepare{Guard: m.view.Guard.Name, Key: r.key, Known: own.Accepted}
+	r.known, r.omitted = own.State, 0
+	if onlyReads {
+		r.limitRead()
+	}
 	switch {
+	case !r.reserveKnown(now, mayRead, out):
 	case onlyReads:
 		r.beginRead(now, &own, votes, out)
 	case !r.chooseBallots(now, &own):

@@ -56,6 +56,7 @@ func scenarios() []coretest.Scenario {
 		{Name: "short-one-age", Bug: "short-one-age", Run: shortOneAge},
 		{Name: "large-promise-ignored", Bug: "large-promise-ignored", Run: largePromiseIgnored},
 		{Name: "large-promise-volatile", Bug: "large-promise-volatile", Run: largePromiseVolatile},
+		{Name: "kept-data-is-old", Bug: "kept-data-is-old", Run: keptDataIsOld},
 		{Name: "read-own-volatile", Bug: "read-own-volatile", Run: readOwnVolatile},
 		{Name: "guess-answers", Bug: "guess-answers", Run: guessAnswers},
 		{Name: "guess-time-left", Bug: "guess-time-left", Run: guessTimeLeft},

@@ -57,15 +57,15 @@ func (r *rounds) takePrepared(v *voter, a *core.Prepared) {
 	if !a.Granted {
 		return
 	}
-	state := a.State
+	state, omitted := a.State, a.Omitted
 	if a.Accepted == r.question.Known && a.Accepted != 0 {
-		state = r.known
+		state, omitted = r.known, r.omitted
 	}
 	head := keystate.HeadOf(state)
 	v.ballot, v.quiet, v.began, v.lived = a.Accepted, a.Promised <= a.Accepted, head.Began, a.Lived
 	v.full, v.lostPromise = a.Full, a.LostPromise
 	if r.found == nil || cmp.Or(cmp.Compare(a.Accepted, r.found.Accepted), cmp.Compare(a.Age, r.found.Age)) > 0 {
-		r.found, r.next = &core.Prepared{Accepted: a.Accepted, State: state, Age: a.Age}, head
+		r.found, r.next = &core.Prepared{Accepted: a.Accepted, State: state, Omitted: omitted, Age: a.Age}, head
 		r.exists = r.exists || a.Accepted != 0 || a.Promised != 0 && r.step == reading
 	}
 }

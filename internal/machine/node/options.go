@@ -50,6 +50,12 @@ type Options struct {
 	SmallTreeKeys    int    // see replica.Config
 	PageKeys         int    // see replica.Config
 
+	// ReadBytes limits the large values that the reads of clients have in flight, for all shards together. The rounds for guarded keys
+	// have the same limit. 0 means the highest one.
+	ReadBytes int64
+	// SmallReadBytes replaces clientop.SmallReadBytes in tests.
+	SmallReadBytes int
+
 	GossipInterval time.Duration
 	SuspectPhi     float64       // 0: the default
 	DeadPhi        float64       // 0: the default

@@ -37,6 +37,20 @@ type GuardedValue struct {
 	Stamp uint64
 	// Time is the highest TIME of the scripts that have written the value, in Unix nanoseconds, or 0. A write can only raise it.
 	Time int64
+	// Omitted is only set in the result of a get that allows it; see Fetch. It counts the bytes that Data lacks at its end.
+	Omitted int
+}
+
+// Size returns the size of the data, even if that is omitted.
+func (v *GuardedValue) Size() int { return len(v.Data) + v.Omitted }
+
+// Within returns the value without its data if that exceeds an allowance. The first byte stays, because it tells a sorted set from a hash.
+func (v *GuardedValue) Within(allowance int) GuardedValue {
+	within := *v
+	if Exceeds(len(v.Data), allowance) {
+		within.Data, within.Omitted = []byte{v.Data[0]}, len(v.Data)-1
+	}
+	return within
 }
 
 // Exists reports whether there is a value.
@@ -83,7 +97,7 @@ func (w *GuardedWrite) Holds(v *GuardedValue) bool {
 	return true
 }
 
-// Guarded has the arguments of a request for guarded keys. The options of the request do not apply.
+// Guarded has the arguments of a request for guarded keys. Of its options, only OnlyExpiry, ForWrite and Fetch apply.
 //
 // An OpGuardedGet ends with contract.CodeOK or contract.CodeNotFound, and an OpGuardedWrite with contract.CodeOK or contract.CodeConditionFailed. Then
 // Result.Guarded is set. After a successful write it has only the version of this write, also for a delete, and the Time.
@@ -106,6 +120,11 @@ type Guarded struct {
 	// After is the key behind which an OpGuardedList continues in the partition of Request.Range; zero: from the beginning.
 	// Request.List has the other options.
 	After kvstore.GuardedKey
+}
+
+// BlocksOthers reports whether other requests may wait for the transaction of a request, because it holds or reserves keys. g may be nil.
+func (g *Guarded) BlocksOthers(op Op) bool {
+	return g != nil && g.Step != nil && (op.IsWrite() || g.Step.Losses > 0 || g.Step.Is(WaitStep))
 }
 
 // GuardedPage is the result of an OpGuardedList: the keys that exist, in the order of the store. It shows or omits each key

@@ -74,6 +74,7 @@ type Options struct {
 	IfExists bool
 	// ForWrite says that a write may end with what this get, list or range finds. The result then says what W owners are not known
 	// to store, and the caller sends a Confirmation for each such key that it does not write. Only the coordinator uses it.
+	// The caller of an OpGuardedGet keeps such a value until its write has ended, so a large one needs Request.ExpectedBytes.
 	ForWrite bool
 	// Typed has a get return the versions of a counter, set or map as they are stored, for package types. Otherwise
 	// a counter reads as a value, and sets and maps have contract.CodeWrongType. An OpRestore needs it to write sets and maps.
@@ -84,6 +85,8 @@ type Options struct {
 	// FirstOwner has the first live owner execute a write, even if the node that has got the request is an owner too. Only
 	// that node uses it.
 	FirstOwner bool
+	// Fetch says whether a get, or a write with Previous, needs the data of the value.
+	Fetch Fetch
 }
 
 // Option is a set of the options that only some operations take. OpInfo.Takes says which ones do.

@@ -19,6 +19,11 @@ type Request struct {
 	// Prefetched is set by the shell when it has read the record of the key in advance. Machines ignore it.
 	Prefetched bool
 
+	// ExpectedBytes is the size of the value that an earlier get has omitted, or 0. The shard reserves it before the get begins.
+	ExpectedBytes int
+	// Allowance is the size of the largest value that the request may read. The shard sets it. 0: no ReadLimiter knows the request.
+	Allowance int
+
 	// The arguments of the operations. Each has its own type, so nothing is decoded on the way.
 	Value   []byte        // of OpPut
 	Update  *types.Update // of OpUpdate; checked, and immutable

@@ -13,3 +13,7 @@ const (
 // FormatLargeCollections is the format from which guarded sets, hashes and sorted sets have their own limits, and transactions read
 // values of any size. Release 0.9 reads such a collection, but could neither add to it nor use it in a transaction.
 const FormatLargeCollections Format = 22
+
+// FormatOmittedValues is the format from which reads have allowances, and messages leave out values that their receiver has or does
+// not need.
+const FormatOmittedValues Format = 22

@@ -43,6 +43,8 @@ type (
 		Start   uint64
 		BeginBy time.Duration
 		Peeks   bool // as in Guarded
+		// Allowance is the size of the largest value whose data a read gets; 0: any. It needs FormatOmittedValues.
+		Allowance int
 	}
 	// Proposed has the result of a Propose, as in Guarded. With any other code, another node may still succeed.
 	Proposed struct {
@@ -79,6 +81,8 @@ type (
 		Known Ballot
 		// OnlyUse says that the sender has read the key of a cache without this owner, which counts the use and does not reply.
 		OnlyUse bool
+		// Allowance is as in Propose. It is 0 unless the question only reads.
+		Allowance int
 	}
 	// Prepared answers a Prepare. Without Granted it has no state, because another round has a promise.
 	Prepared struct {
@@ -87,6 +91,7 @@ type (
 		Promised Ballot // the highest one of the key
 		Accepted Ballot // of State; 0: there is none
 		State    []byte
+		Omitted  int           // the size of the data that State lacks, because it exceeds Prepare.Allowance
 		Age      time.Duration // for how long the owner has had State, at least
 		Lived    time.Duration // the age of its value at this owner, if that has a TTL
 		Full     bool          // the owner has no space for a larger value
@@ -121,6 +126,9 @@ type (
 		// has forwarded with this request ID.
 		DataOf    ReqID
 		DataStart uint64
+		// KeepsData says that State lacks its data too. The receiver refuses it unless its own value has the same version. It needs
+		// FormatOmittedValues.
+		KeepsData bool
 	}
 	// Accepted answers an Accept.
 	Accepted struct {

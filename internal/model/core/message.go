@@ -122,6 +122,10 @@ type (
 		Key kvstore.Key
 		// Hints asks a fallback for the hint that it has of the key, instead of its replica.
 		Hints bool
+		// Head asks for an excerpt without the data of whole values above clientop.HeadBytes. Allowance is the size of the largest set
+		// that the answer may have; 0: any. Both need FormatOmittedValues.
+		Head      bool
+		Allowance int32
 		// Write asks whether a version of this write was replaced lately. It is zero except for repeated writes.
 		Write version.WriteID
 		// Known is the DigestOf a set that the sender has, or 0.
@@ -145,6 +149,8 @@ type (
 		Comparing bool
 		// Kept says that the sender may keep a discarded record of the key with further versions.
 		Kept bool
+		// Omitted is the size of a set that exceeds Read.Allowance. If it is not 0, the answer says nothing else.
+		Omitted int32
 		// Same is Read.Known if the sender has that set, which it then leaves out. Otherwise it is 0.
 		Same uint64
 		Rate int64 // as in Applied

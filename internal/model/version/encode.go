@@ -283,6 +283,24 @@ func (s Siblings) DataBytes() (n int) {
 	return n
 }
 
+// WithoutValues returns the set without the data of whole values above a size, and whether it has any. The result must never be
+// stored, nor merged with a set that has this data.
+func (s Siblings) WithoutValues(above int) (_ Siblings, changed bool) {
+	isLarge := func(v Version) bool { return v.Kind == Value && len(v.Data) > above }
+	if !slices.ContainsFunc(s.Versions, isLarge) {
+		return s, false
+	}
+	versions := slices.Clone(s.Versions)
+	for i, v := range versions {
+		if isLarge(v) {
+			versions[i].Data = nil
+		} else {
+			versions[i].Data = slices.Clone(v.Data) // it would keep the whole record in memory
+		}
+	}
+	return Siblings{Clock: s.Clock, Versions: versions}, true
+}
+
 // Size returns the exact number of bytes that AppendBinary appends.
 func (s Siblings) Size() int {
 	if s.encoded != nil {

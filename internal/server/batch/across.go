@@ -36,11 +36,9 @@ type Across struct {
 	stalled map[*keyQueue]bool // the keys whose jobs must wait for a probe
 
 	handover handover // from the previous attempt of the jobs, and after the decision for their next one
-	deferred []*Job   // they return to the Scheduler; see oversized.go
 
 	// The following attempts inherit these fields.
 	unused     map[name]bool // the keys that the jobs have named but not used in their latest run; immutable
-	oversized  map[name]bool // the keys that are read with any size; immutable
 	dropBefore time.Duration // Mono; jobs that have arrived earlier end with a timeout
 }
 
@@ -105,6 +103,7 @@ func (q *Across) begin(now core.Now) {
 		a.id = q.random.Uint64()
 	}
 	*a = attempt{id: a.id, hasTurn: a.hasTurn, database: q.jobs[0].Database, began: now.Mono, until: core.Never, checkBy: core.Never}
+	a.headsOnly = !slices.ContainsFunc(q.jobs, needsData)
 	q.sortKeys()
 	var lost []int
 	for i, k := range q.queues {
@@ -176,9 +175,6 @@ func (q *Across) sortKeys() {
 		q.indexes[k] = i
 		q.sharers[i] = jobs[k]
 		q.attempt.keys = append(q.attempt.keys, kvstore.NewKey(k.name.key))
-		if q.oversized[k.name] {
-			q.attempt.oversized = append(q.attempt.oversized, i)
-		}
 	}
 }
 
@@ -233,11 +229,16 @@ func (q *Across) sortJobs() { slices.SortFunc(q.jobs, byArrival) }
 func (q *Across) run(clock func() core.Now, now core.Now) {
 	a := &q.attempt
 	env := newEnv(now.Wall, &q.limits, q.random)
-	a.prepareValues(now)
 	jobs := q.jobs
 	if q.rounds > 0 {
 		jobs = jobs[:q.ran] // a further job would need further keys
 	}
+	jobs, omitted := q.planFetches(jobs)
+	if len(omitted) > 0 {
+		a.phase, a.remaining = reading, omitted
+		return
+	}
+	a.prepareValues(now)
 	q.ran = 0
 	hasPreview := false
 	for _, j := range jobs {
@@ -287,9 +288,12 @@ func (q *Across) runJob(j *Job, env onekey.Env) runOutcome {
 		own[i] = q.attempt.values[q.indexes[k]]
 		own[i].Used = false // by this job
 	}
-	if !env.Allows(own.Tally()) {
+	if !j.onlyPeeks() && !env.Allows(own.Tally()) {
 		j.reply = env.TooLargeValues()
 		return replied
+	}
+	if lacksData(j, own) { // its values were too large for it, until an earlier job has changed one
+		return postponed
 	}
 	env.Previews = true
 	j.reply = own.Run(&j.Command, env)
@@ -324,7 +328,6 @@ func (q *Across) Finish(now core.Now, results []clientop.Result) time.Duration {
 	}
 	q.noteResult(now, &failure)
 	a.noteHolds(results)
-	a.noteSizes(results)
 	switch {
 	case q.isProbe:
 		return q.finishProbe(now, results[0])
@@ -372,7 +375,7 @@ func (q *Across) proceed(results []clientop.Result) {
 	switch {
 	case a.phase == reading:
 		a.noteReads(results)
-		q.noteSize(a.readSizes.Total())
+		q.noteSize(a.readSizes.Total() + a.fetchedBytes)
 		// The remaining keys could have hundreds of megabytes. All jobs of a large attempt have the same keys, so none can run.
 		if env := q.limits.env(); a.isLarge() && !env.Allows(a.readSizes) {
 			q.refuseAll(env.TooLargeValues())
@@ -461,7 +464,7 @@ func (q *Across) giveUp(now core.Now, r clientop.Result, failedKeys []int) time.
 	case contract.CodeTimeout:
 		q.failRead(now, 1, r)
 	case contract.CodeSetTooLarge:
-		q.noteOversized(failedKeys)
+		q.refuseJobsWith(failedKeys)
 	default:
 		pause = q.failJobsWith(now, failedKeys, r)
 	}

@@ -34,6 +34,7 @@ type attempt struct {
 	hasTurn         bool // it has waited on the waitlist of a key
 	holdsFirstAlone bool // it sends the other holds when the first one has succeeded
 	probesDisks     bool // its probe is a write
+	headsOnly       bool // no job needs the data of a value
 
 	began time.Duration // Mono of the queue
 	until time.Duration // Mono of the node; afterwards a key that had no record may have been written and erased
@@ -49,14 +50,14 @@ type attempt struct {
 	readSizes onekey.Tally            // of their data
 	values    onekey.Values           // after the jobs
 
-	gotOversized []int // the keys whose values were oversized
+	fetchedBytes int   // of the values that it has read a second time
+	oversized    []int // the keys with values above clientop.MaxTransactionBytes that the jobs work on
 
 	used []int // by the jobs, in the order of their writes
 
 	// These are ascending.
-	oversized []int // the keys that it reads with any size
-	reserved  []int // the keys that may have a reservation, or a place on their waitlist
-	held      []int // the keys that may have a hold
+	reserved []int // the keys that may have a reservation, or a place on their waitlist
+	held     []int // the keys that may have a hold
 
 	cleanUpFailed bool // a request has failed after the attempt was decided
 }
@@ -248,7 +249,9 @@ func (a *attempt) step(i int) (s clientop.GuardedStep) {
 // request returns the request for a step.
 func (a *attempt) request(i int, s clientop.GuardedStep) *clientop.Request {
 	if a.phase == probing && !a.probesDisks {
-		return &clientop.Request{Op: clientop.OpGuardedGet, Key: a.keys[i], Guarded: &clientop.Guarded{Database: a.database}}
+		probe := &clientop.Request{Op: clientop.OpGuardedGet, Key: a.keys[i], Guarded: &clientop.Guarded{Database: a.database}}
+		a.chooseFetch(probe, i)
+		return probe
 	}
 	s.ID = a.id
 	s.Large = a.isLarge() || len(a.oversized) > 0
@@ -256,6 +259,7 @@ func (a *attempt) request(i int, s clientop.GuardedStep) *clientop.Request {
 	if s.Kind == clientop.ReadStep || s.Kind == clientop.WaitStep {
 		q.Op = clientop.OpGuardedGet
 		s.AnySize = slices.Contains(a.oversized, i)
+		a.chooseFetch(q, i)
 	}
 	if s.Writes {
 		v := withNewTime(a.read[i], a.values[i].GuardedValue)
@@ -279,8 +283,13 @@ func (a *attempt) request(i int, s clientop.GuardedStep) *clientop.Request {
 // noteReads keeps the values that the latest requests have read.
 func (a *attempt) noteReads(results []clientop.Result) {
 	for n, r := range results {
-		a.read = append(a.read, *r.Guarded)
-		a.readSizes.Add(len(r.Guarded.Data))
+		if i := a.asked[n]; i < len(a.read) {
+			a.read[i] = *r.Guarded
+			a.fetchedBytes += len(r.Guarded.Data)
+		} else {
+			a.read = append(a.read, *r.Guarded)
+			a.readSizes.Add(len(r.Guarded.Data))
+		}
 		a.until = min(a.until, a.sent[n].Arrived+id.MaxMessageAge)
 		if r.Guarded.Stamp == 0 && a.database >= core.FirstCacheDatabase { // another node may have a limit for it
 			a.checkBy = min(a.checkBy, a.sent[n].Arrived+core.MinCacheTombstoneAge)

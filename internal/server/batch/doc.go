@@ -14,7 +14,7 @@
 // Commands with several guarded keys wait in the Scheduler. It combines those with common keys, and an Across runs them as one
 // transaction.
 //
-// A transaction asks for a very large value in a second attempt: see oversized.go.
+// A large value is read in a second step, when its size is known and there is memory for it: see fetch.go and memory.go.
 //
 // A script that uses a key without declaring it runs again with that key: see extend.go. If its keys change from run to run, the
 // attempt reads them itself: see preview.go.

@@ -100,15 +100,28 @@ func (k *keyRun) moveToGoroutine(first func()) clientop.Flusher {
 
 // run executes the jobs until there are none, and waits for each request.
 func (k *keyRun) run() {
+	kept := keptValues{memory: k.runner.memory}
+	defer kept.release()
 	for k.take() {
 		request, timeout := k.queue.Next(k.runner.now)
 		if request == nil {
 			continue
 		}
 		k.watch.sending(request)
-		result := k.runner.do(request, timeout)
+		if request.ExpectedBytes > 0 {
+			kept.release() // the queue has forgotten that value
+		}
+		result := clientop.NotExecuted(contract.CodeOverloaded)
+		if left, ok := kept.reserve(timeout, request); ok {
+			result = k.runner.do(request, left)
+		}
 		if pause := k.finish(request, result); pause > 0 {
 			k.pause(pause, result.Code)
+		}
+		if q, isGuarded := k.queue.(*Queue); isGuarded && result.Outcome == clientop.Written && kept.isNeeded() {
+			// A hot key would otherwise keep the memory for ever.
+			q.forget()
+			kept.release()
 		}
 	}
 }

@@ -88,9 +88,6 @@ func (q *Across) queueOf(n name) *keyQueue {
 	k := &keyQueue{name: n, user: q}
 	q.queues = append(q.queues, k)
 	q.indexes[k] = q.attempt.addKey(kvstore.NewKey(n.key))
-	if q.oversized[n] {
-		q.attempt.oversized = append(q.attempt.oversized, q.indexes[k])
-	}
 	q.sharers = append(q.sharers, 0) // the last key should be the one that gives the names, which the next attempt needs
 	q.waiters = append(q.waiters, 0)
 	return k

@@ -24,6 +24,8 @@ type Queue struct {
 	sent    request                // the latest one
 	// guessed says that known goes back to a guess, so its time left is not known.
 	guessed bool
+	// expected is the size of the value that the next read fetches, because the latest one has omitted it; otherwise 0.
+	expected int
 }
 
 // request is what a Queue remembers about a request.
@@ -41,7 +43,7 @@ func NewQueue(l Limits, database uint8, key kvstore.Key, random *rand.Rand) *Que
 
 // isQuick reports whether an event loop may call Next.
 func (q *Queue) isQuick() bool {
-	isSmall := len(q.jobs) <= maxQuickJobs && (q.known == nil || len(q.known.Data) <= maxQuickBytes)
+	isSmall := len(q.jobs) <= maxQuickJobs && (q.known == nil || len(q.known.Data) <= maxQuickBytes) && !q.mayFetch()
 	return isSmall && !slices.ContainsFunc(q.jobs, func(j *Job) bool { return !j.Quick })
 }
 
@@ -51,7 +53,8 @@ func (q *Queue) Next(clock func() core.Now) (*clientop.Request, time.Duration) {
 	for len(q.jobs) > 0 {
 		now := clock()
 		if q.known != nil {
-			q.noteSize(len(q.known.Data))
+			q.noteSize(q.known.Size())
+			q.forgetIfOmitted()
 		}
 		if q.isLate(now) {
 			q.endLate(clientop.NotExecuted(contract.CodeTimeout))
@@ -106,14 +109,16 @@ func (q *Queue) start(now core.Now) (v clientop.GuardedValue, condition clientop
 func (q *Queue) apply(clock func() core.Now, began core.Now, start clientop.GuardedValue, condition clientop.Condition) (v clientop.GuardedValue, applied, unchanged int) {
 	env := newEnv(began.Wall, &q.limits, q.random)
 	v = start
+	var spares spareValues
 	blind := condition == clientop.Always || condition == clientop.IfExists
 	for _, j := range q.sharing() {
 		needsStored := j.Versioned && !onekey.Same(start, v) || j.Branches && blind // a script needs the time of the key
-		if applied > 0 && (needsStored || clock().Mono-began.Mono > maxApplyTime+q.extraTime/extraApplyShare) {
+		lacksData := v.Omitted > 0 && !j.HeadOnly
+		if applied > 0 && (needsStored || lacksData || clock().Mono-began.Mono > maxApplyTime+q.extraTime/extraApplyShare) {
 			break
 		}
 		before := v
-		v, j.reply = j.Apply(v, env)
+		v = spares.apply(j, v, env)
 		j.needs = needs{}
 		j.needs.add(&before, &v)
 		applied++
@@ -154,7 +159,9 @@ func (q *Queue) send(now core.Now, n int, w clientop.GuardedWrite) (*clientop.Re
 		r.Op = clientop.OpGuardedGet
 		r.Guarded.Peeks = !slices.ContainsFunc(q.jobs, func(j *Job) bool { return !j.Peeks })
 		r.Guarded.MayGuess = q.known == nil && !q.jobs[0].ReadOnly && !slices.ContainsFunc(q.jobs, (*Job).needsTimeLeft)
+		q.chooseFetch(r)
 	}
+	q.expected = 0
 	return r, q.left(now, q.jobs[0])
 }
 

@@ -3,10 +3,12 @@ package batch
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -24,8 +26,9 @@ type Backend interface {
 type Options struct {
 	Limits
 	Backend    Backend
-	Tracer     rules.Tracer // nil: no traces
-	FirstOwner bool         // for clientop.Options
+	Tracer     rules.Tracer  // nil: no traces
+	FirstOwner bool          // for clientop.Options
+	Budget     *rules.Budget // limits the large values that jobs keep for their writes; it may be nil
 }
 
 // Runner gives each key that has jobs a Queue, and each Across a goroutine. A node has one for all interfaces. It is safe for
@@ -36,6 +39,7 @@ type Runner struct {
 	random  *rand.Rand
 	running sync.WaitGroup // counts the keys with jobs, and the goroutines of attempts
 	stopped chan struct{}
+	memory  *rules.Memory // see keptValues
 
 	mu        sync.Mutex
 	keys      map[name]*keyRun
@@ -59,7 +63,7 @@ func newRandom() *rand.Rand { return rand.New(sharedSource{}) }
 func New(o Options) *Runner {
 	random := newRandom()
 	return &Runner{
-		options: o, began: time.Now(), random: random, stopped: make(chan struct{}),
+		options: o, began: time.Now(), random: random, stopped: make(chan struct{}), memory: o.Budget.NewMemory(rules.MaxHeldBytes),
 		keys: map[name]*keyRun{}, scheduler: NewScheduler(o.Limits, random),
 	}
 }
@@ -154,6 +158,8 @@ func (r *Runner) startAttempts(attempts []*Across, waitedFor clientop.Cause) {
 // runAcross executes an attempt until it has ended, and starts those that follow it.
 func (r *Runner) runAcross(q *Across, watch *stopwatch) {
 	var connection clientop.Connection // of its first job; the last requests may follow when all jobs have ended
+	kept := keptValues{memory: r.memory}
+	defer kept.release()
 	for {
 		r.mu.Lock()
 		r.scheduler.Fill(q)
@@ -176,7 +182,12 @@ func (r *Runner) runAcross(q *Across, watch *stopwatch) {
 			request.Connection = connection
 		}
 		watch.sending(requests...)
-		results := r.doAll(q, requests, timeout)
+		var results []clientop.Result
+		if left, ok := kept.reserve(timeout, requests...); ok {
+			results = r.doAll(q, requests, left)
+		} else {
+			results = slices.Repeat([]clientop.Result{clientop.NotExecuted(contract.CodeOverloaded)}, len(requests))
+		}
 		watch.answered(requests, results...)
 		if pause := q.Finish(r.now(), results); pause > 0 {
 			r.pause(pause)

@@ -97,9 +97,6 @@ func (s *Scheduler) Release(q *Across) (following []*Across) {
 	if !q.attempt.isDecided() || q.queues == nil {
 		return nil
 	}
-	for _, j := range q.deferred {
-		s.enqueue(j)
-	}
 	changed := slices.Clone(q.queues)
 	for _, k := range q.queues {
 		k.user = nil
@@ -159,7 +156,6 @@ func (s *Scheduler) newAcross(previous *Across) *Across {
 	return &Across{
 		backlog:    backlog{limits: s.limits, random: random, history: previous.history},
 		unused:     previous.unused,
-		oversized:  previous.oversized,
 		dropBefore: previous.dropBefore,
 	}
 }

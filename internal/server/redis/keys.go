@@ -20,7 +20,7 @@ func (c *call) deleteEach(args [][]byte) {
 		if r == nil {
 			return
 		}
-		r.Op, r.Options, r.then = clientop.OpDelete, clientop.Options{Overwrite: true, Previous: true, IfExists: true}, deleted
+		r.Op, r.Options, r.then = clientop.OpDelete, clientop.Options{Overwrite: true, Previous: true, IfExists: true, Fetch: clientop.FetchHead}, deleted
 		r.start(&r.Request)
 	}
 }

@@ -173,11 +173,12 @@ func (l *listing) scan(begin uint64, count int) {
 // hasType reports whether a key has the type. Lists of keys do not show it, so the key is read.
 func (l *listing) hasType(key []byte) bool {
 	s := l.call.session.server
-	q := &clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey(key), Options: clientop.Options{Typed: true}}
+	q := &clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey(key), Names: types.NoNames(), Options: clientop.Options{Typed: true}}
 	if l.call.database != 0 {
 		q = &clientop.Request{Op: clientop.OpGuardedGet, Key: q.Key, Guarded: &clientop.Guarded{Database: l.call.database, Peeks: true}}
 	}
 	q.Connection = l.call.connection()
+	q.Options.Fetch = clientop.FetchHead
 	q.Background = true
 	r := l.backend.Do(l.call.session.ctx, q, s.Limits.DefaultTimeout(q))
 	if r.Guarded != nil {

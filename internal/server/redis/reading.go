@@ -48,7 +48,7 @@ func readKey(reader *onekey.Reader) handler {
 		if reader.Type == types.Value {
 			c.get(c.key, nil)
 		} else {
-			c.add(c.key).readOnly(types.NoNames(), nil)
+			c.add(c.key).readHead(nil)
 		}
 	}
 }
@@ -149,6 +149,6 @@ func countExisting(c *call, args [][]byte) {
 		if r == nil {
 			return
 		}
-		r.readOnly(types.NoNames(), found)
+		r.readHead(found)
 	}
 }

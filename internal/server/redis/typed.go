@@ -21,6 +21,12 @@ func (r *request) readOnly(names types.Names, then func(*request)) {
 	r.read(then)
 }
 
+// readHead is read for a command that needs only the type and the expiry.
+func (r *request) readHead(then func(*request)) {
+	r.Options.Fetch = clientop.FetchHead
+	r.readOnly(types.NoNames(), then)
+}
+
 // typ returns the type of the key that read has found.
 func (r *request) typ() types.Type {
 	typ, _ := types.Read(r.result.Set, now())

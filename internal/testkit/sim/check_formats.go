@@ -10,8 +10,13 @@ import (
 type formatChecker struct{ *facts }
 
 func (c formatChecker) observe(e event) {
-	if e, ok := e.(viewChanges); ok {
+	switch e := e.(type) {
+	case viewChanges:
 		c.checkAgreed(e.of, e.view)
+	case sent:
+		if omitsValues(e.envelope.Msg) && e.by.view.Agreed < core.FormatOmittedValues {
+			c.fail("format", "%v sends a %T that needs the format %d before the members have agreed on it", e.by.id, e.envelope.Msg, core.FormatOmittedValues)
+		}
 	}
 }
 

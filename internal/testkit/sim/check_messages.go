@@ -22,6 +22,7 @@ func (c messageChecker) observe(e event) {
 // noteMessage counts some kinds of messages, and records which writes were forwarded.
 func (c messageChecker) noteMessage(e *core.Envelope) {
 	c.report.Stats.Large.count(e.Msg)
+	c.report.Stats.Reads.count(e.Msg)
 	switch m := e.Msg.(type) {
 	case *core.Refused:
 		if m.Why == core.RefusedHintsFull {

@@ -434,6 +434,7 @@ func (w *workload) submit(a *attempt) {
 		Req: clientop.ID(a.number), Op: o.op, Key: o.key.stored(), Names: o.names(), Options: o.options,
 		Arrived: w.mono(p), Deadline: w.mono(p) + o.timeout, Trace: traceOf(a.number), Connection: w.connectionOf(clientop.ID(a.number)),
 	}
+	w.chooseFetch(r)
 	if o.write != nil {
 		if r.Update = o.write.update; r.Update == nil {
 			r.Value = o.write.value
@@ -527,6 +528,7 @@ func (w *workload) handleReply(p *process, r *clientop.Reply) {
 		return
 	}
 	a.answered = true
+	w.restoreValues(r)
 	w.answerAttempt(p, a, &r.Result)
 }
 

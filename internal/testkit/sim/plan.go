@@ -70,6 +70,7 @@ type Plan struct {
 	// LimitBackground is set if Admission limits the background work.
 	LimitBackground bool
 	Admission       admission.SlotLimits
+	Reads           ReadLimits
 
 	Faults []Fault // in order
 	Swaps  bool    // operators replace disks; see swap.go
@@ -167,6 +168,7 @@ func newPlan(seed uint64, length time.Duration, divided bool) *Plan {
 	p.drawHints(core.Stream(seed, "sim/hints"))
 	p.drawRepair(core.Stream(seed, "sim/repair"))
 	p.drawAdmission(core.Stream(seed, "sim/admission"))
+	p.drawReadLimits(core.Stream(seed, "sim/reads"))
 	p.drawCalls(core.Stream(seed, "sim/calling"))
 	if divided {
 		p.drawDatacentres(datacentres)

@@ -259,6 +259,8 @@ func (w *world) options(p *process) node.Options {
 		ChunkKeys:        w.plan.ChunkKeys,
 		LargeVersions:    w.plan.LargeVersions,
 		IndexBytes:       w.plan.IndexBytes,
+		SmallReadBytes:   w.plan.Reads.SmallBytes,
+		ReadBytes:        w.plan.Reads.Bytes,
 		SmallTreeKeys:    smallTreeKeys,
 		PageKeys:         pageKeys,
 		GossipInterval:   w.plan.Gossip,

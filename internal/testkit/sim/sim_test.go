@@ -343,7 +343,7 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 		"gets that covered what their client had seen": s.Sessions.Found, "stale gets": s.Sessions.Stale,
 		"updates": s.Operations[clientop.OpUpdate], "increments that count": s.Types.Counted, "increments that were deleted": s.Types.Removed,
 		"skipped writes": s.Types.Skipped, "confirmations": s.Types.Confirmed, "differences": s.Types.Differences, "refused differences": s.Types.Differed,
-		"summaries": s.Large.Summaries, "excerpts": s.Large.Excerpts,
+		"summaries": s.Large.Summaries, "excerpts": s.Large.Excerpts, "answers with only a size": s.Reads.Omitted,
 		"blocking gets": s.Repairs.Blocking, "blocking gets that waited": s.Repairs.Waited, "gets after a blocking get": s.Repairs.Checked,
 		"breakers opened": s.Breakers.Opened, "breakers closed again": s.Breakers.Closed, "breakers opened by a probe": s.Breakers.Reopened,
 		"disks wiped": s.LostDisks.Wiped, "young copies restored": s.LostDisks.YoungCopies, "old copies restored": s.LostDisks.OldCopies,

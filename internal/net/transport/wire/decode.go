@@ -169,7 +169,7 @@ func after(b []byte) (kvstore.Key, error) {
 
 func read(in *dynamov1.Read) (core.Message, error) {
 	key, err := kvstore.ParseKey(in.Key)
-	out := &core.Read{Key: key, Hints: in.Hints, Known: in.Known}
+	out := &core.Read{Key: key, Hints: in.Hints, Known: in.Known, Allowance: int32(valueSize(in.Allowance)), Head: in.Head}
 	if n := len(in.WriteId); n != 0 && n != len(out.Write) {
 		return nil, fmt.Errorf("the write ID of a read has %d bytes; it must have %d or none", n, len(out.Write))
 	}
@@ -259,10 +259,14 @@ func hint(in *dynamov1.Hint) (core.Message, error) {
 	return &core.Hint{Key: key, Set: s, Owner: owner}, err
 }
 
+// valueSize converts an allowance, or the size of a value that is left out.
+func valueSize(n uint32) int { return int(min(n, clientop.AnyBytes)) }
+
 func readReply(in *dynamov1.ReadReply) (core.Message, error) {
 	s, summary, err := setOrSummary(in.Set, in.Summary)
 	m := &core.ReadReply{
 		Set: s, Summary: summary, Excerpt: in.Excerpt, Unfilled: in.Unfilled, Comparing: in.Comparing, Same: in.Same, Rate: in.Rate, Kept: in.Kept,
+		Omitted: int32(valueSize(in.Omitted)),
 	}
 	if err != nil || !in.Replaced {
 		return m, err
@@ -337,6 +341,9 @@ func options(in *dynamov1.Options) (clientop.Options, error) {
 	}
 	copy(out.WriteID[:], in.GetWriteId())
 	out.Expires, out.Previous, out.IfExists = in.GetExpires(), in.GetPrevious(), in.GetIfExists()
+	if in.GetHead() {
+		out.Fetch = clientop.FetchHead
+	}
 	if out.Repeat, err = enum(in.GetRepeat(), clientop.RepeatNamed); err != nil {
 		return clientop.Options{}, err
 	}

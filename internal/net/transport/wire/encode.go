@@ -115,6 +115,7 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 	case *core.Read:
 		s.read.Key, s.read.Hints, s.read.WriteId, s.read.Known = m.Key.Bytes(), m.Hints, writeID(&m.Write), m.Known
 		s.read.Names, s.read.Since = m.Names, nil
+		s.read.Allowance, s.read.Head = uint32(m.Allowance), m.Head
 		if m.Since != nil {
 			s.read.Since = c.clock(*m.Since)
 		}
@@ -202,6 +203,7 @@ func (c *Encoder) readReply(out *dynamov1.ReadReply, m *core.ReadReply) {
 	out.Set, out.Replaced, out.ReplacedDots, out.Unfilled = c.set(m.Set), m.Replaced != nil, nil, m.Unfilled
 	out.Excerpt, out.Summary = m.Excerpt, c.summary(m.Summary)
 	out.Comparing, out.Same, out.Rate, out.Kept = m.Comparing, m.Same, m.Rate, m.Kept
+	out.Omitted = uint32(m.Omitted)
 	if m.Replaced != nil {
 		out.ReplacedDots = c.clock(*m.Replaced)
 	}
@@ -251,6 +253,7 @@ func (c *Encoder) forward(m *core.Forward) *dynamov1.Forward {
 			Expires:   m.Options.Expires,
 			Previous:  m.Options.Previous,
 			IfExists:  m.Options.IfExists,
+			Head:      m.Options.Fetch == clientop.FetchHead,
 			Repeat:    dynamov1.Repeat(m.Options.Repeat),
 		},
 	}

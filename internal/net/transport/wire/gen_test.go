@@ -552,12 +552,12 @@ func samples(tb testing.TB) []core.Message {
 	return append([]core.Message{
 		&core.Apply{Key: kvstore.NewKey("key"), Set: set, Compare: true, Whole: 7},
 		&core.Applied{Unfilled: true, Rate: 8},
-		&core.Read{Key: kvstore.NewKey("key"), Hints: true, Write: w.ID, Known: 7},
-		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true, Comparing: true, Kept: true, Same: 7, Rate: 8},
+		&core.Read{Key: kvstore.NewKey("key"), Hints: true, Write: w.ID, Known: 7, Head: true, Allowance: 8},
+		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true, Comparing: true, Kept: true, Same: 7, Rate: 8, Omitted: 9},
 		&core.Forward{
 			Start: 1, BeginBy: time.Minute, Timeout: time.Second, Attempt: 2, Fallback: true, Op: clientop.OpPut, Key: kvstore.NewKey("key"),
 			Value: []byte("value"), Context: version.DotClock(dot),
-			Options: clientop.Options{R: 2, W: 3, Quorum: clientop.QuorumStrict, Overwrite: true, WriteID: w.ID, Expires: 12, Previous: true, IfExists: true, Repeat: clientop.RepeatNamed},
+			Options: clientop.Options{Fetch: clientop.FetchHead, R: 2, W: 3, Quorum: clientop.QuorumStrict, Overwrite: true, WriteID: w.ID, Expires: 12, Previous: true, IfExists: true, Repeat: clientop.RepeatNamed},
 		},
 		&core.Forwarded{Result: clientop.Result{
 			Code: contract.CodeQuorum, Outcome: clientop.Unknown, Acknowledged: 1, Fallbacks: 1, Required: 2, Set: set, Context: set.Clock, Number: -1,

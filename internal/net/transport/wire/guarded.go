@@ -21,7 +21,7 @@ import (
 const (
 	guardBytes        = fieldBytes + varintBytes + fixedBytes
 	guardedKeyBytes   = flagBytes + fieldBytes
-	guardedValueBytes = 2*fieldBytes + flagBytes + 2*fixedBytes + 4*varintBytes
+	guardedValueBytes = 2*fieldBytes + flagBytes + 2*fixedBytes + 5*varintBytes
 	guardedStepBytes  = 2*fieldBytes + 2*flagBytes + fixedBytes + 3*varintBytes
 	guardedWriteBytes = fieldBytes + flagBytes + 3*varintBytes + guardedValueBytes
 )
@@ -30,7 +30,7 @@ const (
 func guardedSize(m core.Message) int {
 	switch m := m.(type) {
 	case *core.Propose:
-		size := guardedKeyBytes + len(m.Key.Bytes()) + 3*varintBytes + fixedBytes
+		size := guardedKeyBytes + len(m.Key.Bytes()) + 4*varintBytes + fixedBytes
 		if m.Write != nil {
 			size += guardedWriteBytes + len(m.Write.Value.Data)
 		}
@@ -46,11 +46,11 @@ func guardedSize(m core.Message) int {
 	case *core.Postponed:
 		return varintBytes
 	case *core.Prepare:
-		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 3*varintBytes + 3*flagBytes
+		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 4*varintBytes + 3*flagBytes
 	case *core.Prepared:
-		return 2*fixedBytes + 3*flagBytes + 5*varintBytes + fieldBytes + len(m.State)
+		return 2*fixedBytes + 3*flagBytes + 6*varintBytes + fieldBytes + len(m.State)
 	case *core.Accept:
-		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 5*varintBytes + 2*flagBytes + 3*fixedBytes + fieldBytes + len(m.State)
+		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 5*varintBytes + 3*flagBytes + 3*fixedBytes + fieldBytes + len(m.State)
 	case *core.Accepted:
 		return 2*fixedBytes + flagBytes + 3*varintBytes
 	case *core.Erase:
@@ -74,7 +74,7 @@ func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
 	case *core.Propose:
 		out.Message = &dynamov1.Envelope_Propose{Propose: &dynamov1.Propose{
 			Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Write: encodeGuardedWrite(m.Write), Serial: m.Serial, Open: m.Open,
-			Start: m.Start, BeginBy: uint64(m.BeginBy), Step: encodeStep(m.Step), Peeks: m.Peeks,
+			Start: m.Start, BeginBy: uint64(m.BeginBy), Step: encodeStep(m.Step), Peeks: m.Peeks, Allowance: uint32(m.Allowance),
 		}}
 	case *core.Proposed:
 		out.Message = &dynamov1.Envelope_Proposed{Proposed: &dynamov1.Proposed{
@@ -86,18 +86,18 @@ func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
 	case *core.Prepare:
 		out.Message = &dynamov1.Envelope_Prepare{Prepare: &dynamov1.Prepare{
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), First: uint64(m.First), Last: uint64(m.Last),
-			Cleans: m.Cleans, Peeks: m.Peeks, Known: uint64(m.Known), OnlyUse: m.OnlyUse,
+			Cleans: m.Cleans, Peeks: m.Peeks, Known: uint64(m.Known), OnlyUse: m.OnlyUse, Allowance: uint32(m.Allowance),
 		}}
 	case *core.Prepared:
 		out.Message = &dynamov1.Envelope_Prepared{Prepared: &dynamov1.Prepared{
 			Disk: m.Disk, Granted: m.Granted, Promised: uint64(m.Promised), Accepted: uint64(m.Accepted), State: m.State, Age: uint64(max(0, m.Age)),
-			Lived: uint64(m.Lived), Full: m.Full, LostPromise: m.LostPromise, Start: m.Start, Clock: uint64(m.Clock),
+			Lived: uint64(m.Lived), Full: m.Full, LostPromise: m.LostPromise, Start: m.Start, Clock: uint64(m.Clock), Omitted: uint32(m.Omitted),
 		}}
 	case *core.Accept:
 		out.Message = &dynamov1.Envelope_Accept{Accept: &dynamov1.Accept{
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Ballot: uint64(m.Ballot), State: m.State,
 			Lived: uint64(m.Lived), UsesReserve: m.UsesReserve, First: uint64(m.First), Base: uint64(m.Base), Expired: m.Expired,
-			DataOf: uint64(m.DataOf), DataStart: m.DataStart, Start: m.Start, AcceptBy: uint64(m.AcceptBy),
+			DataOf: uint64(m.DataOf), DataStart: m.DataStart, Start: m.Start, AcceptBy: uint64(m.AcceptBy), KeepsData: m.KeepsData,
 		}}
 	case *core.Accepted:
 		out.Message = &dynamov1.Envelope_Accepted{Accepted: &dynamov1.Accepted{
@@ -137,7 +137,7 @@ func encodeGuardedWrite(w *clientop.GuardedWrite) *dynamov1.ProposedWrite {
 func encodeGuardedValue(v *clientop.GuardedValue) *dynamov1.ProposedValue {
 	return &dynamov1.ProposedValue{
 		Type: uint32(v.Type), Data: v.Data, Expires: v.Expires, Version: v.Version, Ttl: uint64(v.TTL), Left: uint64(v.Left),
-		Stamp: v.Stamp, Time: v.Time,
+		Stamp: v.Stamp, Time: v.Time, Omitted: uint32(v.Omitted),
 	}
 }
 
@@ -205,6 +205,7 @@ func propose(in *dynamov1.Propose) (core.Message, error) {
 	step, stepErr := guardedStep(in.Step, in.Write != nil)
 	out := &core.Propose{
 		Key: key, Write: write, Step: step, Serial: in.Serial, Open: in.Open, Start: in.Start, BeginBy: nanoseconds(in.BeginBy), Peeks: in.Peeks,
+		Allowance: valueSize(in.Allowance),
 	}
 	return out, cmp.Or(keyErr, writeErr, stepErr)
 }
@@ -270,6 +271,7 @@ func guardedValue(in *dynamov1.ProposedValue) (clientop.GuardedValue, error) {
 func proposed(in *dynamov1.Proposed) (core.Message, error) {
 	code, codeErr := code(in.Code)
 	value, valueErr := guardedValue(in.Value)
+	value.Omitted = valueSize(in.Value.GetOmitted())
 	return &core.Proposed{
 		Code: code, Value: value, Again: in.Again, Start: in.Start, Clock: nanoseconds(in.Clock), Delay: nanoseconds(in.Delay),
 		AcceptedWithin: nanoseconds(in.AcceptedWithin),
@@ -291,7 +293,7 @@ func prepare(in *dynamov1.Prepare) (core.Message, error) {
 	key, keyErr := kvstore.ParseGuardedKey(uint64(in.Database), in.Key)
 	out := &core.Prepare{
 		Guard: name, Key: key, First: core.Ballot(in.First), Last: core.Ballot(in.Last), Cleans: in.Cleans, Peeks: in.Peeks,
-		Known: core.Ballot(in.Known), OnlyUse: in.OnlyUse,
+		Known: core.Ballot(in.Known), OnlyUse: in.OnlyUse, Allowance: valueSize(in.Allowance),
 	}
 	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Last, in.Known))
 }
@@ -300,7 +302,7 @@ func prepared(in *dynamov1.Prepared) (core.Message, error) {
 	return &core.Prepared{
 		Disk: in.Disk, Granted: in.Granted, Promised: core.Ballot(in.Promised), Accepted: core.Ballot(in.Accepted),
 		State: bytesOrNil(in.State), Age: time.Duration(min(in.Age, math.MaxInt64)), Lived: nanoseconds(in.Lived), Full: in.Full,
-		LostPromise: in.LostPromise, Start: in.Start, Clock: nanoseconds(in.Clock),
+		LostPromise: in.LostPromise, Start: in.Start, Clock: nanoseconds(in.Clock), Omitted: valueSize(in.Omitted),
 	}, cmp.Or(checkBallots(in.Promised, in.Accepted), checkGuardedState(in.State))
 }
 
@@ -313,7 +315,7 @@ func accept(in *dynamov1.Accept) (core.Message, error) {
 	out := &core.Accept{
 		Guard: name, Key: key, Ballot: core.Ballot(in.Ballot), State: bytesOrNil(in.State), Lived: nanoseconds(in.Lived),
 		UsesReserve: in.UsesReserve, First: core.Ballot(in.First), Base: core.Ballot(in.Base), Expired: in.Expired,
-		DataOf: core.ReqID(in.DataOf), DataStart: in.DataStart, Start: in.Start, AcceptBy: nanoseconds(in.AcceptBy),
+		DataOf: core.ReqID(in.DataOf), DataStart: in.DataStart, Start: in.Start, AcceptBy: nanoseconds(in.AcceptBy), KeepsData: in.KeepsData,
 	}
 	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Ballot, in.Base), checkGuardedState(in.State))
 }

@@ -110,15 +110,20 @@ func guardedSamples() []core.Message {
 	}
 	return []core.Message{
 		&core.Propose{
-			Key: key, Step: step, Write: &clientop.GuardedWrite{If: clientop.IfVersion, Version: 1, Value: value, Losses: 2, Above: 3},
+			Allowance: 5,
+			Key:       key, Step: step, Write: &clientop.GuardedWrite{If: clientop.IfVersion, Version: 1, Value: value, Losses: 2, Above: 3},
 			Serial: 8, Open: 7, Start: 9, BeginBy: 10, Peeks: true,
 		},
-		&core.Proposed{Code: contract.CodeConditionFailed, Value: value, Again: true, Start: 1, Clock: 2, Delay: 3, AcceptedWithin: 4},
+		&core.Proposed{Code: contract.CodeConditionFailed, Value: value.Within(1), Again: true, Start: 1, Clock: 2, Delay: 3, AcceptedWithin: 4},
 		&core.Postponed{Bytes: 1},
-		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2, Cleans: true, Peeks: true, Known: 3, OnlyUse: true},
-		&core.Prepared{Disk: 1, Granted: true, Promised: 3, Accepted: 2, State: state, Age: time.Hour, Lived: 4, Full: true, LostPromise: true, Start: 5, Clock: 6},
+		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2, Cleans: true, Peeks: true, Known: 3, OnlyUse: true, Allowance: 4},
+		&core.Prepared{
+			Disk: 1, Granted: true, Promised: 3, Accepted: 2, State: state, Omitted: 7,
+			Age: time.Hour, Lived: 4, Full: true, LostPromise: true, Start: 5, Clock: 6,
+		},
 		&core.Accept{
-			Guard: guard, Key: key, Ballot: 1, State: state, Lived: 2, UsesReserve: true, First: 1, Base: 3, Expired: true, DataOf: 4, DataStart: 5,
+			KeepsData: true,
+			Guard:     guard, Key: key, Ballot: 1, State: state, Lived: 2, UsesReserve: true, First: 1, Base: 3, Expired: true, DataOf: 4, DataStart: 5,
 			Start: 6, AcceptBy: 7,
 		},
 		&core.Accepted{Disk: 1, Granted: true, Promised: 2, Lived: 3, Start: 4, Clock: 5},

@@ -82,9 +82,9 @@ func messageSize(m core.Message) int {
 	case *core.Hint:
 		return 3*fieldBytes + m.Key.Len() + m.Set.Size() + len(m.Owner)
 	case *core.Read:
-		return 3*fieldBytes + m.Key.Len() + flagBytes + len(m.Write) + varintBytes + 8*len(m.Names) + optionalClockSize(m.Since)
+		return 3*fieldBytes + m.Key.Len() + 2*flagBytes + len(m.Write) + 2*varintBytes + 8*len(m.Names) + optionalClockSize(m.Since)
 	case *core.ReadReply:
-		return fieldBytes + m.Set.Size() + m.Summary.Size() + 2*flagBytes + 2*varintBytes + optionalClockSize(m.Replaced)
+		return fieldBytes + m.Set.Size() + m.Summary.Size() + 2*flagBytes + 3*varintBytes + optionalClockSize(m.Replaced)
 	case *core.Applied:
 		return flagBytes + varintBytes
 	case *core.Forward:

@@ -59,8 +59,9 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 		requireNoZero(t, reflect.ValueOf(e), "Envelope", "Envelope.Addr", "Envelope.CanWait", "Envelope.Reply",
 			"Envelope.Msg.Options.Repair", // an option of reads, which are not forwarded
 			"Envelope.Msg.Options.ForWrite", "Envelope.Msg.Result.Unconfirmed", "Envelope.Msg.Result.UnconfirmedItems",
-			"Envelope.Msg.Result.WindowLeft", // the first node computes it
-			"Envelope.Msg.Result.Measured",   // the first node measures it
+			"Envelope.Msg.Result.WindowLeft",   // the first node computes it
+			"Envelope.Msg.Result.Measured",     // the first node measures it
+			"Envelope.Msg.Write.Value.Omitted", // a write has all its data
 			"Envelope.Msg.Options.Typed",
 			"Envelope.Msg.Options.Latest",
 			"Envelope.Msg.Options.OnlyExpiry", // only the first node uses it

@@ -31,6 +31,8 @@ type Env struct {
 	Previews bool
 	// Work adds up the scripts and writes of a transaction. It is nil outside of one.
 	Work *Work
+	// Spare is memory that nothing refers to, and that the command may use for its new value. It is nil within scripts and transactions.
+	Spare []byte
 	// Clock returns the TIME of scripts in database 0, in Unix nanoseconds. If it is nil, they use FirstRun.
 	Clock func() int64
 }
@@ -56,6 +58,8 @@ type Command struct {
 	ReadOnly bool
 	// Peeks says that the command reads only whether the key exists, its type or its TTL. As in Redis, that is not a use of the key.
 	Peeks bool
+	// HeadOnly says that the command works on values without their data, because it only peeks or deletes.
+	HeadOnly bool
 	// ShowsTTL says that the reply may depend on the time until the value expires.
 	ShowsTTL bool
 	// If says when the command can be written without a read: if this condition holds and the command writes, its effect
@@ -104,7 +108,7 @@ func Watch(key []byte, watched *clientop.GuardedValue) Command {
 		*watched = clientop.GuardedValue{Type: v.Type, Version: v.Version}
 		return v, ok()
 	}
-	return Command{Key: key, Apply: read, ReadOnly: true, If: clientop.IfVersion, Versioned: true}
+	return Command{Key: key, Apply: read, ReadOnly: true, HeadOnly: true, If: clientop.IfVersion, Versioned: true}
 }
 
 // Transaction returns a command that applies several commands in one step. If a watched key has another value, or if a reply
@@ -132,6 +136,7 @@ func Transaction(commands []Command, watched Values) Command {
 		return vs.runAll(commands, env)
 	})
 	t.ReadOnly, t.Branches, t.Names = readOnly, branches, names
+	t.HeadOnly = !slices.ContainsFunc(commands, func(c Command) bool { return !c.HeadOnly })
 	t.ShowsTTL = slices.ContainsFunc(commands, func(c Command) bool { return c.ShowsTTL })
 	return t
 }

@@ -135,10 +135,16 @@ func (s storedFields) atRanks(ranks []int) fields {
 	return chosen
 }
 
+// A new value has 1/spareShare of spare capacity, so that its memory is enough for a later one; see Env.Spare.
+const spareShare = 256
+
 // replace returns the stored form in which each of some names is replaced by what write appends for it, and the number of names
-// that s had. s must not be damaged.
-func (s storedFields) replace(changed fields, write func([]byte, types.Field) []byte) (data []byte, found int) {
-	data = append(make([]byte, 0, len(s)+changed.maxSize()), fieldsFormat)
+// that s had. s must not be damaged. The result uses the memory of spare if that is large enough.
+func (s storedFields) replace(spare []byte, changed fields, write func([]byte, types.Field) []byte) (data []byte, found int) {
+	if size := len(s) + changed.maxSize(); cap(spare) < size {
+		spare = make([]byte, 0, size+size/spareShare)
+	}
+	data = append(spare[:0], fieldsFormat)
 	at := 0
 	for _, f := range changed {
 		from, to := s.seek(at, f.Name)
@@ -169,7 +175,7 @@ func (f fields) maxSize() int {
 }
 
 func (f fields) encode() []byte {
-	data, _ := storedFields(nil).replace(f, appendField)
+	data, _ := storedFields(nil).replace(nil, f, appendField)
 	return data
 }
 

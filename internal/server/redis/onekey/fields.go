@@ -104,7 +104,7 @@ func (c collection) save(data []byte, length int, reply Reply) Reply {
 
 // putFields adds or replaces some fields, and replies with the number of new ones.
 func (c collection) putFields(changed fields) Reply {
-	data, replaced := c.stored.replace(changed, appendField)
+	data, replaced := c.stored.replace(c.Spare, changed, appendField)
 	added := len(changed) - replaced
 	return c.save(data, c.length+added, count(added))
 }
@@ -114,7 +114,7 @@ func removeFields(c collection, names [][]byte) Reply {
 	if len(found) == 0 {
 		return count(0)
 	}
-	data, removed := c.stored.replace(found, omitField)
+	data, removed := c.stored.replace(c.Spare, found, omitField)
 	return c.save(data, c.length-removed, count(removed))
 }
 

@@ -48,6 +48,7 @@ func (s *Spec) parseSeveral(args [][]byte) (Command, string) {
 		return s.atomic(vs, args, env)
 	})
 	c.ReadOnly = !s.Has(commands.Writes)
+	c.HeadOnly = peeks(s.Name) || s.Name == "del" || s.Name == "unlink"
 	return c, ""
 }
 

@@ -95,7 +95,7 @@ func (s *Spec) Parse(args [][]byte) (Command, string) {
 	}
 	return Command{
 		Key: args[1], Apply: apply, ReadOnly: !s.Has(commands.Writes), If: clientop.IfVersion, Versioned: s.Name == versionCommand,
-		Names: namesOf(s.Name, args[2:]), Peeks: peeks(s.Name), ShowsTTL: s.Name == "ttl" || s.Name == "pttl",
+		Names: namesOf(s.Name, args[2:]), Peeks: peeks(s.Name), HeadOnly: peeks(s.Name), ShowsTTL: s.Name == "ttl" || s.Name == "pttl",
 	}, ""
 }
 

@@ -30,6 +30,7 @@ func Across(keys [][]byte, run func(Values, Env) Reply) Command {
 		c.Key, c.Others = keys[0], keys[1:]
 	}
 	c.Apply = func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply) {
+		env.Spare = nil // run may write several times, and would read from it too
 		if len(keys) != 1 || env.Values != nil {
 			return v, run(env.Values, env)
 		}
@@ -103,7 +104,7 @@ func (vs Values) Run(c *Command, env Env) Reply {
 // Tally adds up the sizes of all values.
 func (vs Values) Tally() (t Tally) {
 	for i := range vs {
-		t.Add(len(vs[i].Data))
+		t.Add(vs[i].Size())
 	}
 	return t
 }

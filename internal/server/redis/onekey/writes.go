@@ -24,7 +24,7 @@ func commandFor(name []byte, w syntax.Write) Command {
 		reply := k.write(w, e, line)
 		return k.result(v, reply)
 	}
-	c := Command{Key: name, Apply: apply, If: conditionOf(w)}
+	c := Command{Key: name, Apply: apply, If: conditionOf(w), HeadOnly: w.Kind == syntax.DeleteEach}
 	if changesCollection(w) || w.Kind == syntax.Expire || w.Kind == syntax.Persist {
 		c.Names = types.NoNames()
 	}

@@ -373,3 +373,10 @@
   edits:
     - in: machine/coordinator.Coordinator.postpone
       start: return false
+
+- name: omitted-set-votes
+  mistake: A read takes an answer with only the size of a set for an empty one.
+  search: {seeds: 40, checkers: [strict quorum]}
+  edits:
+    - in: machine/coordinator.request.mergeAnswer
+      skip: if ok && reply.Omitted > 0

@@ -574,6 +574,12 @@
     - in: machine/guarded.Machine.erase
       skip: if v.Promised > v.Accepted
 
+- name: kept-data-is-old
+  mistake: An owner completes a state with its own data, although that has another version.
+  edits:
+    - in: machine/guarded.Machine.omittedData
+      start: if q.KeepsData { return valueIn(own.State).Data, true }
+
 - name: rerun-draws-again
   mistake: Each run of a script gets other random numbers.
   search: {plans: guarded, seeds: 20, checkers: [redis]}
@@ -587,3 +593,10 @@
   edits:
     - in: server/batch.attempt.prepareValues
       start: for i := range a.values { a.read[i].Type, a.read[i].Data = a.values[i].Type, a.values[i].Data }
+
+- name: omitted-value-is-used
+  mistake: A command works on a value whose data its read has omitted.
+  search: {plans: guarded, seeds: 20, checkers: [redis]}
+  edits:
+    - in: server/batch.Queue.forgetIfOmitted
+      start: if q.jobs[0].ReadOnly { return }

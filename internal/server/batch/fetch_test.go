@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -28,8 +30,10 @@ func withOversized(t *testing.T, format core.Format, test func(t *testing.T, l *
 				t.Errorf("the read of %s has a field that older nodes do not know", key)
 			case !strings.HasPrefix(key, "big") || s.Kind != clientop.ReadStep:
 				return clientop.Result{}
-			case !s.AnySize:
+			case format < core.FormatOmittedValues:
 				return clientop.NotExecuted(contract.CodeSetTooLarge)
+			case !s.AnySize:
+				return clientop.Result{Code: contract.CodeOK, Guarded: new(big.Within(clientop.SmallReadBytes))}
 			case sent[s.ID] == nil:
 				sent[s.ID] = map[string]bool{}
 			}
@@ -117,6 +121,89 @@ func TestPreviewFindsOversizedValues(t *testing.T) {
 				if r.Code != contract.CodeOK || r.Reply.Aborts != isRefused || hasRead == isRefused {
 					t.Errorf("format %d: call %d ends with %v, %d and %q", format, i, r.Code, r.Reply.Number, r.Reply.Data)
 				}
+			}
+		})
+	}
+}
+
+// fetches counts the reads that get the data of a value.
+type fetches struct {
+	mu       sync.Mutex
+	count    int
+	mostKept int64 // bytes of the Runner's memory
+}
+
+// withMegabytes is withSteps for keys that all have a value of 1 MiB, which a read gets only with ExpectedBytes.
+func withMegabytes(t *testing.T, test func(t *testing.T, l *stepLog, f *fetches)) {
+	t.Helper()
+	stored := clientop.GuardedValue{Type: types.Value, Version: 1, Data: make([]byte, 1<<20)}
+	withSteps(t, func(t *testing.T, l *stepLog) {
+		f := new(fetches)
+		l.runner.scheduler.limits.Agreed = func() core.Format { return core.FormatNewest }
+		l.runner.memory = rules.NewBudget(16 << 20).NewMemory(rules.MaxHeldBytes)
+		l.runner.options.Backend = coretest.Backend(func(q *clientop.Request, left time.Duration) clientop.Result {
+			r := l.do(q, left)
+			if q.Op != clientop.OpGuardedGet {
+				return r
+			}
+			r.Guarded = new(stored.Within(clientop.SmallReadBytes))
+			if q.ExpectedBytes == len(stored.Data) {
+				r.Guarded = &stored
+				f.mu.Lock()
+				defer f.mu.Unlock()
+				f.count++
+				f.mostKept = max(f.mostKept, l.runner.memory.Held())
+			}
+			return r
+		})
+		test(t, l, f)
+		if held := l.runner.memory.Held(); held != 0 {
+			t.Errorf("%d bytes stay reserved", held)
+		}
+	})
+}
+
+func TestValuesAreFetchedOnlyIfNeeded(t *testing.T) {
+	many := strings.Join(numbered("k%d", 100), " ")
+	for _, c := range []struct {
+		command, keys string
+		fetches       int
+		isRefused     bool
+	}{
+		{"exists", "a", 0, false},
+		{"type", many, 0, false},
+		{"ttl", "a b", 0, false},
+		{"del", "a b", 0, false},
+		{"strlen", "a", 1, false},
+		{"strlen", "a b", 2, false},
+		{"strlen", many, 0, true},
+		{"del", many, 0, true},
+	} {
+		withMegabytes(t, func(t *testing.T, l *stepLog, f *fetches) {
+			l.run(c.command, c.keys)
+			r := l.results[c.keys]
+			if r.Code != contract.CodeOK || r.Reply.Aborts != c.isRefused || f.count != c.fetches {
+				t.Fatalf("%s %.10s ends with %v and %q after %d fetches", c.command, c.keys, r.Code, r.Reply.Data, f.count)
+			}
+			if c.command == "strlen" && !c.isRefused && r.Reply.Items[0].Number != 1<<20 {
+				t.Errorf("the length of %s is %d", c.keys, r.Reply.Items[0].Number)
+			}
+		})
+	}
+}
+
+func TestWritesWaitForTheMemoryOfTheirValues(t *testing.T) {
+	for _, format := range []string{"a%d", "a%[1]d b%[1]d"} {
+		withMegabytes(t, func(t *testing.T, l *stepLog, f *fetches) {
+			jobs := numbered(format, 20)
+			l.run("getdel", jobs...)
+			for _, keys := range jobs {
+				if r := l.results[keys]; r.Outcome != clientop.Written || len(r.Reply.Items[0].Data) != 1<<20 {
+					t.Errorf("the job for %s ends with %v", keys, r.Code)
+				}
+			}
+			if f.mostKept == 0 || f.mostKept > 10<<20 {
+				t.Errorf("the jobs keep or await %d bytes", f.mostKept)
 			}
 		})
 	}
