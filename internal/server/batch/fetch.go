@@ -27,6 +27,10 @@ func (q *Queue) chooseFetch(read *clientop.Request) {
 		read.Options.Fetch = clientop.FetchHead
 	case q.expected > 0:
 		read.ExpectedBytes = q.expected
+		// If a guess followed a real read, a job that changes nothing would alternate between both for ever.
+		read.Guarded.MayGuess = read.Guarded.MayGuess && q.guessed
+	case q.known != nil && len(q.known.Data) > clientop.SmallReadBytes:
+		read.ExpectedBytes = len(q.known.Data)
 	default:
 		read.Options.Fetch = clientop.FetchIfAllowed
 	}

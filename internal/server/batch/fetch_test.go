@@ -146,7 +146,7 @@ func withMegabytes(t *testing.T, test func(t *testing.T, l *stepLog, f *fetches)
 			if q.Op != clientop.OpGuardedGet {
 				return r
 			}
-			r.Guarded = new(stored.Within(clientop.SmallReadBytes))
+			r.Guarded, r.Unconfirmed = new(stored.Within(clientop.SmallReadBytes)), q.Guarded.MayGuess
 			if q.ExpectedBytes == len(stored.Data) {
 				r.Guarded = &stored
 				f.mu.Lock()
@@ -175,6 +175,7 @@ func TestValuesAreFetchedOnlyIfNeeded(t *testing.T) {
 		{"ttl", "a b", 0, false},
 		{"del", "a b", 0, false},
 		{"strlen", "a", 1, false},
+		{"persist", "a", 2, false}, // it changes nothing, so a read follows its guess
 		{"strlen", "a b", 2, false},
 		{"strlen", many, 0, true},
 		{"del", many, 0, true},

@@ -109,7 +109,7 @@ func (k *keyRun) run() {
 		}
 		k.watch.sending(request)
 		if request.ExpectedBytes > 0 {
-			kept.release() // the queue has forgotten that value
+			kept.release() // the new value replaces the kept one
 		}
 		result := clientop.NotExecuted(contract.CodeOverloaded)
 		if left, ok := kept.reserve(timeout, request); ok {
@@ -118,7 +118,8 @@ func (k *keyRun) run() {
 		if pause := k.finish(request, result); pause > 0 {
 			k.pause(pause, result.Code)
 		}
-		if q, isGuarded := k.queue.(*Queue); isGuarded && result.Outcome == clientop.Written && kept.isNeeded() {
+		hasWritten := request.Op.IsWrite() && result.Code == contract.CodeOK
+		if q, isGuarded := k.queue.(*Queue); isGuarded && hasWritten && kept.isNeeded() {
 			// A hot key would otherwise keep the memory for ever.
 			q.forget()
 			kept.release()

@@ -376,7 +376,7 @@
 
 - name: omitted-set-votes
   mistake: A read takes an answer with only the size of a set for an empty one.
-  search: {seeds: 40, checkers: [strict quorum]}
+  search: {seeds: 40, checkers: [strict quorum], first: [17]}
   edits:
     - in: machine/coordinator.request.mergeAnswer
       skip: if ok && reply.Omitted > 0

@@ -596,7 +596,7 @@
 
 - name: omitted-value-is-used
   mistake: A command works on a value whose data its read has omitted.
-  search: {plans: guarded, seeds: 20, checkers: [redis]}
+  search: {plans: guarded, seeds: 20, checkers: [redis], first: [7]}
   edits:
     - in: server/batch.Queue.forgetIfOmitted
       start: if q.jobs[0].ReadOnly { return }
