@@ -56,7 +56,7 @@ func (u *keyUse) add(j *Job) {
 func newBlock(first *Job) *block {
 	b := &block{positions: map[string]int{}}
 	b.job = Job{Database: first.Database, Connection: first.Connection, block: b}
-	b.job.ReadOnly = true
+	b.job.ReadOnly, b.job.HeadOnly = true, true
 	return b
 }
 
@@ -84,6 +84,7 @@ func (b *block) add(j *Job, isHot func(name) bool) bool {
 	b.receipt = receipt
 	b.members = append(b.members, j)
 	b.job.ReadOnly = b.job.ReadOnly && j.ReadOnly
+	b.job.HeadOnly = b.job.HeadOnly && j.HeadOnly
 	return true
 }
 
@@ -127,17 +128,34 @@ func (q *Across) block() *block {
 	return q.jobs[0].block
 }
 
-// runBlock runs members of a block on what the attempt has read, until one must run again or they have reached a limit.
-func (q *Across) runBlock(b *block, env onekey.Env, clock func() core.Now) {
-	began := clock().Mono
-	bytes := 0
-	b.readBytes = q.attempt.readSizes.Total()
+// runOrFetchBlock runs a block, unless its attempt must first fetch large values.
+func (q *Across) runOrFetchBlock(b *block, env onekey.Env, clock func() core.Now) {
 	for _, m := range b.members {
 		m.queues = nil
 		for _, key := range m.Keys() {
 			m.queues = append(m.queues, b.job.queues[b.positions[string(key)]])
 		}
-		q.runJob(m, env)
+	}
+	members, fetches := q.fetchFor(b.members)
+	if fetches {
+		return
+	}
+	q.attempt.prepareValues(clock())
+	q.runBlock(b, members, env, clock)
+	q.ran = 1
+	q.orderBlockWrites()
+	q.plan()
+}
+
+// runBlock runs members of a block on what the attempt has read, until one must run again or they have reached a limit.
+func (q *Across) runBlock(b *block, members []*Job, env onekey.Env, clock func() core.Now) {
+	began := clock().Mono
+	bytes := 0
+	b.readBytes = q.attempt.readSizes.Total() + q.attempt.fetchedBytes
+	for _, m := range members {
+		if q.runJob(m, env) == postponed {
+			return
+		}
 		b.ran++
 		if m.reply.Kind == onekey.KindDiscarded || m.reply.Aborts && m.Divide != nil {
 			return // the later members would overtake its next run
