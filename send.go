@@ -94,7 +94,6 @@ func setArguments(r *clientop.Request, q *calls.Request) (err error) {
 		r.Options.Expires, err = q.Lifetime.Expiry(time.Now())
 	case clientop.OpUpdate:
 		r.Update = new(q.Update)
-		r.Update.Detach() // the request may outlive its call
 		r.Options.Expires, err = q.Lifetime.Expiry(time.Now())
 	case clientop.OpGetFields:
 		r.Options.Typed, r.Names = true, types.NamesOf(q.Names...)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/box"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
@@ -14,6 +15,7 @@ import (
 
 // Names yields the keys or collections of a list without values.
 func (s *Store) Names(ctx context.Context, op clientop.Op, prefix string, options []store.Option) iter.Seq2[string, error] {
+	options = slices.Clone(options)
 	return contract.Pages(applied(options).Cursor, func(cursor string) ([]string, string, error) {
 		r, err := s.page(ctx, op, prefix, request.Page{At: cursor}, options)
 		return r.Keys, r.Next, err
@@ -22,6 +24,7 @@ func (s *Store) Names(ctx context.Context, op clientop.Op, prefix string, option
 
 // Entries yields the keys of a list with values.
 func (s *Store) Entries(ctx context.Context, op clientop.Op, prefix string, options []store.Option) iter.Seq2[store.Entry, error] {
+	options = slices.Clone(options)
 	return contract.Pages(applied(options).Cursor, func(cursor string) ([]store.Entry, string, error) {
 		r, err := s.page(ctx, op, prefix, request.Page{At: cursor}, options)
 		return r.Entries, r.Next, err
@@ -32,7 +35,7 @@ func (s *Store) Entries(ctx context.Context, op clientop.Op, prefix string, opti
 func (s *Store) Collection(name string, options ...store.Option) *store.Collection {
 	out := new(store.Collection)
 	content := box.Open(out)
-	content.Source, content.Values, content.Name, content.Options = s, s, name, options
+	content.Source, content.Values, content.Name, content.Options = s, s, name, slices.Clone(options)
 	return out
 }
 

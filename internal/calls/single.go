@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/box"
@@ -49,23 +50,23 @@ func (s *Store) write(ctx context.Context, op clientop.Op, key string, value []b
 
 // Counter returns the counter with a key.
 func (s *Store) Counter(key string, options ...store.Option) *store.Counter {
-	return newTyped[store.Counter](typedKey{s, key, options})
+	return newTyped[store.Counter](s.newTypedKey(key, options))
 }
 
 // Set returns the set with a key.
 func (s *Store) Set(key string, options ...store.Option) *store.Set {
-	return newTyped[store.Set](typedKey{s, key, options})
+	return newTyped[store.Set](s.newTypedKey(key, options))
 }
 
 // Map returns the map with a key.
 func (s *Store) Map(key string, options ...store.Option) *store.Map {
-	return newTyped[store.Map](typedKey{s, key, options})
+	return newTyped[store.Map](s.newTypedKey(key, options))
 }
 
 // Expiry returns the expiry of a key.
 func (s *Store) Expiry(key string, options ...store.Option) *store.Expiry {
 	out := new(store.Expiry)
-	*box.Open(out) = &typedKey{s, key, options}
+	*box.Open(out) = new(s.newTypedKey(key, options))
 	return out
 }
 
@@ -93,6 +94,10 @@ type typedKey struct {
 	options []store.Option
 }
 
+func (s *Store) newTypedKey(key string, options []store.Option) typedKey {
+	return typedKey{s, key, slices.Clone(options)}
+}
+
 func (k *typedKey) Fields(ctx context.Context, names ...string) (types.Type, []types.Field, error) {
 	q := k.store.newRequest(clientop.OpGetFields, k.key, k.options)
 	defer k.store.recycle(q)
@@ -105,6 +110,7 @@ func (k *typedKey) Update(ctx context.Context, u types.Update) (int64, error) {
 	q := k.store.newRequest(clientop.OpUpdate, k.key, k.options)
 	defer k.store.recycle(q)
 	q.Update = u
+	q.Update.Detach() // the write may outlive this call
 	q.Reject(u.Check())
 	r, err := k.store.send(ctx, q)
 	return r.Number, err
@@ -146,7 +152,7 @@ func (k *typedKey) SetExpiry(ctx context.Context, l contract.Lifetime) error {
 func (s *Store) Guarded(key string, options ...store.Option) *store.Guarded {
 	out := new(store.Guarded)
 	content := box.Open(out)
-	content.Key, content.Options = &guardedKey{s, key}, options
+	content.Key, content.Options = &guardedKey{s, key}, slices.Clone(options)
 	return out
 }
 

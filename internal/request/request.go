@@ -19,7 +19,7 @@ type Request[Context, QuorumMet, Version any] struct {
 	Key     string       // or the sort key of a row, or the prefix of a list, range or watch
 	Value   []byte       // of a put
 	Context *Context     // what a write replaces, or else Seen; may be nil
-	Update  types.Update // of clientop.OpUpdate; it may refer to the caller's memory
+	Update  types.Update // of clientop.OpUpdate
 	Names   []string     // of the fields that clientop.OpGetFields must return; none: all
 	clientop.Increment
 	Page

@@ -176,7 +176,7 @@ func TestScriptedAnswers(t *testing.T) {
 func TestWithNodes(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, false)
-	c.run(t, "python3", "-m", "unittest", "test_locks", "test_fork", "test_adapters")
+	c.run(t, "python3", "-m", "unittest", "test_calls", "test_locks", "test_fork", "test_adapters")
 	c.run(t, "node", "nodes.test.mjs")
 	c.run(t, "node", "adapters.test.mjs")
 	c.run(t, "../node_modules/.bin/jest", "--cacheDirectory", t.TempDir(), "require.test.cjs")

@@ -36,6 +36,11 @@ def to_bytes(data: Data) -> bytes:
     raise TypeError(f"keys and values must be str or bytes, not {type(data).__name__}")
 
 
+def snapshot(data: Data) -> Data:
+    """Returns a key that the caller cannot change any more."""
+    return data if isinstance(data, str) else to_bytes(data)
+
+
 def to_base64(data: Data) -> str:
     return b64encode(to_bytes(data)).decode()
 

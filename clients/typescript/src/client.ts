@@ -22,7 +22,7 @@ const LIST = [...READ, "confirmDeletes"];
 
 function listRequest(path: string, prefix: Data | undefined, options: ListOptions): Request {
   const headers = { "Dynamo-Confirm-Deletes": options.confirmDeletes ? "default" : undefined };
-  return { ...requestOf("GET", path, options, { prefix }), headers };
+  return { ...requestOf("GET", path, options, { prefix: prefix && snapshot(prefix) }), headers };
 }
 
 /** All operations of a client or a session. */

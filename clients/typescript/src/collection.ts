@@ -1,6 +1,6 @@
 import { check, type None, READ } from "./arguments.js";
 import type { Batcher } from "./batcher.js";
-import type { Data } from "./bytes.js";
+import { type Data, snapshot } from "./bytes.js";
 import { Row, type RowJson } from "./results.js";
 import { Store } from "./store.js";
 import { type WatchEvent, type WatchOptions, watch } from "./watch.js";
@@ -28,7 +28,10 @@ export interface Page {
   cursor: string | undefined;
 }
 
-const SELECT = ["prefix", "from", "to", ...READ];
+const SELECTORS = ["prefix", "from", "to"] as const;
+type Selector = (typeof SELECTORS)[number];
+
+const SELECT = [...SELECTORS, ...READ];
 const PAGE = ["reverse", "cursor", ...SELECT];
 
 const PAGE_MS = 1000; // that a node may need for a page of rows
@@ -44,9 +47,9 @@ export class Collection extends Store {
     super(batcher, contexts, name);
   }
 
-  async *range(options: RangeOptions = {}, ...extra: None): AsyncGenerator<Row, void> {
+  range(options: RangeOptions = {}, ...extra: None): AsyncGenerator<Row, void> {
     check("range", extra, options, ["limit", ...PAGE]);
-    for await (const page of this.#pages(options)) yield* page.rows;
+    return this.#rows({ ...options, ...selectionOf(options) });
   }
 
   /** Returns up to `limit` rows of a range, and the cursor for the next page. */
@@ -76,12 +79,16 @@ export class Collection extends Store {
   /** Yields all rows and then their changes. After a failure, it resumes at another node. */
   watch(options: WatchOptions = {}, ...extra: None): AsyncGenerator<WatchEvent, void> {
     check("watch", extra, options, ["prefix", "cursor", "quorum", "r", "signal"]);
-    return watch(this.cluster, pathOf("watch", this.name), options, this.cluster.closing);
+    return watch(this.cluster, pathOf("watch", this.name), { ...options, ...selectionOf(options) }, this.cluster.closing);
+  }
+
+  async *#rows(options: RangeOptions): AsyncGenerator<Row, void> {
+    for await (const page of this.#pages(options)) yield* page.rows;
   }
 
   async *#pages(options: RangeOptions): AsyncGenerator<Page, void> {
-    const { prefix, from, to, reverse, cursor, limit } = options;
-    const request = requestOf("GET", pathOf("rows", this.name), options, { prefix, from, to, reverse, cursor });
+    const { reverse, cursor, limit } = options;
+    const request = requestOf("GET", pathOf("rows", this.name), options, { ...selectionOf(options), reverse, cursor });
     request.extraMs = PAGE_MS;
     for await (const page of this.cluster.pages<{ rows?: RowJson[] }>(request, limit)) {
       yield { rows: (page.rows ?? []).map((row) => new Row(row)), cursor: page.cursor };
@@ -89,8 +96,7 @@ export class Collection extends Store {
   }
 
   async #sweep(method: "GET" | "DELETE", options: SelectOptions): Promise<number> {
-    const { prefix, from, to } = options;
-    const request = requestOf(method, pathOf("collections", this.name), options, { prefix, from, to });
+    const request = requestOf(method, pathOf("collections", this.name), options, selectionOf(options));
     request.extraMs = SWEEP_MS;
     let count = 0;
     for await (const part of this.cluster.pages<{ count: number }>(request)) {
@@ -99,4 +105,14 @@ export class Collection extends Store {
     }
     return count;
   }
+}
+
+/** Returns copies of the selectors that are given, because each page sends them again. */
+function selectionOf(options: { [name in Selector]?: Data | undefined }): Pick<SelectOptions, Selector> {
+  const selection: Pick<SelectOptions, Selector> = {};
+  for (const name of SELECTORS) {
+    const value = options[name];
+    if (value !== undefined) selection[name] = snapshot(value);
+  }
+  return selection;
 }

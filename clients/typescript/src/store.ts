@@ -1,6 +1,6 @@
 import { check, type None, READ, WRITE } from "./arguments.js";
 import type { Batcher } from "./batcher.js";
-import { type Data, snapshot, toBytes, uniqueId } from "./bytes.js";
+import { type Data, snapshot, uniqueId } from "./bytes.js";
 import type { Cluster } from "./cluster.js";
 import { BatchError, DynamoError } from "./errors.js";
 import { type Operation, singleRequest } from "./operation.js";
@@ -87,8 +87,9 @@ export class Store {
   ): Promise<string | undefined> {
     check("update", extra, options, ["idempotencyKey", ...WRITE]);
     const { r, quorum, signal, timeoutMs } = options;
-    const old = await this.get(key, { r, quorum, signal, timeoutMs });
-    return this.put(key, await change(old), { ...options, context: old.context });
+    const name = snapshot(key);
+    const old = await this.get(name, { r, quorum, signal, timeoutMs });
+    return this.put(name, await change(old), { ...options, context: old.context });
   }
 
   /** Reads any number of keys in batches, and returns the results in order. It throws the first error. */
@@ -145,7 +146,7 @@ export class Store {
   #locate(route: string, key: Data): Place {
     const name = this.#id(key);
     if (this.collectionName === undefined) return { name, path: pathOf(route, key), row: undefined };
-    return { name, path: pathOf(route, this.collectionName), row: toBytes(key) };
+    return { name, path: pathOf(route, this.collectionName), row: snapshot(key) };
   }
 
   #one(operation: Operation, options: Options): Promise<Result> {

@@ -62,3 +62,16 @@ test("guarded increments get different numbers", async ({ name }) => {
   const [, first, second, read] = await Promise.all([key.put("40"), key.add(), key.add(), key.get()]);
   assert.deepEqual([[first, second].sort(), read.text], [[41, 42], "42"]);
 });
+
+test("calls and handles copy their keys and selectors", async ({ name }) => {
+  const rows = db.collection(name);
+  await rows.put("b", "stays");
+  const key = Buffer.from("a");
+  const counter = rows.counter(key);
+  const range = rows.range({ prefix: key });
+  const updating = rows.update(key, () => "1");
+  key.write("b");
+  await updating;
+  assert.deepEqual([await counter.add(), (await rows.get("b")).texts], [2, ["stays"]]);
+  assert.equal((await range.next()).value?.key, "a");
+});

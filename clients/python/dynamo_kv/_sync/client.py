@@ -19,6 +19,7 @@ from .._wire import (
     name_of,
     query_of,
     seconds,
+    snapshot,
     to_base64,
     to_bytes,
 )
@@ -108,7 +109,7 @@ class Client(Store):
 
     def lock(self, key: Data, *, ttl: Duration = 15, wait: Duration | None = None, db: int = 1) -> Lock:
         """Returns a lock, which a `with` statement acquires. `wait` limits the wait for another holder."""
-        return Lock(self._cluster, key, db, ttl, wait)
+        return Lock(self._cluster, snapshot(key), db, ttl, wait)
 
     def keys(
         self, prefix: Data = "", *, confirm_deletes: bool = False, **options: Unpack[Options]
@@ -117,19 +118,19 @@ class Client(Store):
 
         Pass `confirm_deletes` if you delete them. It completes earlier deletes that too few nodes store.
         """
-        return self._names("keys", prefix, options, confirm_deletes=confirm_deletes)
+        return self._names("keys", snapshot(prefix), options, confirm_deletes=confirm_deletes)
 
     def guarded_keys(
         self, prefix: Data = "", *, db: int = 1, timeout: Duration | None = None
     ) -> Generator[str, None, None]:
         """Yields the guarded keys that have a prefix, in no order."""
-        return self._names("guarded", prefix, {"db": db, "timeout": timeout})
+        return self._names("guarded", snapshot(prefix), {"db": db, "timeout": timeout})
 
     def collections(
         self, prefix: Data = "", *, confirm_deletes: bool = False, **options: Unpack[Options]
     ) -> Generator[str, None, None]:
         """Yields the names of the collections that have a prefix, in no order."""
-        return self._names("collections", prefix, options, confirm_deletes=confirm_deletes)
+        return self._names("collections", snapshot(prefix), options, confirm_deletes=confirm_deletes)
 
     def _names(
         self, route: str, prefix: Data, options: Mapping[str, object], *, confirm_deletes: bool = False

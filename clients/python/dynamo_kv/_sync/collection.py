@@ -11,6 +11,7 @@ from .._wire import (
     path_of,
     query_of,
     row_of,
+    snapshot,
 )
 from .store import Store
 from .watch import Watch
@@ -65,7 +66,7 @@ class Collection(Store):
         r: int | None = None,
     ) -> Generator[Event, None, None]:
         """Yields all rows and then their changes. After a failure, it resumes at another node."""
-        query = {"prefix": prefix or None, "cursor": cursor, "quorum": quorum, "r": r}
+        query = {"prefix": snapshot(prefix) if prefix else None, "cursor": cursor, "quorum": quorum, "r": r}
         return Watch(self._cluster, Request("GET", path_of("watch", self._collection), query)).events()
 
     def _pages(

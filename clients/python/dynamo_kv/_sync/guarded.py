@@ -35,9 +35,9 @@ class Guarded:
 
     def __init__(self, cluster: Cluster, key: Data, db: int) -> None:
         self._cluster = cluster
-        self._key = key
+        self._key = to_bytes(key)
         self._db = db
-        self._name = (db, to_bytes(key))  # for the order of calls
+        self._name = (db, self._key)  # for the order of calls
 
     def get(self, *, timeout: Duration | None = None) -> GuardedValue:
         return guarded_value(self._call("read", guarded_request("GET", self._key, self._db, timeout=timeout)))
