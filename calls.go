@@ -48,8 +48,8 @@ func (n *Node) Get(ctx context.Context, key string, options ...Option) (*GetResu
 // and WithW to the writes. WithTimeout limits the whole update. With [Latest], change gets only the
 // newest sibling, and the write replaces all of them. Settle still gets all.
 //
-// The new value does not inherit the TTL of the old ones. With [WithTTL] or [WithExpires] it
-// expires, and otherwise it never does.
+// The key keeps its expiry, which is that of its newest sibling. [WithTTL] or [WithExpires] sets
+// another one, and WithExpires with the zero time removes it.
 func (n *Node) Update(
 	ctx context.Context, key string, change func(siblings []Version) ([]byte, error), options ...Option,
 ) (*Context, error) {

@@ -61,14 +61,18 @@ func TestRefusedExpiries(t *testing.T) {
 	}
 }
 
-// TestUpdatesExpire checks that each write of an update has its ttl, and that without one the new value
-// never expires.
+// TestUpdatesExpire checks that each write of an update has its ttl, and that Settle keeps the expiry
+// of the newest sibling.
 func TestUpdatesExpire(t *testing.T) {
 	c := connect(t, nil, startCluster(t, 1, memoryConfig())...)
 	for _, test := range []struct {
 		options []client.Option
 		expires bool
-	}{{[]client.Option{client.WithTTL(time.Hour), client.Settle(client.Union(","))}, true}, {nil, false}} {
+	}{
+		{[]client.Option{client.WithTTL(time.Hour), client.Settle(client.Union(","))}, true},
+		{[]client.Option{client.Settle(client.Union(","))}, true},
+		{[]client.Option{client.WithExpires(time.Time{})}, false},
+	} {
 		_, err := c.Update(t.Context(), "k", func([]client.Version) ([]byte, error) {
 			_, err := c.Put(t.Context(), "k", []byte("theirs"), nil) // a sibling, which Settle merges
 			return []byte("mine"), err

@@ -118,10 +118,11 @@ func (g *Guarded) Add(ctx context.Context, n int64, options ...Option) (int64, e
 // If change returns [ErrDelete], the key is deleted. After [ErrUnchanged] nothing is written, and Change returns the
 // version that change has seen. Any other error ends Change, whose error wraps it. So does a request that fails.
 //
-// The new value expires only with [WithTTL], [WithExpires] or [KeepExpiry]. [WithTimeout] applies to each request.
+// The key keeps its expiry, unless [WithTTL] or [WithExpires] sets or removes it; see also [KeepExpiry]. [WithTimeout]
+// applies to each request.
 func (g *Guarded) Change(ctx context.Context, change func(old GuardedValue) ([]byte, error), options ...Option) (version uint64, err error) {
 	o := g.request(clientop.OpGuardedWrite, options)
-	keepExpiry := o.KeepExpiry
+	keepExpiry := o.KeepExpiry || !o.SetsExpiry()
 	o.KeepExpiry = false // the requests do not take it
 	if o.If.Kind != clientop.Always {
 		o.Reject(errors.New("conditions are not allowed for Change, which writes if the key has the version that it has read"))
@@ -130,6 +131,7 @@ func (g *Guarded) Change(ctx context.Context, change func(old GuardedValue) ([]b
 		return 0, &Error{Op: o.Op.String(), Kind: ErrInvalidRequest, Outcome: NotWritten, Detail: err.Error(), RequestID: o.RequestID}
 	}
 	var present *request.State // nil: not known
+	var refused time.Time      // the latest expiry that a node has refused to keep
 	for losses := uint32(0); ; losses++ {
 		if present == nil {
 			if present, err = g.do(ctx, requestOf(clientop.OpGuardedGet, o)); err != nil {
@@ -148,7 +150,11 @@ func (g *Guarded) Change(ctx context.Context, change func(old GuardedValue) ([]b
 		if present, err = g.do(ctx, q); err == nil {
 			return present.Version, nil
 		}
-		if !errors.Is(err, ErrConditionFailed) {
+		// Nodes refuse an expiry that has passed since the read. If they refuse the same one again, the reason is another.
+		mayHaveExpired := keepExpiry && errors.Is(err, ErrInvalidRequest) && !old.Expires.IsZero() && !old.Expires.Equal(refused)
+		if mayHaveExpired {
+			refused = old.Expires
+		} else if !errors.Is(err, ErrConditionFailed) {
 			return 0, err
 		}
 		if ctx.Err() != nil {

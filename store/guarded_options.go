@@ -46,6 +46,6 @@ func WithDatabase(n int) Option {
 	}
 }
 
-// KeepExpiry makes the value of [Guarded.Change] keep the expiry time of the one that it replaces. [WithTTL] and
-// [WithExpires] then apply only if the key does not exist, as for the window of a rate limit.
+// KeepExpiry makes [Guarded.Change] keep the expiry of an existing key even with [WithTTL] or [WithExpires]. These then
+// apply only if the key does not exist, as for the window of a rate limit.
 func KeepExpiry() Option { return func(o *options) { o.KeepExpiry = true } }

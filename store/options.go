@@ -67,13 +67,13 @@ func WithTTL(d time.Duration) Option {
 }
 
 // WithExpires makes the value of a put expire at t, like [WithTTL]. The clocks of the nodes decide. A zero t means never,
-// so that a put can keep the Expires of a [Version].
+// so that a put can keep the Expires of a [Version], and an Update or a [Guarded.Change] can remove the expiry.
 func WithExpires(t time.Time) Option {
 	return func(o *options) {
 		if s := t.Unix(); !t.IsZero() && (s <= 0 || s >= math.MaxInt64/int64(time.Second)) { // no node would accept it
 			o.Reject(fmt.Errorf("the value would expire at %v; it must expire in the future and within 100 years", t))
 		}
-		o.Lifetime.Expires = t
+		o.Lifetime.Expires, o.Permanent = t, t.IsZero()
 	}
 }
 

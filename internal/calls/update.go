@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/store"
@@ -50,31 +51,48 @@ func (s *Store) update(
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeoutOf(u))
 	defer cancel()
+	var refused time.Time // the latest expiry that a node has refused to keep
 	for tries := 1; ; tries++ {
-		seen, err := updateOnce(ctx, via, key, change, options)
+		seen, expires, err := updateOnce(ctx, via, key, change, options)
 		if err == nil {
 			settle(ctx, via, key, u.Settle, options)
 			return seen, nil
 		}
-		if tries == maxUpdates || !retryable(err) || !pause(ctx, tries) {
+		// Nodes refuse an expiry that has passed since the read. If they refuse the same one again, the reason is another.
+		mayHaveExpired := !u.SetsExpiry() && isRefusal(err) && !expires.IsZero() && !expires.Equal(refused)
+		if mayHaveExpired {
+			refused = expires
+		}
+		again := mayHaveExpired || retryable(err)
+		if tries == maxUpdates || !again || !pause(ctx, tries) {
 			return nil, err
 		}
 	}
 }
 
-// updateOnce reads the key, calls change and writes the result.
+// updateOnce reads the key, calls change and writes the result. If it has sent the write, expires is the expiry that it has read.
 func updateOnce(
 	ctx context.Context, via readWriter, key string, change func([]store.Version) ([]byte, error), options []store.Option,
-) (*store.Context, error) {
+) (seen *store.Context, expires time.Time, err error) {
 	r, err := via.Get(ctx, key, forReads(options)...)
 	if err != nil && !errors.Is(err, store.ErrKeyNotFound) {
-		return nil, notWritten(err)
+		return nil, time.Time{}, notWritten(err)
 	}
+	expires = expiryOf(r.Values) // before change, which may alter the siblings
 	value, err := change(r.Values)
 	if err != nil {
-		return nil, &store.Error{Op: "update", Kind: errChange, Outcome: store.NotWritten, Detail: err.Error(), Cause: err}
+		return nil, time.Time{}, &store.Error{Op: "update", Kind: errChange, Outcome: store.NotWritten, Detail: err.Error(), Cause: err}
 	}
-	return via.Put(ctx, key, value, r.Context, forWrites(options)...)
+	seen, err = via.Put(ctx, key, value, r.Context, forWrites(options, expires)...)
+	return seen, expires, err
+}
+
+// expiryOf returns when a key with these siblings expires. As in the nodes, the newest sibling counts.
+func expiryOf(siblings []store.Version) time.Time {
+	if len(siblings) == 0 {
+		return time.Time{}
+	}
+	return slices.MaxFunc(siblings, func(a, b store.Version) int { return a.Timestamp.Compare(b.Timestamp) }).Expires
 }
 
 // errChange is the kind of an error that the change function returned.
@@ -96,11 +114,14 @@ func forReads(options []store.Option) []store.Option {
 	})
 }
 
-// forWrites returns the options of an update's writes.
-func forWrites(options []store.Option) []store.Option {
+// forWrites returns the options of an update's writes. They keep the expiry that was read, unless an option sets or removes it.
+func forWrites(options []store.Option, expires time.Time) []store.Option {
 	return append(slices.Clip(options), func(o *Request) {
 		o.KeepFor(clientop.OpPut)
 		o.Settle, o.Seen = nil, nil
+		if !o.SetsExpiry() {
+			o.Lifetime.Expires = expires
+		}
 	})
 }
 
@@ -110,6 +131,12 @@ func retryable(err error) bool {
 	e, ok := errors.AsType[*store.Error](err)
 	return ok && e.Outcome == store.NotWritten &&
 		(errors.Is(e, store.ErrTooManySiblings) || errors.Is(e, store.ErrQuorum) || errors.Is(e, store.ErrOverloaded))
+}
+
+// isRefusal reports whether a write was invalid, and no attempt has stored it.
+func isRefusal(err error) bool {
+	e, ok := errors.AsType[*store.Error](err)
+	return ok && e.Outcome == store.NotWritten && errors.Is(e, store.ErrInvalidRequest)
 }
 
 // settle merges the siblings that concurrent writers have left. It ignores errors, because
@@ -124,11 +151,12 @@ func settle(ctx context.Context, via readWriter, key string, resolve store.Resol
 		if err != nil || len(r.Values) < 2 {
 			return
 		}
+		expires := expiryOf(r.Values)
 		value, err := resolve(r.Values)
 		if err != nil {
 			return
 		}
-		if _, err := via.Put(ctx, key, value, r.Context, forWrites(options)...); err != nil {
+		if _, err := via.Put(ctx, key, value, r.Context, forWrites(options, expires)...); err != nil {
 			return
 		}
 	}

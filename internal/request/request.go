@@ -27,6 +27,7 @@ type Request[Context, QuorumMet, Version any] struct {
 
 	clientop.Options                   // without Expires, Typed and OnlyExpiry, which follow from Lifetime and Op
 	Lifetime         contract.Lifetime // of the value of a put, or of the key of a change
+	Permanent        bool              // WithExpires has got the zero time, so a change does not keep the old expiry
 	Timeout          time.Duration
 	RequestID        string
 	Seen             *Context
@@ -113,6 +114,9 @@ func (q *Request[_, _, _]) KeepFor(op clientop.Op) {
 		q.Repair = clientop.RepairBackground
 	}
 }
+
+// SetsExpiry reports whether an option sets or removes the expiry.
+func (q *Request[_, _, _]) SetsExpiry() bool { return q.Permanent || q.Lifetime != contract.Lifetime{} }
 
 // ListsValues reports whether a list returns the content of each key.
 func (q *Request[_, _, _]) ListsValues() bool {

@@ -22,6 +22,7 @@ import (
 type database interface {
 	store.GuardedStore
 	Update(ctx context.Context, key string, change func([]store.Version) ([]byte, error), options ...store.Option) (*store.Context, error)
+	Expiry(key string, options ...store.Option) *store.Expiry
 	NewSession() *store.Session
 	NewSessionSize(maxBytes int) *store.Session
 	GetMany(ctx context.Context, keys iter.Seq[string], options ...store.Option) iter.Seq[store.Got]

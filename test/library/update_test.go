@@ -195,3 +195,55 @@ func TestVirtualUpdateWithFailedNodes(t *testing.T) {
 		wantValues(t, must(c.Get(ctx, "k", store.WithR(1)))(t), "xx")
 	})
 }
+
+// changes returns the calls that read, change and write the key k, each with a function that reads its expiry.
+func changes(t *testing.T, c database, during func()) map[*store.Expiry]func(...store.Option) error {
+	t.Helper()
+	return map[*store.Expiry]func(...store.Option) error{
+		c.Expiry("k"): func(options ...store.Option) error {
+			change := func([]store.Version) ([]byte, error) { during(); return []byte("v"), nil }
+			return errorOf(c.Update(t.Context(), "k", change, append(options, store.WithTimeout(time.Minute))...))
+		},
+		c.Guarded("k").Expiry(): func(options ...store.Option) error {
+			change := func(store.GuardedValue) ([]byte, error) { during(); return []byte("v"), nil }
+			return errorOf(c.Guarded("k").Change(t.Context(), change, options...))
+		},
+	}
+}
+
+func TestChangesKeepTheExpiry(t *testing.T) {
+	t.Parallel()
+	onDatabases(t, func(t *testing.T, c database) {
+		soon, later := time.Now().Add(time.Hour), time.Now().Add(2*time.Hour)
+		for expiry, change := range changes(t, c, func() {}) {
+			for i, step := range []struct {
+				options []store.Option
+				want    time.Time
+			}{
+				{[]store.Option{store.WithExpires(soon)}, soon},
+				{nil, soon},
+				{[]store.Option{store.WithExpires(later)}, later},
+				{[]store.Option{store.WithExpires(time.Time{})}, time.Time{}},
+				{nil, time.Time{}},
+			} {
+				err := change(step.options...)
+				if got := must(expiry.Time(t.Context()))(t); err != nil || !got.Equal(step.want) {
+					t.Errorf("step %d: the key expires at %v, %v; want %v", i, got, err, step.want)
+				}
+			}
+		}
+	})
+}
+
+// If the key expires between the read and the write, the change starts again.
+func TestVirtualKeyExpiresDuringAChange(t *testing.T) {
+	onBothInLab(t, 3, nil, func(t *testing.T, l *lab, c database) {
+		runs := 0
+		for _, change := range changes(t, c, func() { runs++; l.pass(2 * time.Second) }) {
+			runs = 0
+			if err := errors.Join(change(store.WithTTL(time.Second)), change()); err != nil || runs != 3 {
+				t.Errorf("the function has run %d times, %v; want once and then twice", runs, err)
+			}
+		}
+	})
+}

@@ -143,9 +143,22 @@ def name_of(entry: Json, name: str) -> str:
     return str(entry[name]) if name in entry else _decode_name(entry[name + "_base64"])
 
 
-def siblings_of(values: list[Json]) -> list[bytes]:
+def _newest_first(values: list[Json]) -> list[Json]:
     # Timestamps are in UTC, with fractions of any length. Without the Z they sort as text.
-    ordered = sorted(values, key=lambda v: v["timestamp"].rstrip("Z"), reverse=True)
+    return sorted(values, key=lambda v: v["timestamp"].rstrip("Z"), reverse=True)
+
+
+def expiry_of(response: Response) -> datetime | None:
+    """Returns when the key of a get expires. Of several siblings, the newest one counts."""
+    if response.status == 300:
+        text = _newest_first(response.json()["siblings"])[0].get("expires")
+    else:
+        text = response.headers.get("dynamo-expires")
+    return datetime.fromisoformat(text) if text else None
+
+
+def siblings_of(values: list[Json]) -> list[bytes]:
+    ordered = _newest_first(values)
     return [
         to_bytes(v.get("value", "")) or b64decode(v.get("data") or v.get("value_base64", "")) for v in ordered
     ]

@@ -31,7 +31,8 @@ class AnswersTest(unittest.TestCase):
                 self.body = self.rfile.read(int(self.headers["Content-Length"]))
                 status, body = answers[len(sent)]
                 sent.append(self)
-                head = f"HTTP/1.0 {status}\r\nDynamo-Context: c{len(sent)}\r\nETag: 7\r\n\r\n"
+                head = f"HTTP/1.0 {status}\r\nDynamo-Context: c{len(sent)}\r\nETag: 7\r\n"
+                head += "Dynamo-Expires: 2100-01-31T10:00:00Z\r\n\r\n" if body == "expiring" else "\r\n"
                 self.wfile.write(head.encode())
                 self.wfile.write(json.dumps(body).encode() + b"\n")
 
@@ -49,6 +50,13 @@ class AnswersTest(unittest.TestCase):
         self.assertTrue(caught.exception.may_be_stored)
         first, second = (request.headers["Idempotency-Key"] for request in self.sent)
         self.assertTrue(first and first == second)
+
+    def test_update_starts_again_if_the_key_has_expired(self) -> None:
+        answers = (200, "expiring"), (400, failure("invalid_request")), (404, failure("not_found")), (200, "")
+        self.serve(*answers).update("k", lambda _: "v")
+        self.assertEqual(["expires" in request.path for request in self.sent], [False, True, False, False])
+        self.serve(*answers).guarded("k").update(lambda _: "v")
+        self.assertEqual(["expires" in request.path for request in self.sent], [False, True, False, False])
 
     def test_limit_reads_the_count_after_an_unknown_outcome(self) -> None:
         self.serve((200, ""), (503, failure("quorum", "unknown")), (200, {"value": 3}))

@@ -1,6 +1,7 @@
 """Tests of the client's calls with real nodes."""
 
 import unittest
+from datetime import UTC, datetime, timedelta
 from typing import Any
 from uuid import uuid4
 
@@ -22,3 +23,24 @@ class CallsTest(unittest.TestCase):
             self.assertTrue(self.db.guarded(self.key).get().version)
         guarded.put("v")
         self.assertEqual(self.db.guarded(self.key).get().value, b"v")
+
+    def test_update_keeps_the_expiry_of_the_newest_sibling(self) -> None:
+        expires = datetime.now(UTC) + timedelta(hours=2)
+        self.db.put(self.key, "a", ttl=3600)
+        self.db.put(self.key, "b", expires=expires)
+        self.db.update(self.key, b"".join)
+        self.assertAlmostEqual(self.db.expiry(self.key).get() or 0, 7200, delta=300)
+        self.db.update(self.key, b"".join, ttl=3600)
+        self.assertAlmostEqual(self.db.expiry(self.key).get() or 0, 3600, delta=300)
+        self.db.update(self.key, b"".join, keep_ttl=False)
+        self.assertIsNone(self.db.expiry(self.key).get())
+
+    def test_guarded_update_keeps_the_expiry(self) -> None:
+        key, expires = self.db.guarded(self.key), datetime.now(UTC) + timedelta(hours=2)
+        key.put("a", expires=expires)
+        key.update(lambda _: "b")
+        self.assertEqual(key.get().expires, expires)
+        key.update(lambda _: "c", ttl=3600)
+        self.assertLess(key.get().expires or expires, expires)
+        key.update(lambda _: "d", keep_ttl=False)
+        self.assertIsNone(key.get().expires)

@@ -1,7 +1,7 @@
 import type { Cluster } from "./cluster.js";
 import { DynamoError, type ErrorJson, errorOf, UnavailableError } from "./errors.js";
 import { batchJson, type Operation, singleRequest, sizeOf } from "./operation.js";
-import { type ContentJson, Result, resultOf, siblingsOf } from "./results.js";
+import { type ContentJson, type Result, resultOf, resultOfValues } from "./results.js";
 import { isDots, type Options, type Reply, type Request } from "./wire.js";
 
 const MAX_BYTES = 4 << 20; // nodes allow 16 MiB
@@ -107,7 +107,7 @@ export class Batch {
 
   #settle(item: Item, json: ContentJson & { error?: ErrorJson }): void {
     if (!json.error || json.error.code === "not_found") {
-      item.resolve(new Result(siblingsOf(json.values), json.context ?? ""));
+      item.resolve(resultOfValues(json.values, json.context ?? ""));
       return;
     }
     const error = errorOf(json.error);

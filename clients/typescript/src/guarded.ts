@@ -4,6 +4,7 @@ import { backoff, type Cluster } from "./cluster.js";
 import { ConditionFailedError } from "./errors.js";
 import type { Access } from "./order.js";
 import { sleep } from "./runtime.js";
+import { UpdateExpiry, type UpdateOptions } from "./update.js";
 import { type Limits, type Reply, type Request, requestOf, type WaitOptions, type WriteOptions } from "./wire.js";
 
 /** The state of a guarded key. A missing key has no value and the version 0n. */
@@ -90,18 +91,22 @@ export class Guarded {
   /** Stores the result of `change`. If another write comes first, it starts again, until the timeout. */
   async update(
     change: (old: GuardedValue) => Data | Promise<Data>,
-    options: Omit<GuardedOptions, "ifVersion"> = {},
+    options: Omit<GuardedOptions, "ifVersion"> & UpdateOptions = {},
     ...extra: None
   ): Promise<bigint> {
-    check("update", extra, options, ["ttlMs", "expires", ...LIMITS]);
+    check("update", extra, options, ["ttlMs", "expires", "keepTtl", ...LIMITS]);
+    const { ttlMs, signal, timeoutMs } = options;
+    const expiry = new UpdateExpiry(options);
     const deadline = performance.now() + (options.timeoutMs ?? this.cluster.timeoutMs);
     for (let conflicts = 0; ; conflicts++) {
-      const old = await this.get({ signal: options.signal, timeoutMs: options.timeoutMs });
+      const reply = await this.#call("read", guardedRequest("GET", this.key, { signal, timeoutMs }));
+      const old = guardedValue(reply);
       const value = await change(old);
       try {
-        return await this.put(value, { ...options, ifVersion: old.version });
+        return await this.put(value, { ttlMs, expires: expiry.after(reply.expiry), ifVersion: old.version, signal, timeoutMs });
       } catch (error) {
-        if (!(error instanceof ConditionFailedError) || performance.now() > deadline) throw error;
+        const isOutdated = error instanceof ConditionFailedError || expiry.mayHavePassed(error);
+        if (!isOutdated || performance.now() > deadline) throw error;
       }
       await sleep(backoff(conflicts) / 4, options.signal);
     }

@@ -20,5 +20,6 @@ export type { RequestReport } from "./node.js";
 export type { Result, Row } from "./results.js";
 export type { DeleteOptions, GetOptions, PutOptions, Store } from "./store.js";
 export type { Counter, DynamoMap, DynamoSet, Expiry, Hit } from "./typed.js";
+export type { UpdateOptions } from "./update.js";
 export type { WatchEvent, WatchOptions } from "./watch.js";
 export type { Limits, Options, WaitOptions, WriteOptions } from "./wire.js";

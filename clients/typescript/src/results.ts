@@ -6,6 +6,7 @@ export interface ValueJson {
   value?: string;
   value_base64?: string;
   timestamp: string;
+  expires?: string;
 }
 
 export interface ContentJson {
@@ -25,10 +26,20 @@ export interface RowJson extends ContentJson {
 
 /** The values of a key, newest first. A write with `context` replaces all of them; the context "" covers no value. */
 export class Result {
+  readonly #expiry: string | undefined;
+
   constructor(
     readonly siblings: Uint8Array[],
     readonly context: string | undefined,
-  ) {}
+    expiry?: string,
+  ) {
+    this.#expiry = expiry;
+  }
+
+  /** @internal When the key of a get expires. */
+  get expiry(): string | undefined {
+    return this.#expiry;
+  }
 
   /** The newest sibling, or undefined if the key does not exist. */
   get value(): Uint8Array | undefined {
@@ -66,15 +77,23 @@ export class Row extends Result {
 /** Converts the answer to a single get. */
 export function resultOf(reply: Reply): Result {
   const context = reply.context ?? "";
-  if (reply.status === 300) return new Result(siblingsOf(reply.json<{ siblings: ValueJson[] }>().siblings), context);
-  return new Result(reply.status === 404 ? [] : [reply.body], context);
+  if (reply.status === 300) return resultOfValues(reply.json<{ siblings: ValueJson[] }>().siblings, context);
+  return new Result(reply.status === 404 ? [] : [reply.body], context, reply.expiry);
 }
 
-export function siblingsOf(values: ValueJson[] = []): Uint8Array[] {
+/** Converts the siblings of a key. The key expires with the newest one. */
+export function resultOfValues(values: ValueJson[] | undefined, context: string): Result {
+  return new Result(siblingsOf(values), context, newestFirst(values)[0]?.expires);
+}
+
+function newestFirst(values: ValueJson[] = []): ValueJson[] {
   // Timestamps are in UTC, with fractions of any length. Without the Z they sort as text.
   const time = (v: ValueJson) => v.timestamp.slice(0, -1);
-  values.sort((a, b) => Number(time(a) < time(b)) - Number(time(a) > time(b)));
-  return values.map((v) => (v.value ? toBytes(v.value) : fromBase64(v.data ?? v.value_base64 ?? "")));
+  return values.sort((a, b) => Number(time(a) < time(b)) - Number(time(a) > time(b)));
+}
+
+function siblingsOf(values: ValueJson[] | undefined): Uint8Array[] {
+  return newestFirst(values).map((v) => (v.value ? toBytes(v.value) : fromBase64(v.data ?? v.value_base64 ?? "")));
 }
 
 export function membersOf(json: ContentJson): Set<string> {

@@ -7,6 +7,7 @@ import { type Operation, singleRequest } from "./operation.js";
 import { type Access, nameOf } from "./order.js";
 import { type Result, resultOf } from "./results.js";
 import { Counter, DynamoMap, DynamoSet, type Entries, Expiry, entriesOf, listOf, type Place } from "./typed.js";
+import { UpdateExpiry, type UpdateOptions } from "./update.js";
 import { duration, type Options, pathOf, type WaitOptions, type WriteOptions } from "./wire.js";
 
 export interface GetOptions extends Options {
@@ -78,18 +79,30 @@ export class Store {
     return (await this.#one(write, options)).context;
   }
 
-  /** Replaces all siblings with the result of `change`. A concurrent write stays as a sibling. */
+  /**
+   * Replaces all siblings with the result of `change`. A concurrent write stays as a sibling.
+   * If the key expires before the write, the update starts again.
+   */
   async update(
     key: Data,
     change: (old: Result) => Data | Promise<Data>,
-    options: WriteOptions = {},
+    options: WriteOptions & UpdateOptions = {},
     ...extra: None
   ): Promise<string | undefined> {
-    check("update", extra, options, ["idempotencyKey", ...WRITE]);
+    check("update", extra, options, ["idempotencyKey", "keepTtl", ...WRITE]);
     const { r, quorum, signal, timeoutMs } = options;
     const name = snapshot(key);
-    const old = await this.get(name, { r, quorum, signal, timeoutMs });
-    return this.put(name, await change(old), { ...options, context: old.context });
+    const { keepTtl: _, ...ofWrite } = options;
+    const expiry = new UpdateExpiry(options);
+    for (;;) {
+      const old = await this.get(name, { r, quorum, signal, timeoutMs });
+      const value = await change(old);
+      try {
+        return await this.put(name, value, { ...ofWrite, expires: expiry.after(old.expiry), context: old.context });
+      } catch (error) {
+        if (!expiry.mayHavePassed(error)) throw error;
+      }
+    }
   }
 
   /** Reads any number of keys in batches, and returns the results in order. It throws the first error. */

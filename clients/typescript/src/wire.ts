@@ -78,6 +78,10 @@ export class Reply {
     return this.head.header("dynamo-context");
   }
 
+  get expiry(): string | undefined {
+    return this.head.header("dynamo-expires");
+  }
+
   get etag(): string | undefined {
     return this.head.header("etag");
   }

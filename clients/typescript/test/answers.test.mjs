@@ -15,7 +15,9 @@ function serve(...answers) {
   const sent = [];
   const fetch = async (url, init) => {
     const [status, body] = answers[sent.push({ url, ...init }) - 1];
-    return new Response(`${JSON.stringify(body)}\n`, { status, headers: { "Dynamo-Context": `c${sent.length}` } });
+    const headers = new Headers({ "Dynamo-Context": `c${sent.length}`, ETag: "7" });
+    if (body === "expiring") headers.set("Dynamo-Expires", "2100-01-31T10:00:00Z");
+    return new Response(`${JSON.stringify(body)}\n`, { status, headers });
   };
   const urlsWith = (text) => sent.map(({ url }) => url.includes(text));
   return { db: new Client("db.invalid", { fetch, timeoutMs: 60_000 }), sent, urlsWith };
@@ -107,3 +109,28 @@ test("a limiter reads the count after an unknown outcome", async () => {
   assert.equal((await new RateLimitStore(db).increment("k")).totalHits, 3);
   assert.equal(sent.map(({ method }) => method).join(), "GET,POST,GET,GET");
 });
+
+for (const [kind, update] of Object.entries({
+  ordinary: (db, options) => db.update("k", () => "v", options),
+  guarded: (db, options) => db.guarded("k").update(() => "v", options),
+})) {
+  const read = [200, "expiring"];
+  const refusal = [400, failure("invalid_request")];
+
+  test(`${kind} keys: an update keeps the expiry, and starts again if the key has expired`, async () => {
+    const { db, urlsWith } = serve(read, refusal, [404, failure("not_found")], [200, ""]);
+    await update(db);
+    assert.deepEqual(urlsWith("expires=2100"), [false, true, false, false]);
+  });
+
+  test(`${kind} keys: an update reports other refusals`, async () => {
+    await assert.rejects(update(serve(read, refusal, read, refusal).db), { name: "InvalidRequestError" });
+  });
+
+  test(`${kind} keys: an update can set or remove the expiry`, async () => {
+    const { db, urlsWith } = serve(read, [200, ""], read, [200, ""]);
+    await update(db, { ttlMs: 1000 });
+    await update(db, { keepTtl: false });
+    assert.deepEqual(urlsWith("expires"), [false, false, false, false]);
+  });
+}

@@ -75,3 +75,19 @@ test("calls and handles copy their keys and selectors", async ({ name }) => {
   assert.deepEqual([await counter.add(), (await rows.get("b")).texts], [2, ["stays"]]);
   assert.equal((await range.next()).value?.key, "a");
 });
+
+test("an update keeps the expiry of the newest sibling", async ({ name }) => {
+  const hoursLeft = async () => Math.round(((await db.expiry(name).get()) ?? 0) / ttlMs);
+  await db.put(name, "a", { ttlMs });
+  await db.put(name, "b", { ttlMs: 2 * ttlMs });
+  await Promise.all([db.update(name, () => "c"), db.get("in the same batch")]);
+  assert.equal(await hoursLeft(), 2);
+  for (const { options, hours } of [
+    { options: {}, hours: 2 },
+    { options: { ttlMs }, hours: 1 },
+    { options: { keepTtl: false }, hours: 0 },
+  ]) {
+    await db.update(name, () => "d", options);
+    assert.equal(await hoursLeft(), hours);
+  }
+});

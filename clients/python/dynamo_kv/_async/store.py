@@ -3,14 +3,16 @@
 import math
 import secrets
 from collections.abc import Callable, Iterable, Mapping
+from datetime import datetime
 from typing import TypeVar, Unpack
 
-from .._errors import BatchError, DynamoError
+from .._errors import BatchError, DynamoError, InvalidRequestError
 from .._state import Batch, Name, Seen, split
 from .._types import Data, Duration, Options, Result, WriteOptions
 from .._wire import (
     Json,
     Request,
+    expiry_of,
     parameter,
     path_of,
     query_of,
@@ -35,14 +37,22 @@ class Store:
 
     async def get(self, key: Data, *, seen: str | None = None, **options: Unpack[Options]) -> Result:
         """Reads a key. With a context in `seen`, the result is at least that recent."""
+        result, _ = await self._read(key, seen, options)
+        return result
+
+    async def _read(
+        self, key: Data, seen: str | None, options: Mapping[str, object]
+    ) -> tuple[Result, datetime | None]:
+        """Returns the values of a key, and when it expires."""
         name = self._name(key)
         request = self._request("GET", key, options)
         deadline = await self._cluster.await_writes([name], request.query)
         seen = seen or self._seen.get(name)  # after the wait, so that it covers those writes
         request.headers["Dynamo-Seen"] = seen
-        result = result_of(await self._cluster.call(request, deadline))
+        response = await self._cluster.call(request, deadline)
+        result = result_of(response)
         self._seen.read(name, seen, result.context)
-        return result
+        return result, expiry_of(response)
 
     async def wait_for(
         self,
@@ -92,12 +102,32 @@ class Store:
         return await self._write(key, request, context, idempotency_key)
 
     async def update(
-        self, key: Data, change: Callable[[list[bytes]], Data], **options: Unpack[WriteOptions]
+        self,
+        key: Data,
+        change: Callable[[list[bytes]], Data],
+        *,
+        keep_ttl: bool = True,
+        **options: Unpack[WriteOptions],
     ) -> str | None:
-        """Replaces the siblings with `change(siblings)`. A concurrent write stays as a sibling."""
+        """Replaces the siblings with `change(siblings)`. A concurrent write stays as a sibling.
+
+        The key keeps its expiry, unless `ttl` or `expires` sets it or `keep_ttl=False` removes it. If the
+        key expires before the write, the update starts again.
+        """
         of_read: Json = {name: value for name, value in options.items() if name in ("r", "quorum", "timeout")}
-        old = await self.get(key, **of_read)
-        return await self.put(key, change(old.siblings), context=old.context, **options)
+        keeps_expiry = keep_ttl and options.get("ttl") is None and options.get("expires") is None
+        refused = None
+        while True:
+            old, expires = await self._read(key, None, of_read)
+            new = change(old.siblings)
+            if keeps_expiry:
+                options["expires"] = expires
+            try:
+                return await self.put(key, new, context=old.context, **options)
+            except InvalidRequestError as error:
+                if not keeps_expiry or expires in (None, refused) or error.may_be_stored:
+                    raise
+                refused = expires  # it may have passed since the read
 
     async def get_many(self, keys: Iterable[Key], **options: Unpack[Options]) -> dict[Key, Result]:
         """Reads any number of keys in batches. It raises the error of the first key that fails."""

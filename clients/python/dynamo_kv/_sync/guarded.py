@@ -6,10 +6,10 @@ import time
 from collections.abc import Callable
 from datetime import datetime
 
-from .._errors import ConditionFailedError
+from .._errors import ConditionFailedError, InvalidRequestError
 from .._state import Access
 from .._types import Data, Duration, GuardedValue
-from .._wire import Request, Response, path_of, to_bytes
+from .._wire import Request, Response, expiry_of, path_of, to_bytes
 from .cluster import Cluster, backoff, deadline_after
 from .system import sleep
 
@@ -26,8 +26,7 @@ def guarded_request(
 def guarded_value(response: Response) -> GuardedValue:
     if response.status == 404:
         return GuardedValue(None, 0)
-    expires = response.headers.get("dynamo-expires")
-    return GuardedValue(response.body, response.version, datetime.fromisoformat(expires) if expires else None)
+    return GuardedValue(response.body, response.version, expiry_of(response))
 
 
 class Guarded:
@@ -105,16 +104,26 @@ class Guarded:
         change: Callable[[bytes | None], Data],
         *,
         ttl: Duration | None = None,
+        keep_ttl: bool = True,
         timeout: Duration | None = None,
     ) -> int:
-        """Stores `change(value)`. If another write comes first, it starts again, until the timeout."""
+        """Stores `change(value)`. If another write comes first, it starts again, until the timeout.
+
+        The key keeps its expiry, unless `ttl` sets it or `keep_ttl=False` removes it.
+        """
         deadline = deadline_after(timeout or self._cluster.timeout)
         conflicts = 0
+        refused = None
         while True:
             old = self.get(timeout=timeout)
             new = change(old.value)
+            kept = old.expires if keep_ttl and ttl is None else None
             try:
-                return self.put(new, if_version=old.version, ttl=ttl, timeout=timeout)
+                return self.put(new, if_version=old.version, ttl=ttl, expires=kept, timeout=timeout)
+            except InvalidRequestError:
+                if kept in (None, refused):
+                    raise
+                refused = kept  # it may have passed since the read
             except ConditionFailedError:
                 if time.monotonic() > deadline:
                     raise
