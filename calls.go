@@ -77,8 +77,8 @@ func (n *Node) GetMany(ctx context.Context, keys iter.Seq[string], options ...Op
 // is unknown.
 //
 // [WithIdempotencyKey] names the write of each key. So with the same name you can repeat all items, some of them in any
-// order, or one with [Node.Put]. A second item for a key would count as such a repetition and not be stored,
-// so it fails with ErrInvalidRequest if it differs from the first one, and that is among the 65,536 items before it.
+// order, or one with [Node.Put]. A second item for a key fails with ErrInvalidRequest if it differs from the
+// first one, and that is among the 65,536 items before it.
 func (n *Node) PutMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote] {
 	return n.calls.PutMany(ctx, items, options...)
 }

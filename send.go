@@ -91,10 +91,10 @@ func setArguments(r *clientop.Request, q *calls.Request) (err error) {
 	switch q.Op {
 	case clientop.OpPut:
 		r.Value = q.Value
-		r.Options.Expires, err = q.Lifetime.Expiry(time.Now())
+		err = r.SetLifetime(q.Lifetime, time.Now())
 	case clientop.OpUpdate:
 		r.Update = new(q.Update)
-		r.Options.Expires, err = q.Lifetime.Expiry(time.Now())
+		err = r.SetLifetime(q.Lifetime, time.Now())
 	case clientop.OpGetFields:
 		r.Options.Typed, r.Names = true, types.NamesOf(q.Names...)
 	case clientop.OpGetExpiry, clientop.OpGuardedGetExpiry:

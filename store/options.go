@@ -140,7 +140,7 @@ func WithCursor(cursor *string) Option { return func(o *options) { o.Cursor = cu
 // and the same one to retry a put or delete promptly after the outcome [Unknown]. Do not retry an increment after Unknown:
 // it can count twice, even with the same idempotency key. docs/errors.md says what may be retried.
 //
-// A key of 32 hexadecimal digits is used as the write ID. Any other text of 1 to 255 bytes is hashed to a write ID.
+// The key has 1 to 255 bytes. A retry must have the same value, context and TTL or expiry time; otherwise it is a new write.
 // Without this option a write has a random ID, which a client uses for its own retries.
 func WithIdempotencyKey(key string) Option {
 	return func(o *options) {

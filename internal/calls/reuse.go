@@ -10,7 +10,7 @@ import (
 // reuseKeys is the number of keys that reuse remembers at least. Twice as many need about 5 MiB.
 const reuseKeys = 1 << 16
 
-// errReused is the error of an item that the nodes would take for a repetition of an earlier one, and not store.
+// errReused is the error of an item that a cluster with nodes of release 0.9 would take for a repetition of an earlier one.
 var errReused = errors.New("an earlier item has the same key with another value or context; " +
 	"with WithIdempotencyKey each key can be written only once")
 

@@ -180,11 +180,16 @@ func TestManyWithIdempotencyKey(t *testing.T) {
 		ctx, name := t.Context(), store.WithIdempotencyKey("import 7")
 		wantWrote(t, c.PutMany(ctx, numbered(20), name), make([]error, 20)...)
 		wantNumbered(t, c, 20)
-		// Equal siblings are listed once, so only other values can show that nothing is stored.
-		again := []byte("again")
-		wantWrote(t, c.PutMany(ctx, slices.Values([]store.Item{{Key: "7", Value: again}, {Key: "3", Value: again}}), name), nil, nil)
-		must(c.Put(ctx, "5", again, nil, name))(t)
-		wantNumbered(t, c, 20)
+		// Equal siblings are listed once, so only a replaced value can show that a repetition stores nothing.
+		repeated := []string{"7", "3", "5"}
+		for _, key := range repeated {
+			must(c.Put(ctx, key, []byte("later"), nil, store.Overwrite()))(t)
+		}
+		wantWrote(t, c.PutMany(ctx, slices.Values([]store.Item{{Key: "7", Value: []byte("7")}, {Key: "3", Value: []byte("3")}}), name), nil, nil)
+		must(c.Put(ctx, "5", []byte("5"), nil, name))(t)
+		for _, key := range repeated {
+			wantValues(t, must(c.Get(ctx, key))(t), "later")
+		}
 
 		twice := []store.Item{{Key: "k", Value: []byte("a")}, {Key: "k", Value: []byte("b")}, {Key: "k", Value: []byte("a")}}
 		wantWrote(t, c.PutMany(ctx, slices.Values(twice), name), nil, store.ErrInvalidRequest, nil)

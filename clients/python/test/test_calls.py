@@ -44,3 +44,10 @@ class CallsTest(unittest.TestCase):
         self.assertLess(key.get().expires or expires, expires)
         key.update(lambda _: "d", keep_ttl=False)
         self.assertIsNone(key.get().expires)
+
+    def test_idempotency_key_drops_only_a_repeat(self) -> None:
+        for value in "new", "paid", "new":
+            self.db.put(self.key, value, overwrite=True, idempotency_key="request")
+        self.assertEqual(self.db.get(self.key).siblings, [b"paid"])
+        option: Any = {"idempotency_key": "request"}
+        self.assertRaises(TypeError, self.db.update, self.key, b"".join, **option)

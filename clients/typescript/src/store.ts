@@ -89,7 +89,7 @@ export class Store {
     options: WriteOptions & UpdateOptions = {},
     ...extra: None
   ): Promise<string | undefined> {
-    check("update", extra, options, ["idempotencyKey", "keepTtl", ...WRITE]);
+    check("update", extra, options, ["keepTtl", ...WRITE]);
     const { r, quorum, signal, timeoutMs } = options;
     const name = snapshot(key);
     const { keepTtl: _, ...ofWrite } = options;

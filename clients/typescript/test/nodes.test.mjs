@@ -91,3 +91,10 @@ test("an update keeps the expiry of the newest sibling", async ({ name }) => {
     assert.equal(await hoursLeft(), hours);
   }
 });
+
+test("an idempotency key drops only a repeat", async ({ name }) => {
+  const idempotencyKey = "request";
+  for (const value of ["new", "paid", "new"]) await db.put(name, value, { overwrite: true, idempotencyKey });
+  assert.deepEqual((await db.get(name)).texts, ["paid"]);
+  await assert.rejects(Reflect.apply(db.update, db, [name, () => "v", { idempotencyKey }]), TypeError);
+});

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/increments"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
@@ -26,6 +27,7 @@ func newBackend(r *runtime.Runtime, recorder *top.Recorder, batches *batch.Runne
 
 // Do implements rules.Backend. It counts the request for the sender in ctx. Only the library's calls have none.
 func (b backend) Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
+	b.bindWriteID(q)
 	sender := cmp.Or(top.SenderOf(ctx), b.library)
 	q.Connection = sender.Connection()
 	request := top.Begin(sender, q)
@@ -34,4 +36,18 @@ func (b backend) Do(ctx context.Context, q *clientop.Request, timeout time.Durat
 	result.Measured.Took = time.Since(began) // the runtime has not measured it if the caller has given up
 	b.top.End(&request, &result)
 	return result
+}
+
+// Enqueue implements rules.Pipeline.
+func (b backend) Enqueue(q *clientop.Request, timeout time.Duration, to clientop.ResultReceiver) {
+	b.bindWriteID(q)
+	b.Runtime.Enqueue(q, timeout, to)
+}
+
+// bindWriteID keeps different writes with the same idempotency key apart. Nodes of the oldest format use the client's ID as it
+// is. While one of them may get the first attempt or the retry, all nodes must do so, or the write would be executed twice.
+func (b backend) bindWriteID(q *clientop.Request) {
+	if b.Agreed() > core.FormatOldest {
+		q.BindWriteID()
+	}
 }

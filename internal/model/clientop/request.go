@@ -32,6 +32,9 @@ type Request struct {
 	Seeds   []string      // addresses, of OpJoin
 	Change  *Change       // of OpChange
 
+	// TTL is the time to live from which Options.Expires was computed, or 0. Machines ignore it.
+	TTL time.Duration
+
 	// Increment makes an OpUpdate an OpHit, and an OpGuardedWrite an OpGuardedAdd.
 	Increment *Increment
 

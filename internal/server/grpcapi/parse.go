@@ -76,7 +76,7 @@ func (s *Service) parsePut(q *clientop.Request, m *dynamov1.PutRequest) error {
 // parseLifetime adds the fields ttl and expires of a put or an update to q.
 func parseLifetime(q *clientop.Request, ttl uint64, expires int64) (err error) {
 	if ttl != 0 || expires != 0 {
-		q.Options.Expires, err = lifetimeOf(ttl, expires).Expiry(time.Now())
+		err = q.SetLifetime(lifetimeOf(ttl, expires), time.Now())
 	}
 	return err
 }

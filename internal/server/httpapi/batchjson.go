@@ -127,7 +127,7 @@ func (in *batchRequestJSON) parseLifetime(c *keyRequest) error {
 	if in.Expires != "" {
 		c.lifetime.Expires, expiresErr = parseExpires(in.Expires)
 	}
-	if c.Options.Expires, err = c.lifetime.Expiry(time.Now()); err != nil {
+	if err = c.SetLifetime(c.lifetime, time.Now()); err != nil {
 		err = rules.Invalidf("%v", err)
 	}
 	return cmp.Or(ttlErr, expiresErr, err)

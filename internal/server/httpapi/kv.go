@@ -93,7 +93,7 @@ func (s *Server) parse(q *clientop.Request, r *http.Request) (p params, err erro
 		return p, err
 	}
 	q.Options = p.options
-	if q.Options.Expires, err = p.lifetime.Expiry(time.Now()); err != nil {
+	if err := q.SetLifetime(p.lifetime, time.Now()); err != nil {
 		return p, rules.Invalidf("%v", err)
 	}
 	if err := parseHeaders(q, r.Header); err != nil {

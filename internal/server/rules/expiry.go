@@ -21,7 +21,8 @@ func SetExpiry(q *clientop.Request, database uint8, l contract.Lifetime, now tim
 	expires, err := l.Expiry(now)
 	q.Options.OnlyExpiry = true
 	if database == 0 {
-		q.Op, q.Update, q.Options.Expires = clientop.OpUpdate, types.ExpireUpdate(), expires
+		q.Op, q.Update = clientop.OpUpdate, types.ExpireUpdate()
+		q.Options.Expires, q.TTL = expires, l.TTL
 	} else {
 		write := clientop.GuardedWrite{Value: clientop.GuardedValue{Expires: expires, TTL: l.TTL}}
 		q.Op, q.Guarded = clientop.OpGuardedWrite, &clientop.Guarded{Database: database, Write: write}

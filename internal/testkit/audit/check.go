@@ -190,7 +190,8 @@ func (c *checker) writeOf(v *version.Version) int {
 		return -1
 	}
 	o := c.log.ops[number]
-	if o.Key != c.key || o.ID != v.WriteID || o.Delete != v.Tombstone || string(o.Value) != string(v.Data) {
+	// Nodes change the first half of a write ID, so only the number in the second half identifies the write.
+	if !o.Write || o.Key != c.key || o.Delete != v.Tombstone || string(o.Value) != string(v.Data) {
 		return -1
 	}
 	return o.index

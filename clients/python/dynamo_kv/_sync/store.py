@@ -115,6 +115,8 @@ class Store:
         The key keeps its expiry, unless `ttl` or `expires` sets it or `keep_ttl=False` removes it. If the
         key expires before the write, the update starts again.
         """
+        if "idempotency_key" in options:  # a repeated update has another context, so it is a new write
+            raise TypeError("update does not take the option idempotency_key")
         of_read: Json = {name: value for name, value in options.items() if name in ("r", "quorum", "timeout")}
         keeps_expiry = keep_ttl and options.get("ttl") is None and options.get("expires") is None
         refused = None
