@@ -68,3 +68,18 @@ func (v VectorClock) Counters() map[string]uint64 {
 
 // String returns the clock as readable text.
 func (v VectorClock) String() string { return box.Content(v.clockBox).String() }
+
+// MarshalText returns the clock as opaque text, so that it survives JSON and other encodings.
+func (v VectorClock) MarshalText() ([]byte, error) {
+	return []byte(version.ContextAt(0, box.Content(v.clockBox)).Token()), nil
+}
+
+// UnmarshalText sets v to the clock that [VectorClock.MarshalText] has encoded.
+func (v *VectorClock) UnmarshalText(text []byte) error {
+	c, err := version.ParseContext(string(text))
+	if err != nil {
+		return fmt.Errorf("the text is not a vector clock: %w", err)
+	}
+	*box.Open(v) = c.Clock
+	return nil
+}

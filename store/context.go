@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/dynamo-kv/dynamo/internal/model/box"
@@ -23,6 +24,19 @@ func (c *Context) Token() string {
 
 // String returns the token.
 func (c *Context) String() string { return c.Token() }
+
+// MarshalText returns the token, so that a context survives JSON and other encodings.
+func (c Context) MarshalText() ([]byte, error) { return []byte(c.Token()), nil }
+
+// UnmarshalText sets c to the context of a token. An empty token covers no values. The error wraps [ErrInvalidContext].
+func (c *Context) UnmarshalText(token []byte) error {
+	parsed, err := ParseContext(string(token))
+	if err != nil {
+		return err
+	}
+	*c = *cmp.Or(parsed, new(Context))
+	return nil
+}
 
 // ParseContext returns the context of a token, or nil if the token is empty. The error wraps
 // [ErrInvalidContext].

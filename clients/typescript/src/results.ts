@@ -72,6 +72,11 @@ export class Row extends Result {
     this.fields = fieldsOf(json);
     this.omitted = json.omitted ?? false;
   }
+
+  /** JSON.stringify would write each Set and Map as {}. */
+  toJSON(): object {
+    return { ...this, members: [...this.members], fields: Object.fromEntries(this.fields) };
+  }
 }
 
 /** Converts the answer to a single get. */

@@ -98,3 +98,10 @@ test("an idempotency key drops only a repeat", async ({ name }) => {
   assert.deepEqual((await db.get(name)).texts, ["paid"]);
   await assert.rejects(Reflect.apply(db.update, db, [name, () => "v", { idempotencyKey }]), TypeError);
 });
+
+test("a row keeps its members and fields in JSON", async ({ name }) => {
+  const rows = db.collection(name);
+  await Promise.all([rows.set("a").add("tea"), rows.map("b").put("n", Uint8Array.of(7))]);
+  const [set, map] = JSON.parse(JSON.stringify((await rows.page(2)).rows));
+  assert.deepEqual([set.key, set.members, map.fields], ["a", ["tea"], { n: { 0: 7 } }]);
+});
