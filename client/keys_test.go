@@ -12,6 +12,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/calls"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -83,12 +84,16 @@ func TestKeysOfNodes(t *testing.T) {
 	for _, key := range append([]string{"b", "a/deleted", "a/ended"}, want...) {
 		var options []client.Option
 		if key == "a/ended" {
-			options = append(options, client.WithTTL(1))
+			options = append(options, client.WithTTL(time.Millisecond))
 		}
 		if _, err := c.Put(t.Context(), key, nil, nil, options...); err != nil {
 			t.Fatal(err)
 		}
 	}
+	eventually.True(t, "the key has expired", func() bool {
+		_, err := c.Get(t.Context(), "a/ended")
+		return errors.Is(err, client.ErrKeyNotFound)
+	})
 	if _, err := c.Delete(t.Context(), "a/deleted", nil, client.Overwrite()); err != nil {
 		t.Fatal(err)
 	}

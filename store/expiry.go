@@ -30,7 +30,7 @@ func (e *Expiry) TTL(ctx context.Context) (time.Duration, error) {
 	return left, err
 }
 
-// SetTTL makes the key expire after d, which is above 0 and at most 100 years.
+// SetTTL makes the key expire after d, which is at least 1 ms and at most 100 years.
 func (e *Expiry) SetTTL(ctx context.Context, d time.Duration) error { return e.set(ctx, WithTTL(d)) }
 
 // SetTime makes the key expire at t, which is in the future. A zero t means never.

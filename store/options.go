@@ -53,7 +53,7 @@ func checkReplicas(name string, n int) error {
 	return nil
 }
 
-// WithTTL makes the value of a put expire after d, its time to live, of at most 100 years. The TTL begins when a node gets the put.
+// WithTTL makes the value of a put expire after d, its time to live, of 1 ms to 100 years. The TTL begins when a node gets the put.
 // Then the key reads as deleted, and what the value replaced does not come back. A later put without this option has a
 // value that never expires.
 //

@@ -120,6 +120,7 @@ func (k *typedKey) Hit(ctx context.Context, amount int64, window time.Duration) 
 	q := k.store.newRequest(clientop.OpHit, k.key, k.options)
 	defer k.store.recycle(q)
 	q.Increment = clientop.Increment{Amount: amount, Window: window}
+	q.Reject(contract.CheckWindow(window))
 	if q.Lifetime != (contract.Lifetime{}) {
 		q.Reject(errors.New("WithTTL and WithExpires are not allowed for Hit, whose window is the TTL"))
 	}

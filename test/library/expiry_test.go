@@ -5,6 +5,7 @@ package library
 import (
 	"errors"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -126,6 +127,26 @@ func TestVirtualGuardedExpiryBesideWrites(t *testing.T) {
 		}
 		if v := must(l.hosts[1].node.Guarded("g").Get(ctx))(t); string(v.Data) != strconv.Itoa(3*each) || v.Expires.IsZero() {
 			t.Errorf("the key has %s, and expires at %v", v.Data, v.Expires)
+		}
+	})
+}
+
+// A number without a unit compiles, and means nanoseconds.
+func TestTTLsWithoutAUnitAreRefused(t *testing.T) {
+	t.Parallel()
+	onDatabases(t, func(t *testing.T, c database) {
+		ctx := t.Context()
+		_, _, hit := c.Counter("n").Hit(ctx, 1, 60)
+		for name, err := range map[string]error{
+			"Put":           errorOf(c.Put(ctx, "k", nil, nil, dynamo.WithTTL(60))),
+			"a guarded Put": errorOf(c.Guarded("k").Put(ctx, nil, dynamo.WithTTL(60))),
+			"Add":           errorOf(c.Counter("n", dynamo.WithTTL(60)).Add(ctx, 1)),
+			"SetTTL":        c.Expiry("k").SetTTL(ctx, 60),
+			"Hit":           hit,
+		} {
+			if !errors.Is(err, dynamo.ErrInvalidRequest) || !strings.Contains(err.Error(), "nanoseconds") {
+				t.Errorf("%s: %v", name, err)
+			}
 		}
 	})
 }

@@ -4696,7 +4696,7 @@ type HitRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Key    []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Number int64                  `protobuf:"zigzag64,2,opt,name=number,proto3" json:"number,omitempty"` // to add
-	// Window is the TTL in nanoseconds for a counter that has none. It must be above 0.
+	// Window is the TTL in nanoseconds for a counter that has none. It must be at least 1 ms.
 	Window uint64 `protobuf:"varint,3,opt,name=window,proto3" json:"window,omitempty"`
 	// The rest has the same meaning as in an UpdateRequest.
 	W             uint32     `protobuf:"varint,4,opt,name=w,proto3" json:"w,omitempty"`

@@ -10,7 +10,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Literal
 from urllib.parse import quote
 
-from ._errors import DynamoError, UnavailableError, error_of
+from ._errors import DynamoError, InvalidRequestError, UnavailableError, error_of
 from ._types import (
     Current,
     Data,
@@ -26,6 +26,8 @@ from ._types import (
 )
 
 Json = dict[str, Any]
+
+MIN_TTL = 0.001  # seconds
 
 
 def to_bytes(data: Data) -> bytes:
@@ -63,6 +65,9 @@ def query_of(options: Mapping[str, object], own: Json) -> Json:
 
 def parameter(name: str, value: Any) -> Data:
     """Returns the value of a parameter as nodes expect it."""
+    if name in ("ttl", "window") and seconds(value) < MIN_TTL:
+        message = f"the {name} is {seconds(value)} seconds; it must be at least {MIN_TTL} seconds"
+        raise InvalidRequestError(message, "invalid_request")
     if name in ("ttl", "wait", "timeout", "window"):
         return f"{math.ceil(seconds(value) * 1000)}ms"
     if isinstance(value, datetime):

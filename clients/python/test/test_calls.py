@@ -1,13 +1,14 @@
 """Tests of the client's calls with real nodes."""
 
 import unittest
+from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from typing import Any
 from uuid import uuid4
 
 from nodes import ADDRESSES, PATIENT
 
-from dynamo_kv import Client
+from dynamo_kv import Client, InvalidRequestError
 
 
 class CallsTest(unittest.TestCase):
@@ -51,3 +52,14 @@ class CallsTest(unittest.TestCase):
         self.assertEqual(self.db.get(self.key).siblings, [b"paid"])
         option: Any = {"idempotency_key": "request"}
         self.assertRaises(TypeError, self.db.update, self.key, b"".join, **option)
+
+    def test_ttl_below_a_millisecond_is_refused(self) -> None:
+        calls: list[Callable[[], object]] = [
+            lambda: self.db.put(self.key, "v", ttl=0.0005),
+            lambda: self.db.put_many({self.key: "v"}, ttl=timedelta(microseconds=60)),
+            lambda: self.db.guarded(self.key).put("v", ttl=0.0005),
+            lambda: self.db.expiry(self.key).set(0.0005),
+            lambda: self.db.counter(self.key).hit(0.0005),
+        ]
+        for call in calls:
+            self.assertRaisesRegex(InvalidRequestError, "seconds", call)

@@ -8,7 +8,7 @@ import { type Access, nameOf } from "./order.js";
 import { type Result, resultOf } from "./results.js";
 import { Counter, DynamoMap, DynamoSet, type Entries, Expiry, entriesOf, listOf, type Place } from "./typed.js";
 import { UpdateExpiry, type UpdateOptions } from "./update.js";
-import { duration, type Options, pathOf, type WaitOptions, type WriteOptions } from "./wire.js";
+import { type Options, pathOf, ttlOf, type WaitOptions, type WriteOptions } from "./wire.js";
 
 export interface GetOptions extends Options {
   /** A context. The result is at least that recent. */
@@ -223,7 +223,7 @@ function writeOf(key: Data, value: Data | undefined, options: PutOptions): Opera
     value,
     context: options.context || undefined,
     overwrite: options.overwrite || undefined,
-    ttl: duration(options.ttlMs),
+    ttl: ttlOf(options.ttlMs),
     expires: options.expires?.toISOString(),
     idempotencyKey: options.idempotencyKey || uniqueId(),
     mayBeStored: false,

@@ -88,7 +88,7 @@ export class Counter extends Typed {
   /** Is `add` for a rate limit. It sets the TTL only if there is none, and concurrent hits get different counts. */
   async hit(windowMs: number, amount: number | bigint = 1, options?: Options, ...extra: None): Promise<Hit> {
     check("hit", extra, options, READ);
-    if (!(windowMs > 0)) throw new RangeError(`windowMs is ${windowMs}; it must be above 0`);
+    if (!(windowMs >= 1)) throw new RangeError(`windowMs is ${windowMs}; it must be at least 1 millisecond`);
     const request = { query: { window: duration(windowMs) }, body: `{"add":${BigInt(amount)}}`, once: true, urgent: true };
     const json = (await this.call("POST", options, request, "increment")).json<{ value: number; ttl_ms: number }>();
     return { count: json.value, ttlMs: json.ttl_ms };

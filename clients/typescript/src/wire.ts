@@ -127,10 +127,16 @@ export function duration(ms: number | undefined): string | undefined {
   return ms === undefined ? undefined : `${Math.ceil(ms)}ms`;
 }
 
+/** Returns a TTL as nodes expect it. It refuses one that `duration` would round up to a millisecond. */
+export function ttlOf(ms: number | undefined): string | undefined {
+  if (ms === undefined || ms >= 1) return duration(ms);
+  throw new InvalidRequestError(`ttlMs is ${ms}; it must be at least 1 millisecond`, "invalid_request");
+}
+
 /** Returns a request with the caller's options, and with further parameters. */
 export function requestOf(method: Request["method"], path: string, options: WriteOptions, more?: Query): Request {
   const { r, w, quorum, ttlMs, expires, signal, timeoutMs } = options;
-  const query = { r, w, quorum, ttl: duration(ttlMs), expires: expires?.toISOString(), ...more };
+  const query = { r, w, quorum, ttl: ttlOf(ttlMs), expires: expires?.toISOString(), ...more };
   return { method, path, query, signal, timeoutMs };
 }
 

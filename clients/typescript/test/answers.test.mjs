@@ -134,3 +134,19 @@ for (const [kind, update] of Object.entries({
     assert.deepEqual(urlsWith("expires"), [false, false, false, false]);
   });
 }
+
+test("a TTL or window below a millisecond is refused", async () => {
+  const { db, sent } = serve();
+  const limiter = new RateLimitStore(db);
+  limiter.init({ windowMs: 0.5 });
+  const calls = [
+    db.put("k", "v", { ttlMs: 0.5 }),
+    db.guarded("k").put("v", { ttlMs: 0.5 }),
+    db.expiry("k").set(0.5),
+    db.counter("k").hit(0.5),
+    limiter.increment("k"),
+    (async () => new SessionStore(db, { ttlMs: 0.5 }))(),
+  ];
+  await Promise.all(calls.map((call) => assert.rejects(call, /at least 1 millisecond/)));
+  assert.deepEqual(sent, []);
+});

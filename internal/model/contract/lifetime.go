@@ -19,11 +19,20 @@ type Lifetime struct {
 }
 
 // CheckTTL returns an error if a value cannot live for d.
-func CheckTTL(d time.Duration) error {
-	if d <= 0 || d > MaxTTL {
-		return fmt.Errorf("the ttl is %v; it must be above 0 and at most 100 years (%v)", d, MaxTTL)
+func CheckTTL(d time.Duration) error { return checkLife("ttl", d) }
+
+// CheckWindow returns an error if d is not allowed as the window of a rate limit.
+func CheckWindow(d time.Duration) error { return checkLife("window", d) }
+
+func checkLife(name string, d time.Duration) error {
+	if d >= time.Millisecond && d <= MaxTTL {
+		return nil
 	}
-	return nil
+	hint := ""
+	if d > 0 && d < time.Millisecond { // most likely the caller has meant seconds or milliseconds
+		hint = "; a duration without a unit counts nanoseconds"
+	}
+	return fmt.Errorf("the %s is %v; it must be at least 1ms and at most 100 years (%v)%s", name, d, MaxTTL, hint)
 }
 
 // ParseTTL parses a time to live in any letter case, such as 90s, 30m or 7d. ok is false if it is malformed or not allowed.

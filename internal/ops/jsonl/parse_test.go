@@ -89,7 +89,7 @@ var badLines = [][2]string{
 	{`{"key":"a","value_base64":"YQ"}`, "value_base64 is not base64 with padding"},
 	{`{"key":"a","value_base64":1234}`, "value_base64 is not base64"},
 	{`{"key":"a","value":"b","ttl":"soon"}`, "a duration with a unit"},
-	{`{"key":"a","value":"b","ttl":"-1s"}`, "above 0"},
+	{`{"key":"a","value":"b","ttl":"-1s"}`, "at least 1ms"},
 	{`{"key":"a","value":"b","expires":0}`, "after 1970"},
 	{`{"key":"a","value":"b","expires":18934560000}`, "within 100 years"},
 	{`{"key":"a","value":"b","expires":9223372036854775807}`, "within 100 years"},

@@ -57,7 +57,7 @@ func (p *parser) ttl(text string) time.Duration {
 	}
 	d, ok := contract.ParseTTL(normal)
 	if !ok {
-		p.failf(`ttl is %s; it must be seconds or a duration with a unit, such as "30m" or "7d", above 0 and at most 100 years`, quote(text))
+		p.failf(`ttl is %s; it must be seconds or a duration with a unit, such as "30m" or "7d", at least 1ms and at most 100 years`, quote(text))
 	}
 	return d
 }

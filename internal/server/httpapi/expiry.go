@@ -13,7 +13,7 @@ import (
 func parseTTL(value string) (time.Duration, error) {
 	d, ok := contract.ParseTTL(strings.TrimSpace(value))
 	if !ok {
-		return 0, rules.Invalidf("ttl is %q; it must be a duration with a unit, such as 90s, 30m, 12h or 7d, above 0 and at most 100 years (36500d)", value)
+		return 0, rules.Invalidf("ttl is %q; it must be a duration with a unit, such as 90s, 30m, 12h or 7d, at least 1ms and at most 100 years (36500d)", value)
 	}
 	return d, nil
 }

@@ -42,7 +42,7 @@ func expiryOf(t *testing.T, query string) (expires time.Time, refused string) {
 func TestTTL(t *testing.T) {
 	for value, want := range map[string]time.Duration{
 		"30m": 30 * time.Minute, "1h30m": 90 * time.Minute, " 90S ": 90 * time.Second, "7d": 7 * 24 * time.Hour, "7D": 7 * 24 * time.Hour,
-		"1ns": 1, "36500d": 36500 * 24 * time.Hour,
+		"1ms": time.Millisecond, "36500d": 36500 * 24 * time.Hour,
 	} {
 		before := time.Now()
 		expires, refused := expiryOf(t, "ttl="+url.QueryEscape(value))
@@ -50,8 +50,8 @@ func TestTTL(t *testing.T) {
 			t.Errorf("%q: it ends after %v, %s", value, expires.Sub(before), refused)
 		}
 	}
-	for _, value := range []string{"", "30", "0", "0s", "0d", "-1h", "-7d", "soon", "7 d", "d", "36501d", "99999999999999999999d", "900000h", "1e9h"} {
-		if _, refused := expiryOf(t, "ttl="+url.QueryEscape(value)); !strings.Contains(refused, "such as 90s, 30m, 12h or 7d, above 0 and at most 100 years") {
+	for _, value := range []string{"", "30", "0", "999us", "0s", "0d", "-1h", "-7d", "soon", "7 d", "d", "36501d", "99999999999999999999d", "900000h", "1e9h"} {
+		if _, refused := expiryOf(t, "ttl="+url.QueryEscape(value)); !strings.Contains(refused, "such as 90s, 30m, 12h or 7d, at least 1ms and at most 100 years") {
 			t.Errorf("%q: %q", value, refused)
 		}
 	}

@@ -167,7 +167,7 @@ func parseTimeout(value string) (time.Duration, error) {
 func parseWindow(value string) (time.Duration, error) {
 	d, ok := contract.ParseTTL(strings.TrimSpace(value))
 	if !ok {
-		return 0, rules.Invalidf("the window is %q; it must be a duration with a unit, such as 90s or 1h, above 0 and at most 100 years", value)
+		return 0, rules.Invalidf("the window is %q; it must be a duration with a unit, such as 90s or 1h, at least 1ms and at most 100 years", value)
 	}
 	return d, nil
 }

@@ -10,8 +10,8 @@ import (
 // SetHit makes an OpUpdate add to a counter with a window, or returns a *Refused.
 func SetHit(q *clientop.Request, amount int64, window time.Duration) error {
 	q.Increment = &clientop.Increment{Amount: amount, Window: window}
-	if window <= 0 || window > contract.MaxTTL {
-		return Invalidf("the window is %v; it must be above 0 and at most 100 years", window)
+	if err := contract.CheckWindow(window); err != nil {
+		return Invalidf("%v", err)
 	}
 	if q.Options.Expires != 0 {
 		return Invalidf("a window cannot be combined with ttl or expires, which reset the expiry on every write")

@@ -10,6 +10,7 @@ from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache
 
 from .. import DynamoError
 from .._adapters import MAX_TTL, stored_key
+from .._wire import MIN_TTL
 from ._clients import client_for
 from ._keys import REFUSALS, GuardedKeys, OrdinaryKeys
 
@@ -24,7 +25,7 @@ def _decode(data: bytes) -> Any:
 
 
 def _is_over(ttl: float | None) -> bool:
-    return ttl is not None and ttl <= 0
+    return ttl is not None and ttl < MIN_TTL  # a computed timeout can be that short
 
 
 def _warn(name: str, refusal: DynamoError) -> None:

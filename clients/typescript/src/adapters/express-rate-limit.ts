@@ -3,7 +3,7 @@ import type { Database } from "../client.js";
 import type { DynamoError } from "../errors.js";
 import type { Hit } from "../typed.js";
 import type { Limits } from "../wire.js";
-import { ignoreMissing, Keys, limitTtl } from "./shared.js";
+import { ignoreMissing, Keys, MAX_TTL_MS } from "./shared.js";
 
 export interface Hits {
   totalHits: number;
@@ -23,7 +23,8 @@ export class RateLimitStore {
   }
 
   init({ windowMs }: { windowMs: number }): void {
-    this.#windowMs = limitTtl(windowMs);
+    // The limiter only logs the errors of this method, so each hit refuses a window that is too short.
+    this.#windowMs = Math.min(windowMs, MAX_TTL_MS);
   }
 
   async get(name: string): Promise<Hits | undefined> {

@@ -40,6 +40,7 @@ export class SessionStore extends session.Store {
     check("SessionStore", extra, options, ["prefix", "ttlMs"]);
     this.#prefix = options.prefix ?? "express/session/";
     this.#ttlMs = options.ttlMs ?? 86_400_000;
+    if (!(this.#ttlMs >= 1)) throw new RangeError(`ttlMs is ${this.#ttlMs}; it must be at least 1 millisecond`);
     this.#keys = new Keys(db, this.#prefix);
   }
 

@@ -6,7 +6,7 @@ import type { Limits } from "../wire.js";
 
 // The limits of the nodes.
 const MAX_KEY_BYTES = 2048;
-const MAX_TTL_MS = 36_500 * 86_400_000;
+export const MAX_TTL_MS = 36_500 * 86_400_000;
 
 const HASHED = "#sha256:";
 
