@@ -3,7 +3,7 @@ import type { Data } from "./bytes.js";
 /** A failed request. */
 export class DynamoError extends Error {
   override name = "DynamoError";
-  /** A node's error code, or network, http, aborted, locked or lock_lost. */
+  /** A node's error code, or network, http, aborted, inexact, locked or lock_lost. */
   readonly code: string;
   /** True if any attempt of a write had the outcome unknown. */
   mayBeStored: boolean;

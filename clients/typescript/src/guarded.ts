@@ -2,6 +2,7 @@ import { check, LIMITS, type None } from "./arguments.js";
 import { type Data, snapshot, toText } from "./bytes.js";
 import { backoff, type Cluster } from "./cluster.js";
 import { ConditionFailedError } from "./errors.js";
+import { digitsOf, numberOf } from "./numbers.js";
 import type { Access } from "./order.js";
 import { sleep } from "./runtime.js";
 import { UpdateExpiry, type UpdateOptions } from "./update.js";
@@ -83,9 +84,9 @@ export class Guarded {
     ...extra: None
   ): Promise<number> {
     check("add", extra, options, ["ifExists", "ttlMs", "expires", ...LIMITS]);
-    const request: Request = { ...guardedRequest("POST", this.key, options), body: `{"add":${BigInt(amount)}}`, once: true };
+    const request: Request = { ...guardedRequest("POST", this.key, options), body: `{"add":${digitsOf(amount)}}`, once: true };
     if (options?.ifExists) request.headers = { "If-Match": "*" };
-    return (await this.#call("increment", request)).json<{ value: number }>().value;
+    return numberOf(await this.#call("increment", request), "increment");
   }
 
   /** Stores the result of `change`. If another write comes first, it starts again, until the timeout. */

@@ -1,6 +1,7 @@
 import { check, type None, READ, WRITE } from "./arguments.js";
 import { type Data, toBase64, toText, uniqueId } from "./bytes.js";
 import type { Cluster } from "./cluster.js";
+import { digitsOf, numberOf } from "./numbers.js";
 import type { Access, Order } from "./order.js";
 import { type ContentJson, fieldsOf, membersOf } from "./results.js";
 import { duration, type Options, type Reply, type Request, requestOf, type WriteOptions } from "./wire.js";
@@ -63,7 +64,7 @@ class Typed extends Handle {
     await this.call("DELETE", options);
   }
 
-  protected async read(options?: Options): Promise<ContentJson & { value?: number }> {
+  protected async read(options?: Options): Promise<ContentJson> {
     return (await this.call("GET", options, { missingOk: true })).json();
   }
 
@@ -73,31 +74,31 @@ class Typed extends Handle {
   }
 
   protected async increment(body: string, options?: WriteOptions): Promise<number> {
-    return (await this.call("POST", options, { body, once: true }, "increment")).json<{ value: number }>().value;
+    return numberOf(await this.call("POST", options, { body, once: true }, "increment"), "increment");
   }
 }
 
-/** An integer of 64 bits whose concurrent increments all count. Results beyond 2^53 are rounded. */
+/** An integer of 64 bits whose concurrent increments all count. From 2^53 on, calls throw the code "inexact". */
 export class Counter extends Typed {
   /** Returns the new number. Do not retry after an error with `mayBeStored`. */
   async add(amount: number | bigint = 1, options?: WriteOptions, ...extra: None): Promise<number> {
     check("add", extra, options, WRITE);
-    return this.increment(`{"add":${BigInt(amount)}}`, options);
+    return this.increment(`{"add":${digitsOf(amount)}}`, options);
   }
 
   /** Is `add` for a rate limit. It sets the TTL only if there is none, and concurrent hits get different counts. */
   async hit(windowMs: number, amount: number | bigint = 1, options?: Options, ...extra: None): Promise<Hit> {
     check("hit", extra, options, READ);
     if (!(windowMs >= 1)) throw new RangeError(`windowMs is ${windowMs}; it must be at least 1 millisecond`);
-    const request = { query: { window: duration(windowMs) }, body: `{"add":${BigInt(amount)}}`, once: true, urgent: true };
-    const json = (await this.call("POST", options, request, "increment")).json<{ value: number; ttl_ms: number }>();
-    return { count: json.value, ttlMs: json.ttl_ms };
+    const request = { query: { window: duration(windowMs) }, body: `{"add":${digitsOf(amount)}}`, once: true, urgent: true };
+    const reply = await this.call("POST", options, request, "increment");
+    return { count: numberOf(reply, "increment"), ttlMs: reply.json<{ ttl_ms: number }>().ttl_ms };
   }
 
   /** Returns the number, which is 0 for a missing key. */
   async get(options?: Options, ...extra: None): Promise<number> {
     check("get", extra, options, READ);
-    return (await this.read(options)).value ?? 0;
+    return numberOf(await this.call("GET", options, { missingOk: true }), "read");
   }
 }
 
@@ -138,7 +139,7 @@ export class DynamoMap extends Typed {
   /** Returns the field's new number. Do not retry after an error with `mayBeStored`. */
   async add(field: Data, amount: number | bigint = 1, options?: WriteOptions, ...extra: None): Promise<number> {
     check("add", extra, options, WRITE);
-    return this.increment(`{"add_base64":{"${toBase64(field)}":${BigInt(amount)}}}`, options);
+    return this.increment(`{"add_base64":{"${toBase64(field)}":${digitsOf(amount)}}}`, options);
   }
 
   async remove(fields: Data | Iterable<Data>, options?: WriteOptions, ...extra: None): Promise<void> {

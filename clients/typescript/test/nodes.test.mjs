@@ -105,3 +105,18 @@ test("a row keeps its members and fields in JSON", async ({ name }) => {
   const [set, map] = JSON.parse(JSON.stringify((await rows.page(2)).rows));
   assert.deepEqual([set.key, set.members, map.fields], ["a", ["tea"], { n: { 0: 7 } }]);
 });
+
+test("a number is exact, or an error", async ({ name }) => {
+  const large = 2n ** 53n + 1n;
+  const counter = db.counter(name);
+  assert.equal(await counter.add(Number.MAX_SAFE_INTEGER), Number.MAX_SAFE_INTEGER);
+  const inexact = { code: "inexact", message: /9007199254740993/ };
+  await assert.rejects(counter.add(2), { ...inexact, mayBeStored: true });
+  await assert.rejects(counter.get(), { ...inexact, mayBeStored: false });
+  await assert.rejects(db.counter(`${name}/hit`).hit(ttlMs, large), inexact);
+  await assert.rejects(db.map(`${name}/map`).add("n", -large), inexact);
+  await assert.rejects(db.guarded(name).add(large), inexact);
+  await assert.rejects(counter.add(Number(large)), RangeError);
+  await assert.rejects(db.guarded(name).add(Number(large)), RangeError);
+  assert.equal((await db.get(name)).text, String(large));
+});
