@@ -33,7 +33,7 @@ for name, guarded in ("GuardedCache", True), ("OrdinaryCache", False):
         exclude={"cull", "zero_cull"},  # nodes do not limit the number of entries
         BACKEND="dynamo_kv.django.cache.DynamoCache",
         LOCATION=ADDRESSES,
-        OPTIONS={"guarded": guarded},
+        OPTIONS={"guarded": guarded, "prefix": "suite/"},
     )
     suites.append(override_settings(CACHES=caches)(type(name, (cache_tests.BaseCacheTests, TestCase), {})))
 

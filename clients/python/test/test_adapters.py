@@ -10,6 +10,9 @@ from unittest.mock import patch
 from uuid import uuid4
 
 from django.contrib.sessions.backends.base import UpdateError
+from django.core.cache import CacheHandler
+from django.core.exceptions import ImproperlyConfigured
+from django.test import override_settings
 from django_settings import configure_django
 from nodes import ADDRESSES, PATIENT
 
@@ -152,6 +155,17 @@ class AdaptersTest(unittest.TestCase):
             self.assertEqual(cache.get_many("abc"), {"a": None, "b": True})
             cache.clear()
             self.assertEqual([cache.get_many("abc"), other.get("a")], [{}, [1]])
+
+    def test_two_caches_share_keys_only_if_the_settings_name_the_prefix(self) -> None:
+        plain = {"BACKEND": "dynamo_kv.django.cache.DynamoCache", "LOCATION": ADDRESSES}
+        named = {**plain, "OPTIONS": {"prefix": self.prefix}}
+        with override_settings(
+            CACHES={"default": plain, "pages": {**plain, "LOCATION": ADDRESSES.split(",")[:1]}}
+        ):
+            self.assertRaisesRegex(ImproperlyConfigured, "default, pages", CacheHandler().all)
+        for first, second in (plain, named), (named, named), (plain, {**plain, "KEY_PREFIX": "pages"}):
+            with override_settings(CACHES={"default": first, "pages": second}):
+                self.assertEqual(len(CacheHandler().all()), 2)
 
     def test_limit_has_a_fixed_window(self) -> None:
         storage = self.storage()

@@ -7,6 +7,7 @@ import { Client } from "dynamo-kv";
 import { RateLimitStore } from "dynamo-kv/express-rate-limit";
 import { SessionStore } from "dynamo-kv/express-session";
 import { KeyvStore } from "dynamo-kv/keyv";
+import Keyv from "keyv";
 
 const failure = (code, outcome = "not_written") => ({ error: { code, outcome, message: "" } });
 
@@ -149,4 +150,27 @@ test("a TTL or window below a millisecond is refused", async () => {
   ];
   await Promise.all(calls.map((call) => assert.rejects(call, /at least 1 millisecond/)));
   assert.deepEqual(sent, []);
+});
+
+test("two stores share a prefix only if the program names it", () => {
+  const { db } = serve();
+  for (const create of [
+    (client, options) => new RateLimitStore(client, options),
+    (client, options) => new SessionStore(client, options),
+    (client, options) => new Keyv(new KeyvStore(client, options)),
+  ]) {
+    create(db);
+    assert.throws(() => create(db), /own prefix/);
+    assert.throws(() => create(db.session()), /own prefix/);
+    create(db, { prefix: "shared/" });
+    create(db, { prefix: "shared/" });
+    create(serve().db);
+  }
+});
+
+test("namespaces keep Keyvs apart", () => {
+  const { db } = serve();
+  new Keyv(new KeyvStore(db)).namespace = "set later";
+  new Keyv(new KeyvStore(db), { namespace: "set at once" });
+  assert.doesNotThrow(() => new Keyv(new KeyvStore(db)));
 });

@@ -8,4 +8,4 @@ import * as vitest from "vitest";
 import { addresses } from "./nodes.mjs";
 
 const db = new Client(addresses);
-keyvTestSuite(vitest, Keyv, () => new KeyvStore(db));
+keyvTestSuite(vitest, Keyv, () => new KeyvStore(db, { prefix: "suite/" }));

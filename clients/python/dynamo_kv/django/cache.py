@@ -6,7 +6,9 @@ from collections.abc import Iterable
 from typing import Any
 
 from asgiref.sync import sync_to_async
+from django.conf import settings
 from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache
+from django.core.exceptions import ImproperlyConfigured
 
 from .. import DynamoError
 from .._adapters import MAX_TTL, stored_key
@@ -32,12 +34,41 @@ def _warn(name: str, refusal: DynamoError) -> None:
     logging.getLogger("dynamo_kv").warning("the value of %r is not cached: %s", name, refusal)
 
 
+def _addresses(location: str | Iterable[str]) -> set[str]:
+    return {address.strip() for address in (location.split(",") if isinstance(location, str) else location)}
+
+
+def _key_settings(params: dict[str, Any]) -> object:
+    """Returns the settings that decide where a cache keeps the entry for a key."""
+    options = params.get("OPTIONS", {})
+    of_django = params.get("KEY_PREFIX", ""), params.get("VERSION", 1), params.get("KEY_FUNCTION")
+    return options.get("prefix"), options.get("guarded", True), of_django
+
+
+def _refuse_shared_keys(backend: str, location: str | Iterable[str], params: dict[str, Any]) -> None:
+    """Raises an error if the settings have several caches with the same keys as this one."""
+    aliases = [
+        alias
+        for alias, other in (settings.CACHES if settings.configured else {}).items()
+        if other.get("BACKEND") == backend
+        and _addresses(other.get("LOCATION", "")) & _addresses(location)
+        and _key_settings(other) == _key_settings(params)
+    ]
+    if len(aliases) > 1:
+        raise ImproperlyConfigured(
+            f"the caches {', '.join(aliases)} would share their keys; give each its own prefix in OPTIONS, "
+            "or name the same prefix if they should share them"
+        )
+
+
 class DynamoCache(BaseCache):
     """Uses guarded keys, because programs lock with `add`. The option `guarded` turns that off."""
 
     def __init__(self, location: str | Iterable[str], params: dict[str, Any]) -> None:
         super().__init__(params)
         options = dict(params.get("OPTIONS", {}))
+        if "prefix" not in options:
+            _refuse_shared_keys(f"{type(self).__module__}.{type(self).__name__}", location, params)
         self._prefix: str = options.pop("prefix", "django/cache/")
         if not self._prefix:
             raise ValueError("the prefix must not be empty, because clear() deletes all keys that have it")

@@ -20,6 +20,7 @@ export class RateLimitStore {
     check("RateLimitStore", extra, options, ["prefix"]);
     this.prefix = options.prefix ?? "express/limit/";
     this.#keys = new Keys(db, this.prefix);
+    if (!options.prefix) this.#keys.claimDefault(this.prefix);
   }
 
   init({ windowMs }: { windowMs: number }): void {

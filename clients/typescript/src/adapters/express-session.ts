@@ -42,6 +42,7 @@ export class SessionStore extends session.Store {
     this.#ttlMs = options.ttlMs ?? 86_400_000;
     if (!(this.#ttlMs >= 1)) throw new RangeError(`ttlMs is ${this.#ttlMs}; it must be at least 1 millisecond`);
     this.#keys = new Keys(db, this.#prefix);
+    if (!options.prefix) this.#keys.claimDefault(this.#prefix);
   }
 
   /** express-session calls this to copy what `get` has returned. */

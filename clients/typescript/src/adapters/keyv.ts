@@ -6,17 +6,32 @@ import { Keys, limitTtl } from "./shared.js";
 /** The codes with which working nodes refuse a value. */
 const REFUSALS = ["too_large", "storage_full"];
 
+/** The namespace of a Keyv whose program has not chosen one. */
+const DEFAULT_NAMESPACE = "keyv";
+
 /** A storage adapter for Keyv, with ordinary keys. Each Keyv needs its own adapter. */
 export class KeyvStore {
-  /** Keyv sets it. */
-  namespace: string | undefined;
   readonly opts: { prefix: string };
   readonly #keys: Keys;
+  readonly #hasOwnPrefix: boolean;
+  #namespace: string | undefined;
 
   constructor(db: Database, options: { prefix?: string } = {}, ...extra: None) {
     check("KeyvStore", extra, options, ["prefix"]);
     this.opts = { prefix: options.prefix ?? "keyv/" };
     this.#keys = new Keys(db, this.opts.prefix);
+    this.#hasOwnPrefix = Boolean(options.prefix);
+  }
+
+  /** Keyv sets it. */
+  get namespace(): string | undefined {
+    return this.#namespace;
+  }
+
+  set namespace(namespace: string | undefined) {
+    this.#namespace = namespace;
+    const isChosen = this.#hasOwnPrefix || namespace !== DEFAULT_NAMESPACE;
+    this.#keys.claimDefault(isChosen ? undefined : this.#prefix);
   }
 
   /** Keyv's types require this method. The adapter has no events; its calls throw their errors. */

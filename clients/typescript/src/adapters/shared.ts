@@ -10,11 +10,15 @@ export const MAX_TTL_MS = 36_500 * 86_400_000;
 
 const HASHED = "#sha256:";
 
+/** For each client, the default prefixes that its stores use. */
+const defaultsInUse = new WeakMap<KeyOrder, Set<string>>();
+
 /** The keys of an adapter. */
 export class Keys {
   /** Sends its calls at once, so use it inside of `inTurn`. */
   readonly db: Database;
   readonly #order: KeyOrder;
+  #claimed: string | undefined;
 
   constructor(client: Database, prefix: string) {
     if (typeof client?.forAdapter !== "function") throw new TypeError("the first argument must be a Client of dynamo-kv");
@@ -22,6 +26,23 @@ export class Keys {
     const { db, order } = client.forAdapter();
     this.db = db;
     this.#order = order;
+  }
+
+  /**
+   * Notes the prefix of this store if the program has not chosen it, and takes undefined otherwise.
+   * It throws if another store of the client has got the same one, because they would mix their entries.
+   */
+  claimDefault(prefix: string | undefined): void {
+    if (prefix === this.#claimed) return;
+    const inUse = defaultsInUse.get(this.#order) ?? new Set();
+    defaultsInUse.set(this.#order, inUse);
+    if (prefix && inUse.has(prefix)) {
+      const advice = "give each store its own prefix, or name the same prefix if they should share their keys";
+      throw new TypeError(`another store of this client uses the default prefix "${prefix}"; ${advice}`);
+    }
+    if (this.#claimed) inUse.delete(this.#claimed);
+    if (prefix) inUse.add(prefix);
+    this.#claimed = prefix;
   }
 
   /** Runs the requests of a call when the earlier writes of its key have ended. `work` gets the key as the nodes store it. */
