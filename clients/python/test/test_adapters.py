@@ -118,6 +118,14 @@ class AdaptersTest(unittest.TestCase):
                     self.assertEqual([cache.add("a", large), cache.add("b", large)], [False, False])
                 self.assertEqual(cache.get_many("ab"), {"b": "new"})
 
+    def test_cache_logs_no_key(self) -> None:
+        large = bytes(1 << 20)
+        for cache in self.cache(), self.cache(guarded=False):
+            with self.assertLogs("dynamo_kv", "WARNING") as logged:
+                cache.set("session-id", large)
+                cache.add("session-id", large)
+            self.assertNotIn("session-id", "".join(logged.output))
+
     def test_hash_of_a_long_key_is_another_key(self) -> None:
         storage = self.storage()
         storage.incr("k" * 3000, 10**12)

@@ -161,3 +161,9 @@ test("Keyv clears only its namespace", async ({ name }) => {
   assert.deepEqual([await a.get("k"), await b.getMany(["k", "x"]), await hoursLeft(name)], [undefined, [{ n: 2 }, undefined], 1]);
   assert.deepEqual([await b.delete("k"), await b.delete("k")], [true, false]);
 });
+
+test("Keyv logs no key", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  await new KeyvStore(db, { prefix: t.name }).set("session-id", "x".repeat(2 << 20));
+  assert.match(String(warn.mock.calls[0].arguments), /^(?!.*session-id).*not cached/);
+});

@@ -30,8 +30,9 @@ def _is_over(ttl: float | None) -> bool:
     return ttl is not None and ttl < MIN_TTL  # a computed timeout can be that short
 
 
-def _warn(name: str, refusal: DynamoError) -> None:
-    logging.getLogger("dynamo_kv").warning("the value of %r is not cached: %s", name, refusal)
+def _warn(prefix: str, refusal: DynamoError) -> None:
+    # The key stays out of the log, because it can be a secret, such as the ID of a session.
+    logging.getLogger("dynamo_kv").warning("a value with the prefix %r is not cached: %s", prefix, refusal)
 
 
 def _addresses(location: str | Iterable[str]) -> set[str]:
@@ -96,7 +97,7 @@ class DynamoCache(BaseCache):
         keys = {self._name(key, version): key for key in data}
         refused = self._keys.put({name: _encode(data[key]) for name, key in keys.items()}, ttl)
         for name, error in refused.items():
-            _warn(name, error)
+            _warn(self._prefix, error)
             self._keys.delete(name)  # its old value is out of date
         return [keys[name] for name in refused]
 
@@ -111,7 +112,7 @@ class DynamoCache(BaseCache):
         except DynamoError as error:
             if error.code not in REFUSALS:
                 raise
-            _warn(name, error)
+            _warn(self._prefix, error)
             return False
 
     def touch(self, key: Any, timeout: float | None = DEFAULT_TIMEOUT, version: int | None = None) -> bool:

@@ -56,7 +56,8 @@ export class KeyvStore {
         return true;
       } catch (error) {
         if (!REFUSALS.includes((error as DynamoError).code)) throw error;
-        console.warn(`dynamo-kv: the value of ${JSON.stringify(key)} is not cached: ${error}`);
+        // The key stays out of the log, because it can be a secret, such as the ID of a session.
+        console.warn(`dynamo-kv: a value with the prefix ${JSON.stringify(this.#prefix)} is not cached: ${error}`);
         await this.#keys.db.delete(key, limits);
         return false;
       }
