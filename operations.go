@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -220,8 +221,8 @@ func notChanged(ctx context.Context, op string, reply *clientop.Reply) *Error {
 	switch {
 	case reply.Result.Code == contract.CodeRefused:
 		e.Kind = ErrChangeRefused
-	case reply.Result.Code == contract.CodeTimeout && ctx.Err() != nil:
-		e.Kind, e.Cause = endOf(ctx), ctx.Err()
+	case reply.Result.Code == contract.CodeTimeout && calls.ContextErr(ctx) != nil:
+		e.Kind, e.Cause = endOf(ctx), calls.ContextErr(ctx)
 	}
 	return e
 }

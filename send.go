@@ -140,10 +140,6 @@ func (s sender) execute(ctx context.Context, r *clientop.Request, q *calls.Reque
 	return result, err
 }
 
-// maxMargin limits the time by which a request ends before the deadline of its context. So the
-// caller gets the error of the request, which says how many replicas answered.
-const maxMargin = 5 * time.Millisecond
-
 // within returns the timeout of a request, or the time until a little before the deadline of ctx if
 // that is shorter.
 func within(ctx context.Context, timeout time.Duration) time.Duration {
@@ -152,7 +148,7 @@ func within(ctx context.Context, timeout time.Duration) time.Duration {
 		return timeout
 	}
 	left := time.Until(deadline)
-	return min(timeout, left-min(maxMargin, left/10))
+	return min(timeout, left-min(calls.AnswerMargin, left/10))
 }
 
 // failure returns the error of a request for a key, and what a guarded key has if the caller wants to know that.

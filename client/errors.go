@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/calls"
@@ -38,10 +37,7 @@ func (r *request) name() string {
 // ended returns the error of a request that ended because of its timeout, its context or
 // Close.
 func (c *Client) ended(ctx context.Context, r *request) *Error {
-	why := ctx.Err()
-	if d, ok := ctx.Deadline(); ok && !time.Now().Before(d) {
-		why = context.DeadlineExceeded // ctx itself reports this a moment later
-	}
+	why := calls.ContextErr(ctx)
 	e := &Error{Op: r.Op.String(), Kind: ErrTimeout, Outcome: r.outcome(), Cause: errors.Join(why, r.last), RequestID: r.name()}
 	switch {
 	case c.ctx.Err() != nil:

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
+	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -94,7 +95,7 @@ const (
 	// The client sends a node a timeout that is slightly shorter than the request's, so
 	// that the node's own answer, which has more details, arrives in time. The difference
 	// is a tenth of the time left, at most maxMargin.
-	maxMargin = 5 * time.Millisecond
+	maxMargin = calls.AnswerMargin
 
 	// maxSeenMargin is the same limit for reads that must cover what the client has seen. Such a read can
 	// end as stale, and the program must learn that also over a slow network.

@@ -133,7 +133,12 @@ func (b *batch[In, Out]) repeat(run task[Out]) Out {
 	patience, cancel := context.WithTimeout(b.ctx, b.pace.timeout)
 	defer cancel()
 	for tries := 1; ; tries++ {
-		if out := run(b.ctx); !b.refused(out) || !pause(patience, tries) {
+		out := run(b.ctx)
+		if !b.refused(out) {
+			return out
+		}
+		if !pause(patience, tries) {
+			addCause(b.failure(out), b.ctx.Err())
 			return out
 		}
 	}

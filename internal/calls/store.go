@@ -83,11 +83,15 @@ func (s *Store) recycle(q *Request) {
 }
 
 // send checks and executes a request.
-func (s *Store) send(ctx context.Context, q *Request) (Result, error) {
+func (s *Store) send(ctx context.Context, q *Request) (r Result, err error) {
 	if err := q.Check(); err != nil {
 		return Result{}, NotExecuted(q, store.ErrInvalidRequest, err.Error())
 	}
-	r, err := s.sender.Send(ctx, q)
+	if deadline, ok := ctx.Deadline(); ok {
+		r, err = s.sendBy(ctx, deadline, q)
+	} else {
+		r, err = s.sender.Send(ctx, q)
+	}
 	if q.Remember != nil && r.Context != nil {
 		q.Remember(r.Context)
 	}

@@ -64,7 +64,11 @@ func (s *Store) update(
 			refused = expires
 		}
 		again := mayHaveExpired || retryable(err)
-		if tries == maxUpdates || !again || !pause(ctx, tries) {
+		if tries == maxUpdates || !again {
+			return nil, err
+		}
+		if !pause(ctx, tries) {
+			addCause(err, ctx.Err())
 			return nil, err
 		}
 	}
