@@ -38,6 +38,11 @@ func (c *Client) do(ctx context.Context, r *request) (*dynamov1.Reply, error) {
 		if r.pausing && r.noMajority != nil { // no node is left, and a cut rarely ends within a timeout
 			return nil, failed(r, r.noMajority)
 		}
+		if r.pausing {
+			if why := c.topology.Load().replaced(r); why != nil {
+				return nil, inOtherCluster(r, why)
+			}
+		}
 		r.timer.Reset(time.Until(earlier(r.next, r.deadline)))
 		select {
 		case a := <-r.answers:

@@ -68,6 +68,12 @@ func lost(r *request) *Error {
 	return &Error{Op: r.Op.String(), Kind: ErrTimeout, Outcome: Unknown, RequestID: r.name(), Detail: r.last.Error() + advice}
 }
 
+// inOtherCluster returns the error of a request that has found only nodes of another cluster.
+func inOtherCluster(r *request, why error) *Error {
+	detail := why.Error() + "; if the cluster was rebuilt, create a new client"
+	return &Error{Op: r.Op.String(), Kind: ErrOtherCluster, Outcome: r.outcome(), Detail: detail, RequestID: r.name()}
+}
+
 // malformed returns the error for a reply that the client does not understand.
 func malformed(r *request, err error) *Error {
 	r.possiblyExecuted = true

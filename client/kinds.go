@@ -49,6 +49,9 @@ var ErrBreakerOpen = store.ErrBreakerOpen
 var (
 	// ErrInvalidConfig means that the configuration has faults. The error lists all of them.
 	ErrInvalidConfig = contract.ErrInvalidConfig
+	// ErrOtherCluster means that the client reaches no node of its cluster, and that another cluster answers at one of their
+	// addresses. If the cluster was rebuilt, create a new client.
+	ErrOtherCluster = errors.New("another cluster has the address")
 	// ErrClosed means that the client was closed.
 	ErrClosed = errors.New("client closed")
 )

@@ -57,6 +57,7 @@ type link struct {
 	encoded      uint64              // the latest ID in a complete message; replies to later IDs are ignored
 	clock        remoteclock.Reading // of the node in this connection; its times count from node.created
 	down         error               // why the latest attempt to connect failed
+	foreign      bool                // that attempt has reached another cluster
 
 	state atomic.Int32 // a linkState; written under mu only
 }
@@ -109,6 +110,16 @@ func (l *link) put(a *attempt) error {
 func (l *link) live() bool {
 	s := linkState(l.state.Load())
 	return s == linkNew || s == linkUp
+}
+
+// otherCluster returns why the link is down if it has reached another cluster, and otherwise nil.
+func (l *link) otherCluster() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.foreign {
+		return nil
+	}
+	return l.down
 }
 
 // run is the link's goroutine. It ends with ctx.
@@ -170,7 +181,7 @@ func (l *link) serve(ctx context.Context) error {
 func (l *link) setConnected(s *frame.Sender, end func(why error)) {
 	l.node.heard.Store(int64(time.Since(l.node.created)))
 	l.mu.Lock()
-	l.sender, l.end = s, end
+	l.sender, l.end, l.foreign = s, end, false
 	l.state.Store(int32(linkUp))
 	l.mu.Unlock()
 	l.node.reached.Store(true)
@@ -364,6 +375,7 @@ func (l *link) fail(s linkState, err error) {
 	queue, pending := l.queue, l.pending
 	l.queue, l.bytes, l.pending, l.pendingBytes, l.paused = nil, 0, map[uint64]*attempt{}, 0, false
 	l.cancelled = nil
+	_, l.foreign = errors.AsType[otherClusterError](err)
 	l.sender, l.down, l.clock = nil, down, remoteclock.Reading{}
 	l.state.Store(int32(s))
 	l.mu.Unlock()

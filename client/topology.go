@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/bits"
@@ -127,9 +128,37 @@ func (l *link) accept(hello *dynamov1.TopologyReply) error {
 // checkCluster returns an error if cluster is not the one of the topology.
 func (t *topology) checkCluster(cluster uint64) error {
 	if t.cluster != cluster {
-		return fmt.Errorf("the node belongs to cluster %016x; this client uses cluster %016x", cluster, t.cluster)
+		return otherClusterError{found: cluster, own: t.cluster}
 	}
 	return nil
+}
+
+// otherClusterError says that a node belongs to another cluster than the client.
+type otherClusterError struct{ found, own uint64 }
+
+func (e otherClusterError) Error() string {
+	return fmt.Sprintf("the node belongs to cluster %016x; this client uses cluster %016x", e.found, e.own)
+}
+
+// replaced returns why a node was refused, if it belongs to another cluster and no link for the request can be used. The client
+// does not follow that cluster, which may as well be a stranger's. But to wait for a cluster that was rebuilt would never end.
+func (t *topology) replaced(r *request) (why error) {
+	for _, m := range slices.Concat(t.nodes, t.given) {
+		if m.node == nil {
+			continue
+		}
+		links := m.links
+		if r.isWaiter() {
+			links = []*link{m.waitLink}
+		}
+		for _, l := range links {
+			if l.live() {
+				return nil
+			}
+			why = cmp.Or(why, l.otherCluster())
+		}
+	}
+	return why
 }
 
 // install replaces the topology unless the current one is newer. It returns an error if t
