@@ -189,8 +189,21 @@ func (c *Collection) Count(ctx context.Context, r Range, options ...Option) (row
 // DeleteRange reads a range and deletes its rows, and returns how many it has deleted. A row or a value that is written
 // meanwhile may stay. It stops at the first error. The options apply to the reads and to the deletes.
 //
-// With the zero Range it deletes the collection.
+// The range must have a From, a To or a Prefix, so that a variable that is empty by mistake does not delete all rows.
 func (c *Collection) DeleteRange(ctx context.Context, r Range, options ...Option) (deleted int, err error) {
+	if r.From == "" && r.To == "" && r.Prefix == "" {
+		detail := "From, To and Prefix are empty; set one of them, or call DeleteAll to delete all rows"
+		return 0, &Error{Op: clientop.OpDelete.String(), Kind: ErrInvalidRequest, Outcome: NotWritten, Detail: detail}
+	}
+	return c.deleteRange(ctx, r, options)
+}
+
+// DeleteAll deletes all rows, like [Collection.DeleteRange].
+func (c *Collection) DeleteAll(ctx context.Context, options ...Option) (deleted int, err error) {
+	return c.deleteRange(ctx, Range{}, options)
+}
+
+func (c *Collection) deleteRange(ctx context.Context, r Range, options []Option) (deleted int, err error) {
 	for cursor, left := "", r; ; {
 		rows, next, err := c.values().RangePage(ctx, left, cursor, append(c.with(options), forWrite))
 		if err != nil {

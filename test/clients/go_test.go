@@ -248,6 +248,8 @@ func (g *goDriver) executeRows(ctx context.Context, op, key string, args []strin
 		return rows.Count(ctx, client.Range{From: args[0]})
 	case "rclear":
 		return rows.DeleteRange(ctx, client.Range{From: args[0]})
+	case "rdrop":
+		return rows.DeleteAll(ctx)
 	case "watch":
 		var running sync.WaitGroup
 		running.Go(func() { g.watch(rows) }) //nolint:contextcheck // the watch outlives the step

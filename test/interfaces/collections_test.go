@@ -17,11 +17,17 @@ func (q *request) listsNames() bool {
 }
 
 func (c *goCall) sweep(ctx context.Context) error {
-	run := c.store.Collection(c.key).Count
-	if c.op == "delete-rows" {
-		run = c.store.Collection(c.key).DeleteRange
+	rows, selected := c.store.Collection(c.key), store.Range{From: c.options["from"], To: c.options["to"], Prefix: c.options["prefix"]}
+	var n int
+	var err error
+	switch {
+	case c.op != "delete-rows":
+		n, err = rows.Count(ctx, selected, c.with...)
+	case selected == store.Range{}:
+		n, err = rows.DeleteAll(ctx, c.with...)
+	default:
+		n, err = rows.DeleteRange(ctx, selected, c.with...)
 	}
-	n, err := run(ctx, store.Range{From: c.options["from"], To: c.options["to"], Prefix: c.options["prefix"]}, c.with...)
 	if err == nil {
 		c.answer.addNumber(int64(n))
 	}

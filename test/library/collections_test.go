@@ -49,7 +49,7 @@ func TestOptionsOfACollection(t *testing.T) {
 			}
 			wantError(t, errorOf(c.Get(ctx, "a", store.WithTTL(time.Hour))), store.ErrInvalidRequest)
 			must(c.Delete(ctx, "a", nil))(t)
-			got := []int{must(c.Count(ctx, store.Range{Limit: 3}))(t), must(c.DeleteRange(ctx, store.Range{}))(t), must(c.Count(ctx, store.Range{}))(t)}
+			got := []int{must(c.Count(ctx, store.Range{Limit: 3}))(t), must(c.DeleteAll(ctx))(t), must(c.Count(ctx, store.Range{}))(t)}
 			if !slices.Equal(got, []int{3, 4, 0}) {
 				t.Errorf("a count, a delete and a count return %v", got)
 			}
@@ -77,7 +77,7 @@ func TestVirtualDeleteRangeConfirmsDeletes(t *testing.T) {
 		l.net.Heal()
 		l.pass(10 * time.Second)
 		must(l.hosts[0].node.Collection("c").Get(ctx, "r", store.WithR(1)))(t) // this owner lacks the tombstone
-		if n := must(collection.DeleteRange(ctx, store.Range{}, store.WithW(3)))(t); n != 0 {
+		if n := must(collection.DeleteAll(ctx, store.WithW(3)))(t); n != 0 {
 			t.Errorf("%d rows are deleted; want 0", n)
 		}
 		l.split(1)
@@ -227,4 +227,28 @@ func nodeWithCollections(b *testing.B, rows int) *dynamo.Node {
 		}
 	}
 	return n
+}
+
+// The variable with a selector may be empty by mistake.
+func TestEmptySelectorsDeleteNothing(t *testing.T) {
+	t.Parallel()
+	ctx, n := t.Context(), startNode(t, "n1", memoryConfig(1))
+	rows := n.Collection("c")
+	putRows(t, rows, "a")
+	for _, r := range []store.Range{{}, {Limit: 1, Reverse: true}} {
+		wantError(t, errorOf(rows.DeleteRange(ctx, r)), store.ErrInvalidRequest)
+	}
+	for _, query := range []string{"prefix=", "prefix", "from=", "to=", "from=a&to="} {
+		request := must(http.NewRequestWithContext(ctx, http.MethodDelete, "http://"+n.Addr()+"/v1/collections/c?"+query, http.NoBody))(t)
+		answer, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _ = answer.Body.Close(); answer.StatusCode != http.StatusBadRequest {
+			t.Errorf("%s: status %d", query, answer.StatusCode)
+		}
+	}
+	if left := must(rows.Count(ctx, store.Range{}))(t); left != 1 {
+		t.Errorf("%d rows are left", left)
+	}
 }

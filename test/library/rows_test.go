@@ -118,7 +118,7 @@ func TestRowsOfAllTypes(t *testing.T) {
 		wantError(t, errorOf(c.Get(ctx, strings.Repeat("r", 513))), store.ErrTooLarge)
 		wantError(t, errorOf(s.Collection(strings.Repeat("c", 513)).Get(ctx, "r")), store.ErrTooLarge)
 		wantError(t, errorOf(s.Collection("").Get(ctx, "r")), store.ErrInvalidRequest)
-		must(c.DeleteRange(ctx, store.Range{}))(t)
+		must(c.DeleteAll(ctx))(t)
 		wantRange(t, c, store.Range{}, nil)
 	})
 }

@@ -131,6 +131,7 @@ class Driver:
             "pages": lambda: " ".join(pages(db.collection(key), int(a))),
             "rcount": lambda: db.collection(key).count(start=a or None),
             "rclear": lambda: db.collection(key).delete_range(start=a or None),
+            "rdrop": lambda: db.collection(key).delete_all(),
             "wait": lambda: text(wait(db.wait_for(key, after_put(a, partial(db.put, key)))).value),
             "gwait": lambda: text(wait(db.guarded(key).wait_for(after_put(a, db.guarded(key).put))).value),
             "flood": lambda: self.scenarios.flood(db, key, int(a)),

@@ -63,3 +63,11 @@ class CallsTest(unittest.TestCase):
         ]
         for call in calls:
             self.assertRaisesRegex(InvalidRequestError, "seconds", call)
+
+    def test_empty_selector_deletes_nothing(self) -> None:
+        rows = self.db.collection(self.key)
+        rows.put("a", "v")
+        selections: list[Any] = [{}, {"prefix": None}, {"prefix": ""}, {"start": "a", "stop": b""}]
+        for selection in selections:
+            self.assertRaisesRegex(InvalidRequestError, "delete_all", rows.delete_range, **selection)
+        self.assertEqual(rows.delete_all(), 1)

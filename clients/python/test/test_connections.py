@@ -173,5 +173,5 @@ class ConnectionsTest(unittest.TestCase):
         db: Any = self.connect(self.serve())
         self.assertRaises(TypeError, db.set("k").delete, context="c")
         self.assertRaises(TypeError, db.delete, "k", row="r")
-        self.assertRaises(TypeError, db.collection("c").delete_range, to="m")
+        self.assertRaises(TypeError, db.collection("c").delete_range, start="a", to="m")
         self.assertRaises(TypeError, list, db.keys(limit=1))

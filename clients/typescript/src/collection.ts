@@ -1,6 +1,7 @@
 import { check, type None, READ } from "./arguments.js";
 import type { Batcher } from "./batcher.js";
 import { type Data, snapshot } from "./bytes.js";
+import { InvalidRequestError } from "./errors.js";
 import { Row, type RowJson } from "./results.js";
 import { Store } from "./store.js";
 import { type WatchEvent, type WatchOptions, watch } from "./watch.js";
@@ -70,9 +71,21 @@ export class Collection extends Store {
     return this.#sweep("GET", options);
   }
 
-  /** Deletes the selected rows, by default all. After a failover, the count can be too low. */
+  /** Deletes the selected rows. After a failover, the count can be too low. */
   async deleteRange(options: SelectOptions = {}, ...extra: None): Promise<number> {
     check("deleteRange", extra, options, SELECT);
+    const selectors = Object.values(selectionOf(options));
+    // A variable may be empty by mistake.
+    if (selectors.length === 0 || selectors.some((selector) => selector.length === 0)) {
+      const message = "pass prefix, from or to, and none that is empty; deleteAll deletes all rows";
+      throw new InvalidRequestError(message, "invalid_request");
+    }
+    return this.#sweep("DELETE", options);
+  }
+
+  /** Deletes all rows, like `deleteRange`. */
+  async deleteAll(options: Options = {}, ...extra: None): Promise<number> {
+    check("deleteAll", extra, options, READ);
     return this.#sweep("DELETE", options);
   }
 

@@ -204,7 +204,7 @@ test("each call refuses unknown options and further arguments", async (t) => {
     [db, { getMany: [["k"]], putMany: [{ k: "v" }], deleteMany: [["k"]], keys: [""], guardedKeys: [""], collections: [""] }],
     [db, { counter: ["k"], set: ["k"], map: ["k"], expiry: ["k"], collection: ["c"], guarded: ["k"], session: [] }],
     [db, { lock: ["k"], withLock: ["k", change] }],
-    [db.collection("c"), { range: [], page: [1], count: [], deleteRange: [], watch: [] }],
+    [db.collection("c"), { range: [], page: [1], count: [], deleteRange: [], deleteAll: [], watch: [] }],
     [db.guarded("k"), { get: [], put: ["v"], delete: [], update: [change], waitFor: [change] }],
     [db.counter("k"), { add: [1], get: [], delete: [] }],
     [db.set("k"), { add: ["m"], remove: ["m"], get: [] }],

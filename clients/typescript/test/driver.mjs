@@ -100,6 +100,7 @@ const questions = {
   pages: (key, n) => scenarios.pages(db.collection(key), Number(n)),
   rcount: (key, from) => db.collection(key).count({ from }),
   rclear: (key, from) => db.collection(key).deleteRange({ from }),
+  rdrop: (key) => db.collection(key).deleteAll(),
   wait: (key, value) => scenarios.wait(db, key, value),
   gwait: (key, value) => scenarios.waitGuarded(db.guarded(key), value),
   flood: (key, n) => scenarios.flood(db, key, Number(n)),

@@ -120,3 +120,12 @@ test("a number is exact, or an error", async ({ name }) => {
   await assert.rejects(db.guarded(name).add(Number(large)), RangeError);
   assert.equal((await db.get(name)).text, String(large));
 });
+
+test("an empty selector deletes nothing", async ({ name }) => {
+  const rows = db.collection(name);
+  await rows.put("a", "v");
+  for (const selection of [{}, { prefix: "" }, { from: "a", to: Uint8Array.of() }]) {
+    await assert.rejects(rows.deleteRange(selection), { name: "InvalidRequestError", message: /deleteAll/ });
+  }
+  assert.equal(await rows.deleteAll(), 1);
+});

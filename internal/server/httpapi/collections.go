@@ -63,6 +63,13 @@ func (s *Server) deleteRows(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+	query := r.URL.Query()
+	for _, name := range []string{"from", "to", "prefix"} {
+		if query.Has(name) && query.Get(name) == "" { // a script's variable may be empty by mistake
+			s.fail(w, r, refusal(clientop.OpDelete, rules.Invalidf("%s is empty; give it a value, or leave it out to delete without this limit", name)))
+			return
+		}
+	}
 	if s.hasNoBody(w, r) {
 		s.sweep(w, r, clientop.OpDelete, rules.DeleteRows, "w")
 	}

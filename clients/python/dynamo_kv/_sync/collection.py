@@ -1,10 +1,11 @@
 # Code generated from _async/collection.py by `make clients-fmt`. DO NOT EDIT.
 """Ranges and watches of rows."""
 
-from collections.abc import Generator
+from collections.abc import Generator, Mapping
 from typing import Unpack
 
-from .._types import Data, Event, Page, RangeOptions, Row
+from .._errors import InvalidRequestError
+from .._types import Data, Event, Options, Page, RangeOptions, Row
 from .._wire import (
     Json,
     Request,
@@ -54,8 +55,17 @@ class Collection(Store):
         return self._sweep("GET", options)
 
     def delete_range(self, **options: Unpack[RangeOptions]) -> int:
-        """Deletes the selected rows, by default all. After a failover, the count can be too low."""
+        """Deletes the selected rows. After a failover, the count can be too low."""
+        given = [options.get("prefix"), options.get("start"), options.get("stop")]
+        selectors = [selector for selector in given if selector is not None]
+        if not selectors or not all(selectors):  # a variable may be empty by mistake
+            message = "pass prefix, start or stop, and none that is empty; delete_all deletes all rows"
+            raise InvalidRequestError(message, "invalid_request")
         return self._sweep("DELETE", options)
+
+    def delete_all(self, **options: Unpack[Options]) -> int:
+        """Deletes all rows, like `delete_range`."""
+        return self._sweep("DELETE", query_of(options, {"prefix": None, "start": None, "stop": None}))
 
     def watch(
         self,
@@ -76,7 +86,7 @@ class Collection(Store):
         request = Request("GET", path_of("rows", self._collection), query, extra_time=PAGE_SECONDS)
         return self._cluster.pages(request, limit)
 
-    def _sweep(self, method: str, options: RangeOptions) -> int:
+    def _sweep(self, method: str, options: Mapping[str, object]) -> int:
         request = Request(
             method, path_of("collections", self._collection), _selection(options), extra_time=SWEEP_SECONDS
         )
@@ -87,7 +97,7 @@ class Collection(Store):
         return count
 
 
-def _selection(options: RangeOptions) -> Json:
+def _selection(options: Mapping[str, object]) -> Json:
     query: Json = {**options}
     own = {"from": query.pop("start", None), "to": query.pop("stop", None), "limit": None}
     return query_of(query, own)
