@@ -48,8 +48,8 @@ func (n *Node) Get(ctx context.Context, key string, options ...Option) (*GetResu
 // and WithW to the writes. WithTimeout limits the whole update. With [Latest], change gets only the
 // newest sibling, and the write replaces all of them. Settle still gets all.
 //
-// The new value does not inherit the TTL of the old ones. With [WithTTL] or [WithExpires] it
-// expires, and otherwise it never does.
+// The key keeps its expiry, which is that of its newest sibling. [WithTTL] or [WithExpires] sets
+// another one, and WithExpires with the zero time removes it.
 func (n *Node) Update(
 	ctx context.Context, key string, change func(siblings []Version) ([]byte, error), options ...Option,
 ) (*Context, error) {
@@ -77,8 +77,8 @@ func (n *Node) GetMany(ctx context.Context, keys iter.Seq[string], options ...Op
 // is unknown.
 //
 // [WithIdempotencyKey] names the write of each key. So with the same name you can repeat all items, some of them in any
-// order, or one with [Node.Put]. A second item for a key would count as such a repetition and not be stored,
-// so it fails with ErrInvalidRequest if it differs from the first one, and that is among the 65,536 items before it.
+// order, or one with [Node.Put]. A second item for a key fails with ErrInvalidRequest if it differs from the
+// first one, and that is among the 65,536 items before it.
 func (n *Node) PutMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote] {
 	return n.calls.PutMany(ctx, items, options...)
 }

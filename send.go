@@ -91,11 +91,10 @@ func setArguments(r *clientop.Request, q *calls.Request) (err error) {
 	switch q.Op {
 	case clientop.OpPut:
 		r.Value = q.Value
-		r.Options.Expires, err = q.Lifetime.Expiry(time.Now())
+		err = r.SetLifetime(q.Lifetime, time.Now())
 	case clientop.OpUpdate:
 		r.Update = new(q.Update)
-		r.Update.Detach() // the request may outlive its call
-		r.Options.Expires, err = q.Lifetime.Expiry(time.Now())
+		err = r.SetLifetime(q.Lifetime, time.Now())
 	case clientop.OpGetFields:
 		r.Options.Typed, r.Names = true, types.NamesOf(q.Names...)
 	case clientop.OpGetExpiry, clientop.OpGuardedGetExpiry:
@@ -141,10 +140,6 @@ func (s sender) execute(ctx context.Context, r *clientop.Request, q *calls.Reque
 	return result, err
 }
 
-// maxMargin limits the time by which a request ends before the deadline of its context. So the
-// caller gets the error of the request, which says how many replicas answered.
-const maxMargin = 5 * time.Millisecond
-
 // within returns the timeout of a request, or the time until a little before the deadline of ctx if
 // that is shorter.
 func within(ctx context.Context, timeout time.Duration) time.Duration {
@@ -153,7 +148,7 @@ func within(ctx context.Context, timeout time.Duration) time.Duration {
 		return timeout
 	}
 	left := time.Until(deadline)
-	return min(timeout, left-min(maxMargin, left/10))
+	return min(timeout, left-min(calls.AnswerMargin, left/10))
 }
 
 // failure returns the error of a request for a key, and what a guarded key has if the caller wants to know that.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/calls"
@@ -38,10 +37,7 @@ func (r *request) name() string {
 // ended returns the error of a request that ended because of its timeout, its context or
 // Close.
 func (c *Client) ended(ctx context.Context, r *request) *Error {
-	why := ctx.Err()
-	if d, ok := ctx.Deadline(); ok && !time.Now().Before(d) {
-		why = context.DeadlineExceeded // ctx itself reports this a moment later
-	}
+	why := calls.ContextErr(ctx)
 	e := &Error{Op: r.Op.String(), Kind: ErrTimeout, Outcome: r.outcome(), Cause: errors.Join(why, r.last), RequestID: r.name()}
 	switch {
 	case c.ctx.Err() != nil:
@@ -70,6 +66,12 @@ func lost(r *request) *Error {
 		advice = "; the client does not retry a write of a guarded key that may have been executed, so read the key"
 	}
 	return &Error{Op: r.Op.String(), Kind: ErrTimeout, Outcome: Unknown, RequestID: r.name(), Detail: r.last.Error() + advice}
+}
+
+// inOtherCluster returns the error of a request that has found only nodes of another cluster.
+func inOtherCluster(r *request, why error) *Error {
+	detail := why.Error() + "; if the cluster was rebuilt, create a new client"
+	return &Error{Op: r.Op.String(), Kind: ErrOtherCluster, Outcome: r.outcome(), Detail: detail, RequestID: r.name()}
 }
 
 // malformed returns the error for a reply that the client does not understand.

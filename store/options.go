@@ -53,7 +53,7 @@ func checkReplicas(name string, n int) error {
 	return nil
 }
 
-// WithTTL makes the value of a put expire after d, its time to live, of at most 100 years. The TTL begins when a node gets the put.
+// WithTTL makes the value of a put expire after d, its time to live, of 1 ms to 100 years. The TTL begins when a node gets the put.
 // Then the key reads as deleted, and what the value replaced does not come back. A later put without this option has a
 // value that never expires.
 //
@@ -67,13 +67,13 @@ func WithTTL(d time.Duration) Option {
 }
 
 // WithExpires makes the value of a put expire at t, like [WithTTL]. The clocks of the nodes decide. A zero t means never,
-// so that a put can keep the Expires of a [Version].
+// so that a put can keep the Expires of a [Version], and an Update or a [Guarded.Change] can remove the expiry.
 func WithExpires(t time.Time) Option {
 	return func(o *options) {
 		if s := t.Unix(); !t.IsZero() && (s <= 0 || s >= math.MaxInt64/int64(time.Second)) { // no node would accept it
 			o.Reject(fmt.Errorf("the value would expire at %v; it must expire in the future and within 100 years", t))
 		}
-		o.Lifetime.Expires = t
+		o.Lifetime.Expires, o.Permanent = t, t.IsZero()
 	}
 }
 
@@ -140,7 +140,7 @@ func WithCursor(cursor *string) Option { return func(o *options) { o.Cursor = cu
 // and the same one to retry a put or delete promptly after the outcome [Unknown]. Do not retry an increment after Unknown:
 // it can count twice, even with the same idempotency key. docs/errors.md says what may be retried.
 //
-// A key of 32 hexadecimal digits is used as the write ID. Any other text of 1 to 255 bytes is hashed to a write ID.
+// The key has 1 to 255 bytes. A retry must have the same value, context and TTL or expiry time; otherwise it is a new write.
 // Without this option a write has a random ID, which a client uses for its own retries.
 func WithIdempotencyKey(key string) Option {
 	return func(o *options) {

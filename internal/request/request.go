@@ -19,7 +19,7 @@ type Request[Context, QuorumMet, Version any] struct {
 	Key     string       // or the sort key of a row, or the prefix of a list, range or watch
 	Value   []byte       // of a put
 	Context *Context     // what a write replaces, or else Seen; may be nil
-	Update  types.Update // of clientop.OpUpdate; it may refer to the caller's memory
+	Update  types.Update // of clientop.OpUpdate
 	Names   []string     // of the fields that clientop.OpGetFields must return; none: all
 	clientop.Increment
 	Page
@@ -27,6 +27,7 @@ type Request[Context, QuorumMet, Version any] struct {
 
 	clientop.Options                   // without Expires, Typed and OnlyExpiry, which follow from Lifetime and Op
 	Lifetime         contract.Lifetime // of the value of a put, or of the key of a change
+	Permanent        bool              // WithExpires has got the zero time, so a change does not keep the old expiry
 	Timeout          time.Duration
 	RequestID        string
 	Seen             *Context
@@ -113,6 +114,9 @@ func (q *Request[_, _, _]) KeepFor(op clientop.Op) {
 		q.Repair = clientop.RepairBackground
 	}
 }
+
+// SetsExpiry reports whether an option sets or removes the expiry.
+func (q *Request[_, _, _]) SetsExpiry() bool { return q.Permanent || q.Lifetime != contract.Lifetime{} }
 
 // ListsValues reports whether a list returns the content of each key.
 func (q *Request[_, _, _]) ListsValues() bool {

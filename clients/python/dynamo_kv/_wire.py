@@ -10,7 +10,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Literal
 from urllib.parse import quote
 
-from ._errors import DynamoError, UnavailableError, error_of
+from ._errors import DynamoError, InvalidRequestError, UnavailableError, error_of
 from ._types import (
     Current,
     Data,
@@ -27,6 +27,8 @@ from ._types import (
 
 Json = dict[str, Any]
 
+MIN_TTL = 0.001  # seconds
+
 
 def to_bytes(data: Data) -> bytes:
     if isinstance(data, str):
@@ -34,6 +36,11 @@ def to_bytes(data: Data) -> bytes:
     if isinstance(data, bytes | bytearray | memoryview):
         return bytes(data)
     raise TypeError(f"keys and values must be str or bytes, not {type(data).__name__}")
+
+
+def snapshot(data: Data) -> Data:
+    """Returns a key that the caller cannot change any more."""
+    return data if isinstance(data, str) else to_bytes(data)
 
 
 def to_base64(data: Data) -> str:
@@ -58,6 +65,9 @@ def query_of(options: Mapping[str, object], own: Json) -> Json:
 
 def parameter(name: str, value: Any) -> Data:
     """Returns the value of a parameter as nodes expect it."""
+    if name in ("ttl", "window") and seconds(value) < MIN_TTL:
+        message = f"the {name} is {seconds(value)} seconds; it must be at least {MIN_TTL} seconds"
+        raise InvalidRequestError(message, "invalid_request")
     if name in ("ttl", "wait", "timeout", "window"):
         return f"{math.ceil(seconds(value) * 1000)}ms"
     if isinstance(value, datetime):
@@ -138,9 +148,22 @@ def name_of(entry: Json, name: str) -> str:
     return str(entry[name]) if name in entry else _decode_name(entry[name + "_base64"])
 
 
-def siblings_of(values: list[Json]) -> list[bytes]:
+def _newest_first(values: list[Json]) -> list[Json]:
     # Timestamps are in UTC, with fractions of any length. Without the Z they sort as text.
-    ordered = sorted(values, key=lambda v: v["timestamp"].rstrip("Z"), reverse=True)
+    return sorted(values, key=lambda v: v["timestamp"].rstrip("Z"), reverse=True)
+
+
+def expiry_of(response: Response) -> datetime | None:
+    """Returns when the key of a get expires. Of several siblings, the newest one counts."""
+    if response.status == 300:
+        text = _newest_first(response.json()["siblings"])[0].get("expires")
+    else:
+        text = response.headers.get("dynamo-expires")
+    return datetime.fromisoformat(text) if text else None
+
+
+def siblings_of(values: list[Json]) -> list[bytes]:
+    ordered = _newest_first(values)
     return [
         to_bytes(v.get("value", "")) or b64decode(v.get("data") or v.get("value_base64", "")) for v in ordered
     ]

@@ -10,6 +10,9 @@ from unittest.mock import patch
 from uuid import uuid4
 
 from django.contrib.sessions.backends.base import UpdateError
+from django.core.cache import CacheHandler
+from django.core.exceptions import ImproperlyConfigured
+from django.test import override_settings
 from django_settings import configure_django
 from nodes import ADDRESSES, PATIENT
 
@@ -115,6 +118,14 @@ class AdaptersTest(unittest.TestCase):
                     self.assertEqual([cache.add("a", large), cache.add("b", large)], [False, False])
                 self.assertEqual(cache.get_many("ab"), {"b": "new"})
 
+    def test_cache_logs_no_key(self) -> None:
+        large = bytes(1 << 20)
+        for cache in self.cache(), self.cache(guarded=False):
+            with self.assertLogs("dynamo_kv", "WARNING") as logged:
+                cache.set("session-id", large)
+                cache.add("session-id", large)
+            self.assertNotIn("session-id", "".join(logged.output))
+
     def test_hash_of_a_long_key_is_another_key(self) -> None:
         storage = self.storage()
         storage.incr("k" * 3000, 10**12)
@@ -152,6 +163,17 @@ class AdaptersTest(unittest.TestCase):
             self.assertEqual(cache.get_many("abc"), {"a": None, "b": True})
             cache.clear()
             self.assertEqual([cache.get_many("abc"), other.get("a")], [{}, [1]])
+
+    def test_two_caches_share_keys_only_if_the_settings_name_the_prefix(self) -> None:
+        plain = {"BACKEND": "dynamo_kv.django.cache.DynamoCache", "LOCATION": ADDRESSES}
+        named = {**plain, "OPTIONS": {"prefix": self.prefix}}
+        with override_settings(
+            CACHES={"default": plain, "pages": {**plain, "LOCATION": ADDRESSES.split(",")[:1]}}
+        ):
+            self.assertRaisesRegex(ImproperlyConfigured, "default, pages", CacheHandler().all)
+        for first, second in (plain, named), (named, named), (plain, {**plain, "KEY_PREFIX": "pages"}):
+            with override_settings(CACHES={"default": first, "pages": second}):
+                self.assertEqual(len(CacheHandler().all()), 2)
 
     def test_limit_has_a_fixed_window(self) -> None:
         storage = self.storage()

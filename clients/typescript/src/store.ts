@@ -1,13 +1,14 @@
 import { check, type None, READ, WRITE } from "./arguments.js";
 import type { Batcher } from "./batcher.js";
-import { type Data, snapshot, toBytes, uniqueId } from "./bytes.js";
+import { type Data, snapshot, uniqueId } from "./bytes.js";
 import type { Cluster } from "./cluster.js";
 import { BatchError, DynamoError } from "./errors.js";
 import { type Operation, singleRequest } from "./operation.js";
 import { type Access, nameOf } from "./order.js";
 import { type Result, resultOf } from "./results.js";
 import { Counter, DynamoMap, DynamoSet, type Entries, Expiry, entriesOf, listOf, type Place } from "./typed.js";
-import { duration, type Options, pathOf, type WaitOptions, type WriteOptions } from "./wire.js";
+import { UpdateExpiry, type UpdateOptions } from "./update.js";
+import { type Options, pathOf, ttlOf, type WaitOptions, type WriteOptions } from "./wire.js";
 
 export interface GetOptions extends Options {
   /** A context. The result is at least that recent. */
@@ -78,17 +79,30 @@ export class Store {
     return (await this.#one(write, options)).context;
   }
 
-  /** Replaces all siblings with the result of `change`. A concurrent write stays as a sibling. */
+  /**
+   * Replaces all siblings with the result of `change`. A concurrent write stays as a sibling.
+   * If the key expires before the write, the update starts again.
+   */
   async update(
     key: Data,
     change: (old: Result) => Data | Promise<Data>,
-    options: WriteOptions = {},
+    options: WriteOptions & UpdateOptions = {},
     ...extra: None
   ): Promise<string | undefined> {
-    check("update", extra, options, ["idempotencyKey", ...WRITE]);
+    check("update", extra, options, ["keepTtl", ...WRITE]);
     const { r, quorum, signal, timeoutMs } = options;
-    const old = await this.get(key, { r, quorum, signal, timeoutMs });
-    return this.put(key, await change(old), { ...options, context: old.context });
+    const name = snapshot(key);
+    const { keepTtl: _, ...ofWrite } = options;
+    const expiry = new UpdateExpiry(options);
+    for (;;) {
+      const old = await this.get(name, { r, quorum, signal, timeoutMs });
+      const value = await change(old);
+      try {
+        return await this.put(name, value, { ...ofWrite, expires: expiry.after(old.expiry), context: old.context });
+      } catch (error) {
+        if (!expiry.mayHavePassed(error)) throw error;
+      }
+    }
   }
 
   /** Reads any number of keys in batches, and returns the results in order. It throws the first error. */
@@ -145,7 +159,7 @@ export class Store {
   #locate(route: string, key: Data): Place {
     const name = this.#id(key);
     if (this.collectionName === undefined) return { name, path: pathOf(route, key), row: undefined };
-    return { name, path: pathOf(route, this.collectionName), row: toBytes(key) };
+    return { name, path: pathOf(route, this.collectionName), row: snapshot(key) };
   }
 
   #one(operation: Operation, options: Options): Promise<Result> {
@@ -209,7 +223,7 @@ function writeOf(key: Data, value: Data | undefined, options: PutOptions): Opera
     value,
     context: options.context || undefined,
     overwrite: options.overwrite || undefined,
-    ttl: duration(options.ttlMs),
+    ttl: ttlOf(options.ttlMs),
     expires: options.expires?.toISOString(),
     idempotencyKey: options.idempotencyKey || uniqueId(),
     mayBeStored: false,

@@ -7,6 +7,7 @@ import { Client } from "dynamo-kv";
 import { RateLimitStore } from "dynamo-kv/express-rate-limit";
 import { SessionStore } from "dynamo-kv/express-session";
 import { KeyvStore } from "dynamo-kv/keyv";
+import Keyv from "keyv";
 
 const failure = (code, outcome = "not_written") => ({ error: { code, outcome, message: "" } });
 
@@ -15,7 +16,9 @@ function serve(...answers) {
   const sent = [];
   const fetch = async (url, init) => {
     const [status, body] = answers[sent.push({ url, ...init }) - 1];
-    return new Response(`${JSON.stringify(body)}\n`, { status, headers: { "Dynamo-Context": `c${sent.length}` } });
+    const headers = new Headers({ "Dynamo-Context": `c${sent.length}`, ETag: "7" });
+    if (body === "expiring") headers.set("Dynamo-Expires", "2100-01-31T10:00:00Z");
+    return new Response(`${JSON.stringify(body)}\n`, { status, headers });
   };
   const urlsWith = (text) => sent.map(({ url }) => url.includes(text));
   return { db: new Client("db.invalid", { fetch, timeoutMs: 60_000 }), sent, urlsWith };
@@ -106,4 +109,68 @@ test("a limiter reads the count after an unknown outcome", async () => {
   const { db, sent } = serve([200, ""], [503, failure("quorum", "unknown")], [200, { value: 3 }], [200, {}]);
   assert.equal((await new RateLimitStore(db).increment("k")).totalHits, 3);
   assert.equal(sent.map(({ method }) => method).join(), "GET,POST,GET,GET");
+});
+
+for (const [kind, update] of Object.entries({
+  ordinary: (db, options) => db.update("k", () => "v", options),
+  guarded: (db, options) => db.guarded("k").update(() => "v", options),
+})) {
+  const read = [200, "expiring"];
+  const refusal = [400, failure("invalid_request")];
+
+  test(`${kind} keys: an update keeps the expiry, and starts again if the key has expired`, async () => {
+    const { db, urlsWith } = serve(read, refusal, [404, failure("not_found")], [200, ""]);
+    await update(db);
+    assert.deepEqual(urlsWith("expires=2100"), [false, true, false, false]);
+  });
+
+  test(`${kind} keys: an update reports other refusals`, async () => {
+    await assert.rejects(update(serve(read, refusal, read, refusal).db), { name: "InvalidRequestError" });
+  });
+
+  test(`${kind} keys: an update can set or remove the expiry`, async () => {
+    const { db, urlsWith } = serve(read, [200, ""], read, [200, ""]);
+    await update(db, { ttlMs: 1000 });
+    await update(db, { keepTtl: false });
+    assert.deepEqual(urlsWith("expires"), [false, false, false, false]);
+  });
+}
+
+test("a TTL or window below a millisecond is refused", async () => {
+  const { db, sent } = serve();
+  const limiter = new RateLimitStore(db);
+  limiter.init({ windowMs: 0.5 });
+  const calls = [
+    db.put("k", "v", { ttlMs: 0.5 }),
+    db.guarded("k").put("v", { ttlMs: 0.5 }),
+    db.expiry("k").set(0.5),
+    db.counter("k").hit(0.5),
+    limiter.increment("k"),
+    (async () => new SessionStore(db, { ttlMs: 0.5 }))(),
+  ];
+  await Promise.all(calls.map((call) => assert.rejects(call, /at least 1 millisecond/)));
+  assert.deepEqual(sent, []);
+});
+
+test("two stores share a prefix only if the program names it", () => {
+  const { db } = serve();
+  for (const create of [
+    (client, options) => new RateLimitStore(client, options),
+    (client, options) => new SessionStore(client, options),
+    (client, options) => new Keyv(new KeyvStore(client, options)),
+  ]) {
+    create(db);
+    assert.throws(() => create(db), /own prefix/);
+    assert.throws(() => create(db.session()), /own prefix/);
+    create(db, { prefix: "shared/" });
+    create(db, { prefix: "shared/" });
+    create(serve().db);
+  }
+});
+
+test("namespaces keep Keyvs apart", () => {
+  const { db } = serve();
+  new Keyv(new KeyvStore(db)).namespace = "set later";
+  new Keyv(new KeyvStore(db), { namespace: "set at once" });
+  assert.doesNotThrow(() => new Keyv(new KeyvStore(db)));
 });

@@ -62,3 +62,70 @@ test("guarded increments get different numbers", async ({ name }) => {
   const [, first, second, read] = await Promise.all([key.put("40"), key.add(), key.add(), key.get()]);
   assert.deepEqual([[first, second].sort(), read.text], [[41, 42], "42"]);
 });
+
+test("calls and handles copy their keys and selectors", async ({ name }) => {
+  const rows = db.collection(name);
+  await rows.put("b", "stays");
+  const key = Buffer.from("a");
+  const counter = rows.counter(key);
+  const range = rows.range({ prefix: key });
+  const updating = rows.update(key, () => "1");
+  key.write("b");
+  await updating;
+  assert.deepEqual([await counter.add(), (await rows.get("b")).texts], [2, ["stays"]]);
+  assert.equal((await range.next()).value?.key, "a");
+});
+
+test("an update keeps the expiry of the newest sibling", async ({ name }) => {
+  const hoursLeft = async () => Math.round(((await db.expiry(name).get()) ?? 0) / ttlMs);
+  await db.put(name, "a", { ttlMs });
+  await db.put(name, "b", { ttlMs: 2 * ttlMs });
+  await Promise.all([db.update(name, () => "c"), db.get("in the same batch")]);
+  assert.equal(await hoursLeft(), 2);
+  for (const { options, hours } of [
+    { options: {}, hours: 2 },
+    { options: { ttlMs }, hours: 1 },
+    { options: { keepTtl: false }, hours: 0 },
+  ]) {
+    await db.update(name, () => "d", options);
+    assert.equal(await hoursLeft(), hours);
+  }
+});
+
+test("an idempotency key drops only a repeat", async ({ name }) => {
+  const idempotencyKey = "request";
+  for (const value of ["new", "paid", "new"]) await db.put(name, value, { overwrite: true, idempotencyKey });
+  assert.deepEqual((await db.get(name)).texts, ["paid"]);
+  await assert.rejects(Reflect.apply(db.update, db, [name, () => "v", { idempotencyKey }]), TypeError);
+});
+
+test("a row keeps its members and fields in JSON", async ({ name }) => {
+  const rows = db.collection(name);
+  await Promise.all([rows.set("a").add("tea"), rows.map("b").put("n", Uint8Array.of(7))]);
+  const [set, map] = JSON.parse(JSON.stringify((await rows.page(2)).rows));
+  assert.deepEqual([set.key, set.members, map.fields], ["a", ["tea"], { n: { 0: 7 } }]);
+});
+
+test("a number is exact, or an error", async ({ name }) => {
+  const large = 2n ** 53n + 1n;
+  const counter = db.counter(name);
+  assert.equal(await counter.add(Number.MAX_SAFE_INTEGER), Number.MAX_SAFE_INTEGER);
+  const inexact = { code: "inexact", message: /9007199254740993/ };
+  await assert.rejects(counter.add(2), { ...inexact, mayBeStored: true });
+  await assert.rejects(counter.get(), { ...inexact, mayBeStored: false });
+  await assert.rejects(db.counter(`${name}/hit`).hit(ttlMs, large), inexact);
+  await assert.rejects(db.map(`${name}/map`).add("n", -large), inexact);
+  await assert.rejects(db.guarded(name).add(large), inexact);
+  await assert.rejects(counter.add(Number(large)), RangeError);
+  await assert.rejects(db.guarded(name).add(Number(large)), RangeError);
+  assert.equal((await db.get(name)).text, String(large));
+});
+
+test("an empty selector deletes nothing", async ({ name }) => {
+  const rows = db.collection(name);
+  await rows.put("a", "v");
+  for (const selection of [{}, { prefix: "" }, { from: "a", to: Uint8Array.of() }]) {
+    await assert.rejects(rows.deleteRange(selection), { name: "InvalidRequestError", message: /deleteAll/ });
+  }
+  assert.equal(await rows.deleteAll(), 1);
+});

@@ -6,10 +6,13 @@ from collections.abc import Iterable
 from typing import Any
 
 from asgiref.sync import sync_to_async
+from django.conf import settings
 from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache
+from django.core.exceptions import ImproperlyConfigured
 
 from .. import DynamoError
 from .._adapters import MAX_TTL, stored_key
+from .._wire import MIN_TTL
 from ._clients import client_for
 from ._keys import REFUSALS, GuardedKeys, OrdinaryKeys
 
@@ -24,11 +27,39 @@ def _decode(data: bytes) -> Any:
 
 
 def _is_over(ttl: float | None) -> bool:
-    return ttl is not None and ttl <= 0
+    return ttl is not None and ttl < MIN_TTL  # a computed timeout can be that short
 
 
-def _warn(name: str, refusal: DynamoError) -> None:
-    logging.getLogger("dynamo_kv").warning("the value of %r is not cached: %s", name, refusal)
+def _warn(prefix: str, refusal: DynamoError) -> None:
+    # The key stays out of the log, because it can be a secret, such as the ID of a session.
+    logging.getLogger("dynamo_kv").warning("a value with the prefix %r is not cached: %s", prefix, refusal)
+
+
+def _addresses(location: str | Iterable[str]) -> set[str]:
+    return {address.strip() for address in (location.split(",") if isinstance(location, str) else location)}
+
+
+def _key_settings(params: dict[str, Any]) -> object:
+    """Returns the settings that decide where a cache keeps the entry for a key."""
+    options = params.get("OPTIONS", {})
+    of_django = params.get("KEY_PREFIX", ""), params.get("VERSION", 1), params.get("KEY_FUNCTION")
+    return options.get("prefix"), options.get("guarded", True), of_django
+
+
+def _refuse_shared_keys(backend: str, location: str | Iterable[str], params: dict[str, Any]) -> None:
+    """Raises an error if the settings have several caches with the same keys as this one."""
+    aliases = [
+        alias
+        for alias, other in (settings.CACHES if settings.configured else {}).items()
+        if other.get("BACKEND") == backend
+        and _addresses(other.get("LOCATION", "")) & _addresses(location)
+        and _key_settings(other) == _key_settings(params)
+    ]
+    if len(aliases) > 1:
+        raise ImproperlyConfigured(
+            f"the caches {', '.join(aliases)} would share their keys; give each its own prefix in OPTIONS, "
+            "or name the same prefix if they should share them"
+        )
 
 
 class DynamoCache(BaseCache):
@@ -37,6 +68,8 @@ class DynamoCache(BaseCache):
     def __init__(self, location: str | Iterable[str], params: dict[str, Any]) -> None:
         super().__init__(params)
         options = dict(params.get("OPTIONS", {}))
+        if "prefix" not in options:
+            _refuse_shared_keys(f"{type(self).__module__}.{type(self).__name__}", location, params)
         self._prefix: str = options.pop("prefix", "django/cache/")
         if not self._prefix:
             raise ValueError("the prefix must not be empty, because clear() deletes all keys that have it")
@@ -64,7 +97,7 @@ class DynamoCache(BaseCache):
         keys = {self._name(key, version): key for key in data}
         refused = self._keys.put({name: _encode(data[key]) for name, key in keys.items()}, ttl)
         for name, error in refused.items():
-            _warn(name, error)
+            _warn(self._prefix, error)
             self._keys.delete(name)  # its old value is out of date
         return [keys[name] for name in refused]
 
@@ -79,7 +112,7 @@ class DynamoCache(BaseCache):
         except DynamoError as error:
             if error.code not in REFUSALS:
                 raise
-            _warn(name, error)
+            _warn(self._prefix, error)
             return False
 
     def touch(self, key: Any, timeout: float | None = DEFAULT_TIMEOUT, version: int | None = None) -> bool:

@@ -1,0 +1,73 @@
+"""Tests of the client's calls with real nodes."""
+
+import unittest
+from collections.abc import Callable
+from datetime import UTC, datetime, timedelta
+from typing import Any
+from uuid import uuid4
+
+from nodes import ADDRESSES, PATIENT
+
+from dynamo_kv import Client, InvalidRequestError
+
+
+class CallsTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.db = self.enterContext(Client(ADDRESSES, **PATIENT))
+        self.key = uuid4().hex
+
+    def test_handles_copy_their_keys(self) -> None:
+        buffer: Any = bytearray(self.key.encode())
+        guarded, lock = self.db.guarded(buffer), self.db.lock(buffer)
+        buffer[0] = 0
+        with lock:
+            self.assertTrue(self.db.guarded(self.key).get().version)
+        guarded.put("v")
+        self.assertEqual(self.db.guarded(self.key).get().value, b"v")
+
+    def test_update_keeps_the_expiry_of_the_newest_sibling(self) -> None:
+        expires = datetime.now(UTC) + timedelta(hours=2)
+        self.db.put(self.key, "a", ttl=3600)
+        self.db.put(self.key, "b", expires=expires)
+        self.db.update(self.key, b"".join)
+        self.assertAlmostEqual(self.db.expiry(self.key).get() or 0, 7200, delta=300)
+        self.db.update(self.key, b"".join, ttl=3600)
+        self.assertAlmostEqual(self.db.expiry(self.key).get() or 0, 3600, delta=300)
+        self.db.update(self.key, b"".join, keep_ttl=False)
+        self.assertIsNone(self.db.expiry(self.key).get())
+
+    def test_guarded_update_keeps_the_expiry(self) -> None:
+        key, expires = self.db.guarded(self.key), datetime.now(UTC) + timedelta(hours=2)
+        key.put("a", expires=expires)
+        key.update(lambda _: "b")
+        self.assertEqual(key.get().expires, expires)
+        key.update(lambda _: "c", ttl=3600)
+        self.assertLess(key.get().expires or expires, expires)
+        key.update(lambda _: "d", keep_ttl=False)
+        self.assertIsNone(key.get().expires)
+
+    def test_idempotency_key_drops_only_a_repeat(self) -> None:
+        for value in "new", "paid", "new":
+            self.db.put(self.key, value, overwrite=True, idempotency_key="request")
+        self.assertEqual(self.db.get(self.key).siblings, [b"paid"])
+        option: Any = {"idempotency_key": "request"}
+        self.assertRaises(TypeError, self.db.update, self.key, b"".join, **option)
+
+    def test_ttl_below_a_millisecond_is_refused(self) -> None:
+        calls: list[Callable[[], object]] = [
+            lambda: self.db.put(self.key, "v", ttl=0.0005),
+            lambda: self.db.put_many({self.key: "v"}, ttl=timedelta(microseconds=60)),
+            lambda: self.db.guarded(self.key).put("v", ttl=0.0005),
+            lambda: self.db.expiry(self.key).set(0.0005),
+            lambda: self.db.counter(self.key).hit(0.0005),
+        ]
+        for call in calls:
+            self.assertRaisesRegex(InvalidRequestError, "seconds", call)
+
+    def test_empty_selector_deletes_nothing(self) -> None:
+        rows = self.db.collection(self.key)
+        rows.put("a", "v")
+        selections: list[Any] = [{}, {"prefix": None}, {"prefix": ""}, {"start": "a", "stop": b""}]
+        for selection in selections:
+            self.assertRaisesRegex(InvalidRequestError, "delete_all", rows.delete_range, **selection)
+        self.assertEqual(rows.delete_all(), 1)
