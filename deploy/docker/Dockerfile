@@ -12,7 +12,8 @@ FROM scratch
 COPY dynamo /dynamo
 USER 65532:65532
 WORKDIR /data
-ENV DYNAMO_DATA=/data
+# Unlike DYNAMO_DATA, this yields to a settings file.
+ENV DYNAMO_DEFAULT_DATA=/data
 # There is no /tmp, and the volume is writable even if the root file system is read-only.
 ENV TMPDIR=/data
 VOLUME /data

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -206,6 +207,12 @@ func (d directory) read(name string) (Identity, error) {
 		return i, fmt.Errorf("%w; put back a copy of %s, or %s", err, name, ReplaceDirectory)
 	}
 	return i, err
+}
+
+// NodeOf returns the node whose data is in a directory, or "" if the directory has no readable identity.
+func NodeOf(dir string) id.Node {
+	i, _ := directory{fs: vfs.OS(), path: dir}.read(identityName)
+	return i.Node
 }
 
 // readFile reads a small file of the directory.

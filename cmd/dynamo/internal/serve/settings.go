@@ -152,11 +152,13 @@ func (s *nodeSettings) load(cmd *cobra.Command) error {
 			return cli.Usagef(cmd, "%s: %v", s.file, err)
 		}
 	}
+	dataOfFile := s.config.StoragePath
 	if err := s.apply(cmd.Flags(), environment); err != nil {
 		return cli.Usagef(cmd, "the environment: %v", err)
 	}
 	s.lowerWords()
-	return nil
+	isFromFile := s.config.StoragePath == dataOfFile && !cmd.Flags().Changed("data")
+	return cli.Usage(cmd, s.useDefaultData(os.Getenv(defaultDataVariable), isFromFile))
 }
 
 // lowerWords changes settings whose value is one of a few words to lower case.
@@ -182,11 +184,15 @@ func readEnvironment(flags *pflag.FlagSet, environment []string) (values []setti
 		if !ok {
 			continue
 		}
+		if strings.TrimSpace(value) == "" {
+			// Templates turn a missing value into an empty variable. It would erase the file's setting, such as the users.
+			continue
+		}
 		key = strings.ReplaceAll(strings.ToLower(key), "_", "-")
 		switch {
 		case flags.Lookup(key) != nil && !slices.Contains(commandOnly(), key):
 			values = append(values, setting{name: key, text: value})
-		case !slices.Contains([]string{"config", "addr", "credentials", "credentials-file", "profile", "lock-token"}, key): // load reads the first one, and clients the others
+		case !slices.Contains([]string{"config", "default-data", "addr", "credentials", "credentials-file", "profile", "lock-token"}, key): // load reads the first two, and clients the others
 			unknown = append(unknown, name)
 		}
 	}

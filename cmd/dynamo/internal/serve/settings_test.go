@@ -65,6 +65,62 @@ func TestPrecedence(t *testing.T) {
 	}
 }
 
+func TestEmptyVariablesAreUnset(t *testing.T) {
+	path := writeConfig(t, "users: users.txt\ndata: /disk\nencryption-key-file: disk.key\njoin: [a:1]\nr: 3\n")
+	want, _, err := loaded(t, "--config", path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, empty := range []string{"", " "} {
+		for _, name := range []string{"USERS", "DATA", "ENCRYPTION_KEY_FILE", "JOIN", "R", "W", "ENGINE"} {
+			t.Setenv("DYNAMO_"+name, empty)
+		}
+		got, _, err := loaded(t, "--config", path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if diff := cmp.Diff(want.config, got.config); diff != "" {
+			t.Errorf("with variables of %q (-want +got):\n%s", empty, diff)
+		}
+	}
+}
+
+func TestDefaultData(t *testing.T) {
+	volume, disk, copied := t.TempDir(), t.TempDir(), t.TempDir()
+	for _, dir := range []string{volume, copied} {
+		identity := `{"format": 1, "engine": "pebble", "node": "n1", "instance": "0000000000000001"}`
+		if err := os.WriteFile(filepath.Join(dir, "identity.json"), []byte(identity), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv(defaultDataVariable, volume)
+	const refused = "refused"
+	for _, c := range []struct {
+		file string
+		args []string
+		want string
+	}{
+		{"id: n1", nil, volume},
+		{"id: n1\ndata: ''", nil, volume},
+		{"id: n2\ndata: " + disk, nil, disk},
+		{"id: n1\ndata: " + disk, nil, refused},
+		{"id: n1\ndata: " + volume, nil, volume},
+		{"id: n1\ndata: " + copied, nil, copied},
+		{"id: n1", []string{"--data", disk}, disk},
+	} {
+		s, _, err := loaded(t, append(c.args, "--config", writeConfig(t, c.file))...)
+		got := s.config.StoragePath
+		if err != nil && strings.Contains(err.Error(), "the data of node n1 is in "+volume) {
+			got = refused
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		if got != c.want {
+			t.Errorf("%q with %q: the data directory is %s, want %s", c.file, c.args, got, c.want)
+		}
+	}
+}
+
 func TestListsAreReplaced(t *testing.T) {
 	path := writeConfig(t, "join: [a:1, b:2]\n")
 	t.Setenv("DYNAMO_JOIN", "c:3, d:4")
