@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -105,6 +106,9 @@ func checkNode(name, listenAddr string, cfg *Config) (id.Node, error) {
 // Start opens the storage and starts to listen. When it returns, the node serves, unless it waits
 // for a cluster: a new node for its Seeds, and a former member for its peers. If Start fails, it
 // may be called again. A stopped node cannot be started.
+//
+// An empty node without Seeds may have lost its disk. So unless it listens on port 0, Start takes a second and
+// two gossip intervals, in which a cluster that has the node as a member finds it.
 func (n *Node) Start() error {
 	err := n.service.Start()
 	switch {
@@ -276,6 +280,7 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 	n.AntiEntropyInterval, n.ScrubInterval = c.AntiEntropyInterval, c.ScrubInterval
 	n.LayoutAuto, n.LayoutDelay, n.ForceServe, n.Spare = c.LayoutAuto, c.LayoutDelay, c.ForceServe, c.Spare
 	n.Expect = c.Expect
+	n.FixedAddr = hasFixedPort(listenAddr)
 	n.TombstoneTTL, n.TombstoneInterval = c.TombstoneTTL, c.TombstoneInterval
 
 	if b := &c.CircuitBreaker; b.Enabled {
@@ -294,6 +299,12 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 		Full: space.Threshold{Bytes: uint64(c.Room.FullBytes), Share: c.Room.FullShare},
 	}
 	return o
+}
+
+// hasFixedPort reports whether a listening address names its port, and does not leave the choice to the system.
+func hasFixedPort(addr string) bool {
+	_, port, _ := net.SplitHostPort(addr) // checkNode has checked it
+	return strings.Trim(port, "0") != ""
 }
 
 // coordinatorConfig returns the settings of requests.

@@ -60,6 +60,7 @@ func newNode(cfg *dynamo.Config) (*dynamo.Node, error) {
 	}
 	network := memconn.New()
 	options := testaccess.Options(node)
+	options.Runtime.Node.FixedAddr = false // no cluster can call the node on its new network
 	options.Listen = network.Listen
 	options.Dial = network.Dialer(host)
 	return node, testaccess.Reconfigure(node, options)

@@ -111,11 +111,22 @@ func (s *Service) Start() error {
 	s.parts.Store(p)
 	go s.supervise(p)
 	if len(s.options.Seeds) == 0 {
-		p.Runtime.Await(formTimeout, (*telemetry.ClusterStatus).HasStarted)
+		p.Runtime.Await(formTimeout+s.callWait(p), (*telemetry.ClusterStatus).HasStarted)
 	} else if p.Runtime.Status().Cluster != 0 {
 		p.Runtime.Await(returnTimeout, (*telemetry.ClusterStatus).HasStarted)
 	}
 	return nil
+}
+
+// callWait returns how long a node without seeds waits before it forms a cluster, and logs why.
+func (s *Service) callWait(p *Parts) time.Duration {
+	o := &s.options.Runtime.Node
+	if !o.FixedAddr || p.Runtime.Status().Cluster != 0 {
+		return 0
+	}
+	wait := membership.CallWait(o.GossipInterval)
+	s.logger.Info("this node is empty and has no seeds; it forms a new cluster unless one has it as a member", "wait", wait)
+	return wait
 }
 
 // supervise waits until the parts fail, and then restarts or stops the node.

@@ -36,7 +36,7 @@ func (m *Machine) formCluster(first []core.Member, out *core.Out) {
 	}
 }
 
-// advanceFounding forms a cluster with other new nodes when it is this node's turn, or gives it up.
+// advanceFounding forms a cluster, alone or with other new nodes, when it is this node's turn, or gives it up.
 func (m *Machine) advanceFounding(now core.Now, out *core.Out) {
 	switch first, giveUp := m.joiner.Advance(now, m.voting.HasAccepted()); {
 	case first != nil:

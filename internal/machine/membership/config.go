@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/latency"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/gossip"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/health"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/joining"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -110,7 +111,13 @@ type Config struct {
 	// Expect is the number of equal new nodes that form a cluster together. 0 means that a
 	// node without seeds forms one alone.
 	Expect int
+	// FixedAddr says that an earlier disk of this node may have had the same address, at which its cluster still calls it.
+	// A new node without seeds then waits for CallWait before it forms a cluster.
+	FixedAddr bool
 }
+
+// CallWait returns how long a node with Config.FixedAddr waits before it forms a cluster alone.
+func CallWait(gossipInterval time.Duration) time.Duration { return joining.CallWait(gossipInterval) }
 
 // validate returns all errors of the Config at once.
 func (c *Config) validate() error {

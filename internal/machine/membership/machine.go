@@ -91,7 +91,7 @@ func New(cfg Config, store kvstore.Store) (*Machine, error) {
 	m.guarding = guarding.New(s.Guard, m.topology, m.roster, m.disk)
 	m.filling = filling.New(s.Fill, cfg.Kept, cfg.AntiEntropy, m.topology, m.roster)
 	m.upkeep = upkeep.New(m.topology, m.health, m.roster, m.disk, m.planner, m.voting, m.guarding)
-	m.joiner = joining.New(joining.Config{GossipInterval: cfg.GossipInterval, Seeds: cfg.Seeds, Expect: cfg.Expect, Spare: cfg.Spare},
+	m.joiner = joining.New(joining.Config{GossipInterval: cfg.GossipInterval, Seeds: cfg.Seeds, Expect: cfg.Expect, Spare: cfg.Spare, FixedAddr: cfg.FixedAddr},
 		store, m.topology, m.health, m.roster, m.gossip, m.rng, count)
 	m.written = written{indexed: s.Indexed.Begin(s.Incarnation), left: s.Left, fenced: cfg.Fenced}
 	m.written.layouts.Update(m.topology.Revision.Layouts)
@@ -124,7 +124,7 @@ func (m *Machine) start(now core.Now, out *core.Out) {
 	m.health.Begin(now)
 	m.disk.Begin(now)
 	m.gossip.Schedule(now)
-	if m.joiner.FormsAlone() {
+	if m.joiner.Begin(now) {
 		m.formCluster([]core.Member{m.roster.Self}, out)
 	}
 }

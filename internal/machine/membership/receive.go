@@ -81,6 +81,7 @@ func (m *Machine) handleRequest(now core.Now, e *core.Envelope, state *core.Goss
 	case state.Cluster != m.roster.Cluster:
 		m.counters.Foreign++
 		m.noteOtherCluster(&sender)
+		m.joiner.NoteCall(now, e, &sender, state.Cluster)
 		m.gossip.Reply(now, e, sender.Addr, m.gossip.OwnRecord(m.joiner.JoinableCluster(sender.ID)), out)
 	case m.topology.IsRemoved(&sender):
 		state := m.gossip.OwnRecord(m.roster.Cluster)

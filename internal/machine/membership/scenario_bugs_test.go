@@ -31,6 +31,8 @@ func TestFirstStartNeedsItsRules(t *testing.T) {
 	coretest.RunScenariosWithBugs(t, []coretest.Scenario{
 		{Name: "lone-founder", Bug: "serve-forming", Run: loneFounder},
 		{Name: "two-founders", Bug: "leave-founder", Run: twoFounders},
+		{Name: "first-node-wiped", Bug: "form-at-once", Run: firstNodeReturns},
+		{Name: "first-node-called-late", Bug: "serve-when-called", Run: firstNodeIsCalledLate},
 	})
 }
 

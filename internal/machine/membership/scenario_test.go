@@ -20,7 +20,7 @@ import (
 
 // TestScenarios runs the files in testdata/scenarios. They have these commands:
 //
-//	start NAME [addr=] [seeds=(…)] [expect=] [zone=] [weight=] [instance=] [n=] [delay=] [auto=] [force] [wipe]
+//	start NAME [addr=] [seeds=(…)] [expect=] [zone=] [weight=] [instance=] [n=] [delay=] [auto=] [force] [wipe] [fixed]
 //	duplicate NAME OTHER addr=          copy the node's data directory to a new process OTHER
 //	crash NAME
 //	join NAME seeds=(…) [timeout=]      send a Join request; run shows its result
@@ -282,6 +282,8 @@ func (p *player) configure(d *datadriven.TestData, n *node, arg datadriven.CmdAr
 		n.cfg.LayoutAuto = arg.Vals[0] == "on"
 	case "force":
 		n.cfg.ForceServe = true
+	case "fixed":
+		n.cfg.FixedAddr = true
 	case "spare":
 		n.cfg.Spare = true
 	case "wipe":

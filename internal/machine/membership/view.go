@@ -135,7 +135,7 @@ func (m *Machine) Status() telemetry.ClusterStatus {
 		s.Draining, s.WaitsFor = true, "the removal of datacentre "+s.Decisions.Home+", which is leaving and refuses clients"
 	}
 	s.Serving = s.WaitsFor == ""
-	s.NotJoined = m.joiner.NotJoined
+	s.NotJoined = cmp.Or(m.joiner.NotJoined, m.joiner.DescribeRival())
 	s.FixedMembers = !m.cfg.LayoutAuto
 	return s
 }
@@ -168,6 +168,8 @@ func (m *Machine) waitReason() string {
 		return "its start to complete"
 	case m.roster.Duplicate != nil:
 		return fmt.Sprintf("node ID %s, which is already used by the live node at %s; stop one of the two nodes, or give one of them another ID and an empty data directory", m.roster.Self.ID, m.roster.Duplicate.Addr)
+	case m.joiner.DescribeReturn() != "":
+		return m.joiner.DescribeReturn()
 	case m.roster.DurableCluster != 0 && m.topology.Forming():
 		return m.joiner.DescribeForming()
 	case m.roster.DurableCluster != 0 && !m.disk.Serving:

@@ -50,6 +50,7 @@ func NewControl(o Options, store kvstore.Store) (*Control, error) {
 		W:              o.Coordinator.W,
 		Spare:          o.Spare,
 		Expect:         o.Expect,
+		FixedAddr:      o.FixedAddr,
 		GossipInterval: o.GossipInterval,
 		Breaker:        o.Breaker,
 		Latency:        o.Latency,

@@ -60,6 +60,7 @@ type Options struct {
 	Spare          bool        // join without partitions, to replace another node
 	ForceServe     bool        // serve a disk that may be an old copy, without asking the peers
 	HasSetAside    bool        // see membership.Config
+	FixedAddr      bool        // see membership.Config
 	Fenced         bool        // see membership.Config
 	InMemory       bool        // see membership.Config
 	Seeds          []string    // addresses; a new node with seeds joins their cluster and never forms one

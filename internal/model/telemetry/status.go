@@ -38,7 +38,7 @@ type ClusterStatus struct {
 	Provisional bool
 	Unverified  bool
 	Untrusted   []id.Node
-	// NotJoined names a configured seed that is in another cluster, and says why this node does not
+	// NotJoined names a configured seed or a caller that is in another cluster, and says why this node does not
 	// join that cluster and what the operator can do. It is empty if there is no such seed.
 	NotJoined string
 	// StopKnown reports whether all peers that are alive know that this process stops.

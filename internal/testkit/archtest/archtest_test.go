@@ -50,7 +50,7 @@ func importers() map[string][]string {
 	return map[string][]string{
 		"internal/machine/node":    {"internal/host/runtime", "internal/host/wholenode", "internal/ops/salvage", "internal/testkit/sim"}, // so the simulator runs the same code
 		"internal/server/httpapi":  {"internal/host/wholenode"},                                                                          // what other protocols need too is in rules
-		"internal/host/testaccess": {".", "dynamotest"},                                                                                  // and tests
+		"internal/host/testaccess": {".", "dynamotest", "cmd/dynamo/internal/serve"},                                                     // and tests
 		"internal/model/box":       {"store", "internal/calls"},
 		"internal/request":         {"store", "internal/calls"},
 		"api/dynamo/v1":            {"internal/net/transport", "internal/server", "client", "internal/testkit", "test", "examples"},

@@ -24,6 +24,7 @@ import (
 // lostDiskState is what the simulator knows about the lost disks of a node.
 type lostDiskState struct {
 	seeds       []string        // for a start with an empty disk; nil: it has never started so
+	lacksSeeds  bool            // the first node starts without these seeds, so the members must find it
 	covered     []version.Clock // clocks of its lost replicas and hints, by index of the key
 	newestStamp core.Stamp      // the newest one that the node had used before it got an old copy
 	lostStamp   core.Stamp      // the newest one of all its lost disks
@@ -55,6 +56,8 @@ type diskCopy struct {
 // LostDiskStats counts lost disks and their effects.
 type LostDiskStats struct {
 	Wiped           uint64 // disks replaced by empty ones
+	WithoutSeeds    uint64 // those of the first node, after which it started without seeds
+	SecondClusters  uint64 // clusters that it formed then, because no member reached it in time
 	Swapped         uint64 // disks that operators have replaced when their nodes were allowed to stop
 	Damaged         uint64 // ranges that nodes have discarded
 	Salvaged        uint64 // times that an operator has salvaged kept records
@@ -170,6 +173,10 @@ func (w *injector) loseDisk(i int, f *Fault, p *process) bool {
 	case f.Kind == Wipe:
 		s.Wiped++
 		w.startEmpty(p, seeds, nil)
+		if p.index == 0 && w.isKnownToAll(p) && w.plan.Seed%2 == 1 {
+			s.WithoutSeeds++
+			p.lostDisk.lacksSeeds = true
+		}
 	case f.By > id.MaxDiskAge:
 		s.OldCopies++
 		w.replaceDisk(p, old.data)
@@ -184,6 +191,29 @@ func (w *injector) loseDisk(i int, f *Fault, p *process) bool {
 		p.loseVotes()
 	}
 	return true
+}
+
+// isKnownToAll reports whether all other members run and know the address of p, which stays. Otherwise nobody may be left
+// to call it, and an operator must give it seeds.
+func (w *injector) isKnownToAll(p *process) bool {
+	isUnaware := func(q *process) bool {
+		return q != p && q.created && !q.outsider && (!q.up || !slices.Contains(knownAddrs(q), p.addr))
+	}
+	return p.index != w.movingNode && len(w.memberAddrs(p)) > 0 && !slices.ContainsFunc(w.nodes, isUnaware)
+}
+
+// checkSecondCluster judges the first view of a process that serves in a cluster of its own. A first node without seeds may
+// form one only if faults have kept the members from calling it.
+func (w *world) checkSecondCluster(p *process) {
+	if !p.lostDisk.lacksSeeds {
+		return
+	}
+	w.report.Stats.LostDisks.SecondClusters++
+	isCaller := func(q *process) bool { return q != p && q.up && q.joined && q.home == p.home && q.born <= p.born }
+	undisturbed := len(w.activeFaults) == 0 && w.lastDisturbance <= p.born && w.plan.Noise == Fault{} && !w.operatorsActive()
+	if undisturbed && slices.ContainsFunc(w.nodes, isCaller) {
+		w.fail("second cluster", "%v forms a cluster of its own, although the members can call it", p.id)
+	}
 }
 
 // provableAfter is how long a process must have run until its peers have stored one of its stamps.
@@ -262,6 +292,7 @@ func (w *world) setDiskAside(p *process, reason error) {
 // startEmpty gives a process that has ended a disk with only the kept records.
 func (w *world) startEmpty(p *process, seeds []string, kept table) {
 	p.lostDisk.seeds = seeds
+	p.lostDisk.lacksSeeds = false
 	p.joined = false
 	w.replaceDisk(p, kept)
 	p.instance = w.rng.Uint64()
@@ -457,8 +488,8 @@ func (p *process) waitsForDiskCheck() bool {
 
 // String lists the counts.
 func (s *LostDiskStats) String() string {
-	return fmt.Sprintf("%d wiped, %d replaced by operators, %d damaged, %d salvaged, %d young copies restored, %d old ones, %d pairs, %d of earlier instances; %d starts waited for confirmation, %d disks set aside with %d keys kept and %d acknowledged versions left behind; %d versions were on lost disks, %d acknowledged ones are lost",
-		s.Wiped, s.Swapped, s.Damaged, s.Salvaged, s.YoungCopies, s.OldCopies, s.OldPairs, s.EarlierInstance, s.Checked, s.SetAside, s.KeysKept, s.VersionsAside, s.Versions, s.VersionsGone)
+	return fmt.Sprintf("%d wiped, %d of a first node without seeds, with %d second clusters, %d replaced by operators, %d damaged, %d salvaged, %d young copies restored, %d old ones, %d pairs, %d of earlier instances; %d starts waited for confirmation, %d disks set aside with %d keys kept and %d acknowledged versions left behind; %d versions were on lost disks, %d acknowledged ones are lost",
+		s.Wiped, s.WithoutSeeds, s.SecondClusters, s.Swapped, s.Damaged, s.Salvaged, s.YoungCopies, s.OldCopies, s.OldPairs, s.EarlierInstance, s.Checked, s.SetAside, s.KeysKept, s.VersionsAside, s.Versions, s.VersionsGone)
 }
 
 // safeW returns the smallest W with which no acknowledged write may be lost with disks.

@@ -14,7 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
-// diskScenario is a run of three nodes, of which the third one loses its disk.
+// diskScenario is a run of three nodes, of which one loses its disk.
 type diskScenario struct {
 	name    string
 	bug     bug.Bug // turns the rule off; None: there is no rule
@@ -23,7 +23,7 @@ type diskScenario struct {
 	want    func(s *LostDiskStats) bool // checks that the scenario has happened
 }
 
-const thirdNode = 1 << 2
+const firstNode, thirdNode = 1 << 0, 1 << 2
 
 func diskScenarios() []diskScenario {
 	return []diskScenario{
@@ -62,6 +62,19 @@ func diskScenarios() []diskScenario {
 				Fault{At: 11*time.Minute + 500*time.Millisecond, For: time.Minute, Kind: Isolate, Nodes: thirdNode},
 			),
 			want: func(s *LostDiskStats) bool { return s.OldCopies == 1 && s.SetAside == 1 && s.KeysKept > 0 },
+		},
+		{ // The first node has no seeds. The members call it.
+			name: "first-node-wiped", bug: "form-at-once", checker: "second cluster",
+			faults: []Fault{{At: 8 * time.Minute, For: time.Second, Kind: Wipe, Nodes: firstNode}},
+			want:   func(s *LostDiskStats) bool { return s.WithoutSeeds == 1 && s.SecondClusters == 0 },
+		},
+		{ // As before, but their calls arrive only after a minute.
+			name: "first-node-called-late",
+			faults: []Fault{
+				{At: 8 * time.Minute, For: time.Second, Kind: Wipe, Nodes: firstNode},
+				{At: 8*time.Minute + 500*time.Millisecond, For: time.Minute, Kind: Isolate, Nodes: firstNode},
+			},
+			want: func(s *LostDiskStats) bool { return s.WithoutSeeds == 1 && s.SecondClusters == 1 },
 		},
 		{ // The disk is empty, and the other nodes restore everything.
 			name:   "wiped-disk",

@@ -128,6 +128,9 @@ func (w *world) noteView(p *process, v *core.View) {
 	w.crew.watchVoters(p, v)
 	if p.view == nil {
 		p.servesSince = w.now
+		if v.Cluster != w.cluster {
+			w.checkSecondCluster(p)
+		}
 	} else {
 		isOld := func(e earlierView) bool { return e.until < w.now-longestRequest }
 		p.earlierViews = append(slices.DeleteFunc(p.earlierViews, isOld), earlierView{p.view, w.now})
@@ -284,7 +287,9 @@ func (w *world) options(p *process) node.Options {
 	if p.index > 0 && w.plan.Seeds[p.index] == joinBySeeds {
 		o.Seeds = w.seedsOf(p)
 	}
-	if p.lostDisk.seeds != nil {
+	if p.lostDisk.lacksSeeds {
+		o.FixedAddr = true
+	} else if p.lostDisk.seeds != nil {
 		o.Seeds = p.lostDisk.seeds
 	}
 	if w.configure != nil {

@@ -24,6 +24,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/internal/host/settings"
+	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/osutil/oserr"
 	"github.com/dynamo-kv/dynamo/internal/osutil/shell"
 )
@@ -114,7 +115,7 @@ func (d *dev) start(logger *slog.Logger) (nodes []*dynamo.Node, err error) {
 		if i > 0 {
 			config.Seeds = []string{nodes[0].Addr()}
 		}
-		node, err := startDevNode(fmt.Sprintf("n%d", i+1), d.port, i, config)
+		node, err := d.startNode(fmt.Sprintf("n%d", i+1), i, config)
 		if err != nil {
 			return nodes, cli.Exit(cli.ExitNode, err)
 		}
@@ -139,24 +140,41 @@ func (d *dev) config(i int) *dynamo.Config {
 	return c
 }
 
-// startDevNode starts a node on its port, or on a free port if that one is in use.
-func startDevNode(id string, port, i int, config *dynamo.Config) (*dynamo.Node, error) {
-	if port > 0 {
-		node, err := startAt(id, port+i, config)
+// startNode starts a node on its port, or on a free port if that one is in use.
+func (d *dev) startNode(id string, i int, config *dynamo.Config) (*dynamo.Node, error) {
+	if d.port > 0 {
+		node, err := d.startAt(id, d.port+i, config)
 		if !oserr.Is(err, syscall.EADDRINUSE) {
 			return node, err
 		}
 	}
-	return startAt(id, 0, config)
+	return d.startAt(id, 0, config)
 }
 
 // startAt starts a node on a port of this machine.
-func startAt(id string, port int, config *dynamo.Config) (*dynamo.Node, error) {
+func (d *dev) startAt(id string, port int, config *dynamo.Config) (*dynamo.Node, error) {
 	node, err := dynamo.NewNode(id, net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), config)
 	if err != nil {
 		return nil, err
 	}
+	if d.isNewCluster() {
+		// The first node need not wait for a cluster that has it as a member, and must not join one of other processes.
+		options := testaccess.Options(node)
+		options.Runtime.Node.FixedAddr = false
+		if err := testaccess.Reconfigure(node, options); err != nil {
+			return nil, err
+		}
+	}
 	return node, node.Start()
+}
+
+// isNewCluster reports whether the second node has no data from an earlier run.
+func (d *dev) isNewCluster() bool {
+	if d.data == "" {
+		return true
+	}
+	_, err := os.Stat(filepath.Join(d.data, "n2"))
+	return err != nil
 }
 
 // runNodes waits until the cluster is ready, prints how to use it, and waits until ctx ends

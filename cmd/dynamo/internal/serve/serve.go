@@ -34,8 +34,9 @@ func newServe() *cobra.Command {
 		Short: "Run one node",
 		Long: `Run one node until it is interrupted.
 
-Without --join a new node forms its own cluster. With --join it joins the
-cluster of the nodes at these addresses, and waits until one of them answers.
+With --join a new node joins the cluster of the nodes at these addresses, and
+waits until one of them answers. Without --join it forms its own cluster after
+3 seconds, unless a cluster that has it as a member finds it first.
 
 You can give each setting as a flag, an environment variable (DYNAMO_ID for
 --id, DYNAMO_REQUEST_TIMEOUT for --request-timeout) or in a YAML file

@@ -11,7 +11,7 @@ import (
 
 // JoinableCluster returns the cluster that another node may join through this node, or 0.
 func (jn *Joiner) JoinableCluster(joiner id.Node) uint64 {
-	if jn.leaving || jn.topology.Forming() && !jn.admitsToForming(joiner) {
+	if jn.leaving || jn.callers() > 0 || jn.topology.Forming() && !jn.admitsToForming(joiner) {
 		return 0
 	}
 	return jn.roster.Cluster

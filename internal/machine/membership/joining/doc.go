@@ -33,6 +33,16 @@
 // first node of a cluster must have no seeds, or only its own address, unless equal nodes
 // form the cluster together.
 //
+// # A first node that has lost its disk
+//
+// The first node of a cluster has no seeds, so on an empty disk it cannot tell a first start from a
+// return. But the members keep sending gossip to its ID and address, which is a call. The node waits
+// for a call before it forms a cluster, and takes the callers as seeds.
+//
+// A call comes late if the members were down or cut off. A node that is still alone then stops serving. It
+// joins the caller's cluster if it has no keys, and otherwise waits for an operator. A node whose cluster
+// has grown only reports the call, because the caller may be left over from an earlier cluster.
+//
 // # Equal new nodes
 //
 // Nodes that start with the same Config.Expect and the same seeds form a cluster together:

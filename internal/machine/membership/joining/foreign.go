@@ -21,12 +21,12 @@ func (jn *Joiner) firstSeed() *seed {
 	return nil
 }
 
-// isForeign reports whether a configured seed has recently answered from another cluster.
+// isForeign reports whether a watched seed has recently answered from another cluster.
 func (jn *Joiner) isForeign(s *seed) bool {
-	return s.configured && jn.roster.Cluster != 0 && s.cluster != 0 && s.cluster != jn.roster.Cluster && jn.now-s.answeredAt <= jn.health.SilenceTimeout()
+	return s.isWatched() && jn.roster.Cluster != 0 && s.cluster != 0 && s.cluster != jn.roster.Cluster && jn.now-s.answeredAt <= jn.health.SilenceTimeout()
 }
 
-// foreignSeed returns the first configured seed that is in another cluster, or nil.
+// foreignSeed returns the first watched seed that is in another cluster, or nil.
 func (jn *Joiner) foreignSeed() *seed {
 	for i := range jn.seeds {
 		if jn.isForeign(&jn.seeds[i]) {
@@ -48,13 +48,15 @@ func (jn *Joiner) AllSeedsAnswer() bool {
 	})
 }
 
-// checksSeeds reports whether this node may be in the wrong cluster or miss members, so that it asks its configured
+// checksSeeds reports whether this node may be in the wrong cluster or miss members, so that it asks its watched
 // seeds in each round. Join requests go first.
 func (jn *Joiner) checksSeeds() bool {
-	return len(jn.joins) == 0 && len(jn.cfg.Seeds) > 0 && (jn.polling || jn.isAlone() && jn.hasOtherSeeds() || jn.foreignSeed() != nil)
+	doubtsSeeds := len(jn.cfg.Seeds) > 0 && (jn.polling || jn.isAlone() && jn.hasOtherSeeds() || jn.foreignSeed() != nil)
+	isCalledBack := jn.roster.Cluster != 0 && jn.callers() > 0
+	return len(jn.joins) == 0 && (doubtsSeeds || isCalledBack)
 }
 
-// checkSeeds asks the configured seeds for their clusters. It asks the first one that is in another
+// checkSeeds asks the watched seeds for their clusters. It asks the first one that is in another
 // cluster to admit this node, or notes why this node stays.
 func (jn *Joiner) checkSeeds(now core.Now, out *core.Out) {
 	foreign := jn.foreignSeed()
@@ -64,6 +66,8 @@ func (jn *Joiner) checkSeeds(now core.Now, out *core.Out) {
 		why := jn.reasonToStay(now, out)
 		jn.leaving = why == ""
 		switch {
+		case !jn.leaving && jn.callers() > 0:
+			jn.NotJoined = fmt.Sprintf("%s, but %s; %s", where, why, howToReturn)
 		case !jn.leaving:
 			jn.NotJoined = fmt.Sprintf("%s, but %s; %s", where, why, howToJoin)
 		case foreign.latest == refused:
@@ -76,7 +80,7 @@ func (jn *Joiner) checkSeeds(now core.Now, out *core.Out) {
 		switch {
 		case s.asked:
 			jn.sendToSeed(now, i, 0, out)
-		case s.configured && s.latest != ownAddress && !jn.health.IsOlderAt(s.addr):
+		case s.isWatched() && s.latest != ownAddress && !jn.health.IsOlderAt(s.addr):
 			jn.sendToSeed(now, i, jn.roster.Cluster, out)
 		}
 	}

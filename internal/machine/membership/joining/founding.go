@@ -126,6 +126,8 @@ func (jn *Joiner) Advance(now core.Now, accepted bool) (first []core.Member, giv
 	jn.now = now.Mono
 	switch f := &jn.founding; {
 	case !jn.roster.CanSend():
+	case now.Mono >= jn.formAt:
+		return []core.Member{jn.roster.Self}, false
 	case jn.expects():
 		first = jn.firstMembers(now)
 		if first == nil {

@@ -32,6 +32,7 @@ type Config struct {
 	Seeds          []string
 	Expect         int
 	Spare          bool
+	FixedAddr      bool
 }
 
 // Joiner is this node's search for its cluster. Only its methods change the fields.
@@ -55,6 +56,8 @@ type Joiner struct {
 	polling         bool          // see PollSeeds
 	lastJoiner      id.Node       // the node that last got this cluster's layouts to join it
 	lastJoinerUntil time.Duration // until when lastJoiner may still appear as a member
+	formAt          time.Duration // when this node forms a cluster by itself, unless it is called; core.Never: it does not
+	rival           call          // the latest call that this node has not followed, because its cluster has other members
 	founding        founding
 	older           olderSeed
 }
@@ -63,31 +66,35 @@ type Joiner struct {
 func New(cfg Config, store kvstore.Store, t *topology.Topology, h *health.Monitor, r *roster.Roster, g *gossip.Gossip, rng *rand.Rand, counters *telemetry.GossipCounters) *Joiner {
 	jn := &Joiner{cfg: cfg, store: store, topology: t, health: h, roster: r, gossip: g, rng: rng, counters: counters}
 	jn.founding.turnSince = core.Never
+	jn.formAt = core.Never
 	for _, addr := range cfg.Seeds {
 		jn.addSeed(addr)
 	}
 	return jn
 }
 
-// FormsAlone reports whether this node must form a cluster by itself at its start.
-func (jn *Joiner) FormsAlone() bool {
-	return jn.roster.Cluster == 0 && !jn.hasOtherSeeds() && jn.cfg.Expect == 0
-}
-
 // Reset ends the attempts to found or to leave a cluster, because this node has another one, or none.
 func (jn *Joiner) Reset(now core.Now) {
 	jn.founding, jn.leaving = founding{turnSince: core.Never}, false
 	jn.older = olderSeed{}
+	jn.formAt = core.Never
+	jn.rival = call{}
+	for i := range jn.seeds {
+		jn.seeds[i].hasCalled = false
+	}
 	if jn.roster.Cluster == 0 {
 		jn.nextSeedRequest = now.Mono
 	}
 }
 
-// Next returns when FinishJoins or AskSeeds is due.
+// Next returns when Advance, FinishJoins or AskSeeds is due.
 func (jn *Joiner) Next() time.Duration {
 	next := core.Never
 	for _, j := range jn.joins {
 		next = min(next, j.deadline)
+	}
+	if jn.roster.CanSend() {
+		next = min(next, jn.formAt)
 	}
 	if jn.roster.CanSend() && jn.needsSeeds() {
 		next = min(next, jn.nextSeedRequest)

@@ -39,7 +39,7 @@ func TestAnswersOfASeed(t *testing.T) {
 	} {
 		jn := start(t, joining.Config{Seeds: []string{"b:1", "s:1"}})
 		var out core.Out
-		if jn.AskSeeds(core.Now{}, &out); jn.FormsAlone() || len(out.Sends) != 1 || out.Sends[0].Addr != "s:1" {
+		if jn.AskSeeds(core.Now{}, &out); jn.Begin(core.Now{}) || len(out.Sends) != 1 || out.Sends[0].Addr != "s:1" {
 			t.Fatalf("it asks %+v", out.Sends)
 		}
 		e, joins := &out.Sends[0], false

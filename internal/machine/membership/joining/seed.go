@@ -1,6 +1,7 @@
 package joining
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -25,12 +26,16 @@ const (
 type seed struct {
 	addr       string
 	configured bool // it is in Config.Seeds, and not only in a Join request
+	hasCalled  bool // its cluster has this node as a member, and this node has not joined it yet; see NoteCall
 	asked      bool // the latest request of AskSeeds has asked it to admit this node
 	latest     seedAnswer
 	answeredAt time.Duration // when the latest answer arrived
 	cluster    uint64        // of an answer inCluster or refused
 	reason     string        // of an answer refused
 }
+
+// isWatched reports whether this node must join the seed's cluster, if it can.
+func (s *seed) isWatched() bool { return s.configured || s.hasCalled }
 
 func (s *seed) setAnswer(now core.Now, a seedAnswer, cluster uint64, reason string) {
 	s.answeredAt, s.latest, s.cluster, s.reason = now.Mono, a, cluster, reason
@@ -136,6 +141,9 @@ func (jn *Joiner) AfterRound(now core.Now, out *core.Out) {
 // DescribeSearch describes what must happen before this node is in a cluster. The text follows
 // the words "waits for".
 func (jn *Joiner) DescribeSearch() string {
+	if jn.awaitsCall() {
+		return fmt.Sprintf("a cluster that has it as a member; if none calls within %v, it forms a new one", CallWait(jn.cfg.GossipInterval))
+	}
 	all := make([]int, len(jn.seeds))
 	for i := range all {
 		all[i] = i

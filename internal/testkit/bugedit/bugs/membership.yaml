@@ -271,6 +271,19 @@
       after: founder :=
       code: if jn.roster.IsDead(founder.Node) { return true }
 
+- name: form-at-once
+  mistake: An empty node without seeds forms a cluster without waiting for a call.
+  edits:
+    - in: machine/membership/joining.Joiner.Begin
+      condition: '!jn.cfg.FixedAddr'
+      code: 'true'
+
+- name: serve-when-called
+  mistake: A node goes on serving in a second cluster after its first one has called it.
+  edits:
+    - in: machine/membership/joining.Joiner.DescribeReturn
+      start: return ""
+
 - name: trust-tied-clock
   mistake: While half of the clocks differ from the others, a node takes its clock for right, and destroys expired data by it.
   edits:
