@@ -159,7 +159,8 @@ type Config struct {
 	//
 	// Browsers may always use IP addresses, localhost, the name of the machine, those in the node's
 	// addresses, and any name over TLS. Other names are refused, because a foreign page can point its
-	// own name at a node (DNS rebinding). Programs may use any name.
+	// own name at a node (DNS rebinding). Programs may use any name, unless the node listens on loopback
+	// and asks for no password.
 	AllowedHosts []string
 	// Serve the web console at this node's address (default true).
 	Console bool

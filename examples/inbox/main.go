@@ -53,7 +53,9 @@ func run(ctx context.Context, addr string, ready func(url string)) error {
 
 // newPage returns the handler of the page.
 func newPage(c *twodatacentres.Cluster, inboxes map[string]*inbox) http.Handler {
-	page, mux := template.Must(template.ParseFS(files, "page.html")), http.NewServeMux()
+	page := template.Must(template.ParseFS(files, "page.html"))
+	// Dependencies of the node register /debug/vars, which shows the command line, on http.DefaultServeMux.
+	mux := http.NewServeMux()
 	var cut atomic.Bool
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
 		_ = page.Execute(w, map[string]any{"Cut": cut.Load(), "Inboxes": inboxes}) // fails only if the browser has left

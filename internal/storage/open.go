@@ -107,6 +107,9 @@ func (d directory) open(driver Driver, o Options) (engine Engine, identity Ident
 	if err != nil {
 		return nil, Identity{}, err
 	}
+	if o.OnOpen != nil {
+		o.OnOpen(d.presenceCheck(driver.Name))
+	}
 	return newLockedEngine(engine, lock), identity, nil
 }
 

@@ -47,6 +47,9 @@ type Options struct {
 	MarkLogged func() error
 	// OnFence, if not nil, gets the function that gives the directory FormatFenced. Open calls it unless the engine has no directory.
 	OnFence func(fence func() error)
+	// OnOpen, if not nil, gets a function that returns ErrEmptied once the files of the directory are gone. Open calls it unless the
+	// engine has no directory.
+	OnOpen func(check func() error)
 	// CacheBytes is the size of the block cache, for engines that have one. 0 means
 	// DefaultCacheBytes.
 	CacheBytes int64

@@ -170,6 +170,24 @@ func (r *Runtime) watchDisk() {
 	}
 }
 
+// watchFiles stops the node when its files are gone, because it would acknowledge writes that no restart finds. It does not
+// share the goroutine of watchDisk, which must go on while the disk hangs.
+func (r *Runtime) watchFiles(check func() error) {
+	ticker := time.NewTicker(diskCheckInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-r.stop:
+			return
+		case <-ticker.C:
+		}
+		if err := check(); err != nil {
+			r.fail(err)
+			return
+		}
+	}
+}
+
 // StorageStats returns the counters of the engine, or earlier ones if the disk blocks it.
 func (r *Runtime) StorageStats() storage.Stats {
 	stats := r.engine.Stats()

@@ -53,8 +53,8 @@ type Handler interface {
 	DistanceTo(addr string) core.Distance
 }
 
-// Options has the settings of a Runtime. Log, Fence, EngineWork, Damage, Space, Tracer and Clocks are
-// optional.
+// Options has the settings of a Runtime. Log, Fence, CheckFiles, EngineWork, Damage, Space, Tracer and
+// Clocks are optional.
 type Options struct {
 	Node       node.Options
 	Engine     Engine
@@ -63,6 +63,8 @@ type Options struct {
 	Log storage.Log
 	// Fence carries out core.Out.Fence; nil if the engine has no data directory.
 	Fence func() error
+	// CheckFiles returns an error if the engine's files are gone; nil if the engine has no data directory.
+	CheckFiles func() error
 	// EngineWork limits the engine's background work; nil if the engine has none.
 	EngineWork *EngineWork
 	// Damage receives the lost records that the engine finds; nil if the engine does not report
@@ -172,6 +174,9 @@ func New(o Options) (*Runtime, error) {
 	}
 	r.loops.Go(func() { r.clock.beat(r.stop) })
 	r.loops.Go(r.watchDisk)
+	if o.CheckFiles != nil {
+		r.loops.Go(func() { r.watchFiles(o.CheckFiles) })
+	}
 	if o.Space != nil {
 		r.loops.Go(r.watchSpace)
 	}

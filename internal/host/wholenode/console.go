@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/host/metrics"
 	"github.com/dynamo-kv/dynamo/internal/server/history"
 	"github.com/dynamo-kv/dynamo/internal/server/httpapi"
@@ -42,4 +43,10 @@ func (s *Service) hosts() []string {
 		hosts = append(hosts, name)
 	}
 	return hosts
+}
+
+// reliesOnLoopback reports whether only its address keeps strangers from the node. A foreign page in a browser on this machine
+// gets past that.
+func (s *Service) reliesOnLoopback() bool {
+	return s.users == nil && credentials.IsLoopback(s.options.Addr)
 }

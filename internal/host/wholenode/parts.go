@@ -183,6 +183,7 @@ func (s *Service) storageOptions(p *Parts, r *runtime.Options) storage.Options {
 	o.TimeShare = r.EngineWork.TimeShare
 	o.Discard, o.OnKept = s.discard, p.noteKept
 	o.MayLog, o.OnLog = s.hasTakenOverDisk, func(l storage.Log) { r.Log = l }
+	o.OnOpen = func(check func() error) { r.CheckFiles = check }
 	o.OnFence = func(fence func() error) { r.Fence = fence }
 	return o
 }
@@ -257,7 +258,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Others: s.routes(p), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return certs.WithState(p.Peers.HTTP.ConnContext(ctx, c), c)
 		},
-		Origins: o.Origins, Hosts: s.hosts(), Console: p.console, IdleTimeout: o.IdleTimeout, ConnState: p.Mux.ConnState,
+		Origins: o.Origins, Hosts: s.hosts(), ChecksAllHosts: s.reliesOnLoopback(), Console: p.console, IdleTimeout: o.IdleTimeout, ConnState: p.Mux.ConnState,
 		Describe: func(st *telemetry.ClusterStatus) nodestatus.Status { return s.describe(p, st, time.UTC) },
 	})
 	p.grpc = grpcapi.New(grpcapi.Options{

@@ -31,6 +31,26 @@ func fromBrowser(h http.Header) bool {
 		(strings.Contains(agent[0], "AppleWebKit/") || strings.Contains(agent[0], "Gecko/"))
 }
 
+// admitHost refuses a request for an unknown host name, if Options.ChecksAllHosts is set. A page may replace its User-Agent,
+// and then only Host shows that its read is foreign. It reports whether the request goes on. Otherwise it has answered.
+func (s *Server) admitHost(w http.ResponseWriter, r *http.Request) bool {
+	// Peers use the names in their seeds. A page cannot hide among them, because browsers add Origin to each POST.
+	isFromPeer := r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, peerPrefix+"/")
+	if !s.ChecksAllHosts || isFromPeer || r.Host == "" { // browsers always send Host
+		return true
+	}
+	host := (&url.URL{Host: r.Host}).Hostname()
+	if s.mayUseHost(r, host) {
+		return true
+	}
+	s.fail(w, r, refusal(opOf(r), unknownHost(host)))
+	return false
+}
+
+func unknownHost(host string) error {
+	return forbiddenf("this node does not know the host name %.*q; add it to the allowed-hosts setting, or use the IP address of the node", maxShownHost, host)
+}
+
 // admitBrowser keeps foreign pages from using the node through the browser of a visitor. It reports whether the request
 // goes on. Otherwise it has answered. A preflight has no credentials, so this must come before the check of the user.
 func (s *Server) admitBrowser(w http.ResponseWriter, r *http.Request) bool {
@@ -45,8 +65,7 @@ func (s *Server) admitBrowser(w http.ResponseWriter, r *http.Request) bool {
 	case http.NewCrossOriginProtection().Check(r) != nil:
 		err = rules.Invalidf("web pages must not change anything at a node of another origin; the cors-origins setting lists those that may change keys")
 	case !s.mayUseHost(r, host):
-		err = forbiddenf("this node does not know the host name %.*q, so browsers may not use it; "+
-			"add it to the allowed-hosts setting, or use the IP address of the node", maxShownHost, host)
+		err = unknownHost(host)
 	default:
 		return true // the browser shows the answer only to a page of the node's own origin
 	}

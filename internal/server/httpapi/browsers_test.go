@@ -42,6 +42,24 @@ func TestProgramsUseAnyHost(t *testing.T) {
 	}
 }
 
+// A page can hide that it is in a browser, except in a POST.
+func TestAllClientsUseKnownHosts(t *testing.T) {
+	s := newServer(&fake{result: found(siblings("v"))})
+	s.Hosts, s.ChecksAllHosts = []string{"db.example"}, true
+	for request, known := range map[string]bool{
+		"GET 127.0.0.1:7171/v1/kv/k": true, "GET localhost/v1/kv/k": true, "GET db.example/v1/kv/k": true,
+		"GET other.example/health": true, "POST other.example/rpc/gossip": true,
+		"GET other.example/v1/kv/k": false, "PUT other.example/v1/kv/k": false, "GET other.example/v1/keys": false,
+		"GET other.example/rpc/get": false,
+	} {
+		method, url, _ := strings.Cut(request, " ")
+		w := send(t, s, method, "http://"+url, "User-Agent", "page")
+		if refused := w.Code == http.StatusForbidden && strings.Contains(w.Body.String(), "allowed-hosts"); refused == known {
+			t.Errorf("%s: %d %s", request, w.Code, w.Body)
+		}
+	}
+}
+
 func TestBrowsersUseKnownHosts(t *testing.T) {
 	s := newServer(&fake{result: found(siblings("v"))})
 	s.Hosts = []string{"DB.example", "*.nodes.example"}

@@ -67,6 +67,8 @@ type Options struct {
 	// Hosts are the names by which browsers may reach the node, besides IP addresses and localhost. One that begins
 	// with "*." stands for all names below a domain.
 	Hosts []string
+	// ChecksAllHosts applies Hosts to all clients, and not only to browsers.
+	ChecksAllHosts bool
 	// Console is nil if the console is off.
 	Console *Console
 	// Top has the busiest keys and the slow requests, which Backend reports to it. nil means that there is no /v1/top.
@@ -203,6 +205,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		r = withContinueBody(r)
 	}
 	if fromBrowser(r.Header) && !s.admitBrowser(w, r) {
+		return
+	}
+	if !s.admitHost(w, r) {
 		return
 	}
 	if s.Console != nil && console.Serve(w, r) { // before the check of the user, because the page asks for one

@@ -387,7 +387,13 @@ func (l *library) Stats() storage.Stats {
 // Close implements grouped.Library.
 func (l *library) Close() error {
 	l.collector.close()
-	if l.log.retrying.Load() {
+	_, err := os.Stat(l.dir)
+	isGone := errors.Is(err, fs.ErrNotExist)
+	if isGone && os.MkdirAll(l.dir, 0o700) == nil {
+		// badger flushes its memtable when it closes. Without its folder it would retry for ever, and write into that of the next start.
+		return errors.Join(l.db.Close(), l.marks.Close(), os.RemoveAll(l.dir))
+	}
+	if isGone || l.log.retrying.Load() {
 		go func() { _ = l.db.Close() }() // it may never end; see the package documentation
 		return l.marks.Close()
 	}
