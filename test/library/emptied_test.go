@@ -50,3 +50,25 @@ func TestEmptiedDirectoryStopsTheNode(t *testing.T) {
 		put(t, startNode(t, "n1", c), "k", "v", nil)
 	}
 }
+
+// The first node has no seeds. With an empty disk at its old address, it returns to its cluster.
+func TestFirstNodeReturnsWithoutSeeds(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t, 3, memoryConfig(3))
+	put(t, nodes[1], "k", "v", nil)
+	stop(t, nodes[0])
+
+	c := memoryConfig(3)
+	c.GossipInterval = time.Minute // it waits for a call even on a slow machine
+	first, err := dynamo.NewNode("n1", nodes[0].Addr(), inDirectory(t, c))
+	if err == nil {
+		err = first.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stop(t, first)
+	if got, want := first.Status().Cluster, nodes[1].Status().Cluster; got != want {
+		t.Fatalf("the first node is in the cluster %q, want %q", got, want)
+	}
+}

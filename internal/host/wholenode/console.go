@@ -48,5 +48,7 @@ func (s *Service) hosts() []string {
 // reliesOnLoopback reports whether only its address keeps strangers from the node. A foreign page in a browser on this machine
 // gets past that.
 func (s *Service) reliesOnLoopback() bool {
-	return s.users == nil && credentials.IsLoopback(s.options.Addr)
+	o := &s.options
+	needsPassword := o.Users != "" || o.SecretFile != "" && !o.PeerRule.Plain
+	return !needsPassword && credentials.IsLoopback(o.Addr)
 }
