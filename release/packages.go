@@ -123,6 +123,7 @@ func (t *target) packageInfo(own map[string][]byte) (*nfpm.Info, error) {
 		Overridables: nfpm.Overridables{
 			Contents: contents,
 			Scripts: nfpm.Scripts{
+				PreInstall:  t.path("release/scripts/preinstall.sh"),
 				PostInstall: t.path("release/scripts/postinstall.sh"),
 				PreRemove:   t.path("release/scripts/preremove.sh"),
 				PostRemove:  t.path("release/scripts/postremove.sh"),

@@ -18,6 +18,6 @@ ENV DYNAMO_DEFAULT_DATA=/data
 ENV TMPDIR=/data
 VOLUME /data
 EXPOSE 7171
-# The check finds the node like other commands do: with DYNAMO_ADDR, DYNAMO_TLS_* and DYNAMO_CREDENTIALS_FILE.
-HEALTHCHECK --interval=10s --timeout=5s --start-period=1m CMD ["/dynamo", "status"]
+# The check needs no password. It finds the node like other commands do: with DYNAMO_ADDR and DYNAMO_TLS_*.
+HEALTHCHECK --interval=10s --timeout=5s --start-period=1m CMD ["/dynamo", "status", "--live"]
 ENTRYPOINT ["/dynamo"]

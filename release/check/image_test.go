@@ -4,8 +4,12 @@ package check
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -27,12 +31,20 @@ func TestImage(t *testing.T) {
 	healthCheck := config.Healthcheck.Test[1:]
 	program := config.Entrypoint[0]
 
-	stop := r.start(program, "serve", "--id", "n1", "--listen", ":7171", "--advertise-addr", "127.0.0.1:7171")
+	serve := []string{program, "serve", "--id", "n1", "--listen", ":7171", "--advertise-addr", "127.0.0.1:7171"}
+	if said, err := r.command(serve...).CombinedOutput(); err == nil || !strings.Contains(string(said), "dynamo secret new") {
+		t.Fatalf("a node without a secret: %v\n%s", err, said)
+	}
+	must(t, os.WriteFile(filepath.Join(r.folder, "secret"), []byte(r.run(program, "secret", "new")), 0o644))
+	stop := r.start(append(serve, "--secret-file", "/secret")...)
+	withoutSecret := r.env
+	r.env = append(slices.Clone(r.env), "DYNAMO_SECRET_FILE=/secret")
 	r.putAndGet(program, began)
 	r.checkVersion(program, newVersion)
-	r.run(healthCheck...)
 	r.run(program, "export", "keys.jsonl")
 	r.run(program, "import", "keys.jsonl") // needs a temporary file
+	r.env = withoutSecret
+	r.run(healthCheck...)
 	stop()
 	if r.command(healthCheck...).Run() == nil {
 		t.Error("the health check succeeds without a node")

@@ -46,8 +46,20 @@ func testPackage(t *testing.T, ending, install, remove string) {
 	equal(t, "data of other users", r.shell("find /var/lib/dynamo -not -user dynamo"), "")
 	r.run("/bin/bash", "-ec", "source /usr/share/bash-completion/completions/dynamo; complete -p dynamo")
 
+	equal(t, "the secret", r.shell("stat --format '%U:%G %a' /etc/dynamo.secret"), "root:dynamo 640")
+	r.run(installed, "secret", "ca", "--secret-file", "/etc/dynamo.secret")
+	r.shell("rm /etc/dynamo.secret")
+
+	r.shell(`sed --in-place 's/^listen: 127.0.0.1/listen: 10.0.0.1/' /etc/dynamo.yaml`)
+	if said := r.shell("! " + install + " /new" + ending + " 2>&1"); !strings.Contains(said, "insecure: true") {
+		t.Errorf("the upgrade of an open node says:\n%s", said)
+	}
+	r.checkVersion(installed, oldVersion)
+	r.shell(`sed --in-place 's/^listen: 10.0.0.1/listen: 127.0.0.1/' /etc/dynamo.yaml`)
+
 	r.shell(`sed --in-place 's/^id: .*/&\nzone: edited/' /etc/dynamo.yaml`)
 	r.shell(install + " /new" + ending)
+	equal(t, "secrets that the upgrade has created", r.shell("find /etc -name 'dynamo.secret*'"), "")
 	r.get(installed) // the old process still serves
 	stop()
 	stop = startService(r)

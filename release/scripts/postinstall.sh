@@ -9,6 +9,20 @@ getent passwd dynamo >/dev/null ||
 		--shell /usr/sbin/nologin --comment "Dynamo database" dynamo
 [ -d /var/lib/dynamo ] || install -d -o dynamo -g dynamo -m 0750 /var/lib/dynamo
 
+# Only a first installation creates the secret. For it dpkg passes "configure" without an earlier version, and rpm passes 1.
+secret=/etc/dynamo.secret
+case "$1:${2:-}" in
+configure: | 1:)
+	if [ ! -e "$secret" ]; then
+		(umask 077 && /usr/bin/dynamo secret new >"$secret.new")
+		chgrp dynamo "$secret.new"
+		chmod 0640 "$secret.new"
+		mv "$secret.new" "$secret"
+		echo "Created $secret. For a cluster, copy the file of one machine to all others."
+	fi
+	;;
+esac
+
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload || true
 	if systemctl is-active --quiet dynamo; then

@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
+	"net/http"
 	"slices"
 	"strconv"
 	"time"
@@ -21,7 +23,7 @@ type status nodestatus.Status
 func newStatus() *cobra.Command {
 	var o operation
 	var leaver string
-	var check bool
+	var check, live bool
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show a node's view of its cluster",
@@ -36,6 +38,9 @@ commands cover all members that answer within a second.
 With --check the exit code is 10 if reads, writes or guarded keys fail in any
 partition.
 
+--live only checks that the node responds, and needs no password. It is for the
+health check of a container.
+
 --may-stop asks whether a node can be stopped now, for example to restart it:
 whether all keys keep enough filled replicas that answer. Only one node at a
 time gets permission, for a short time. Without permission the exit code is 8.
@@ -49,10 +54,17 @@ Even --wait exits with 8 if the cluster is too small to spare any node.`,
 	o.Register(cmd, "print the node's response as JSON")
 	cmd.Flags().StringVar(&leaver, "may-stop", "", "ask whether the node with this ID may stop now")
 	cmd.Flags().BoolVar(&check, "check", false, "exit with 10 if clients cannot read or write all keys")
+	cmd.Flags().BoolVar(&live, "live", false, "only check that the node responds")
 	o.wait.register(cmd, "with --may-stop: wait until the node may stop")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := o.wait.check(cmd); err != nil {
 			return err
+		}
+		if live && (check || o.wait.on || cmd.Flags().Changed("may-stop")) {
+			return cli.Usagef(cmd, "--live cannot be used with --check, --may-stop or --wait")
+		}
+		if live {
+			return o.showLive(cmd)
 		}
 		if cmd.Flags().Changed("may-stop") {
 			if check {
@@ -74,6 +86,18 @@ Even --wait exits with 8 if the cluster is too small to spare any node.`,
 		return st.check()
 	}
 	return cmd
+}
+
+// showLive returns an error unless the node's event loops make progress.
+func (o *operation) showLive(cmd *cobra.Command) error {
+	a, err := o.Do(cmd.Context(), &nodehttp.Request{Method: http.MethodGet, Path: "/live"})
+	switch {
+	case a.Status == http.StatusServiceUnavailable:
+		return cli.Exitf(cli.ExitNotDone, "the node is stuck or has failed: %s", bytes.TrimSpace(a.Body))
+	case err != nil:
+		return err
+	}
+	return o.Print(cmd, a, func(bool) string { return "the node responds\n" })
 }
 
 // check returns an error unless clients can read and write all keys.
