@@ -29,8 +29,8 @@ func TestDocumentedSettings(t *testing.T) {
 	generated.Part(t, "../../docs/settings.md", "settings", settingsTable(serve.Flags()), *update)
 	generated.File(t, "../../config.go", func(source string) string { return withComments(serve.Flags(), source) }, *update)
 
-	var names strings.Builder // the Helm chart refuses other settings
-	serve.Flags().VisitAll(func(f *pflag.Flag) { names.WriteString(f.Name + "\n") })
+	var names strings.Builder // the Helm chart refuses other settings, and values that YAML has given another type
+	serve.Flags().VisitAll(func(f *pflag.Flag) { names.WriteString(f.Name + " " + f.Value.Type() + "\n") })
 	generated.File(t, "../../deploy/kubernetes/settings.txt", func(string) string { return names.String() }, *update)
 }
 

@@ -14,12 +14,17 @@ nodes: 3
 # stay dead. Set this to true if that is intended, or if you may not list the claims.
 ignoreExtraClaims: false
 
-# Further settings of 'dynamo serve', with the names of its flags, such as engine or sync.
+# Further settings of 'dynamo serve', with the names of its flags, such as engine or sync. Quote the name "n" and
+# texts such as "off" or "010", which Helm would read as booleans and numbers.
 settings:
   # Services must notice in this time that a pod stops.
   stop-delay: 5s
   # Lets Redis applications use locks and scripts with their default URL; see docs/guide/redis.md.
   # redis-database-0: 2
+  # Admits applications without TLS. They still need the password.
+  # plain-clients: true
+  # Leaves the cluster open to all who reach it, and creates no secret.
+  # insecure: true
 
 # Label of the pods with the zone of their machine. Replicas are in different zones if possible.
 # Kubernetes sets this label from version 1.35 on. Without the label, nodes have no zone.
@@ -33,13 +38,17 @@ placement:
   # DoNotSchedule. With DoNotSchedule, all machines need the label topology.kubernetes.io/zone.
   unevenZones: ScheduleAnyway
 
-# Secret with tls.crt, tls.key and ca.crt. All nodes and clients then need a certificate of this
-# authority. The nodes' certificate must be for the names that docs/kubernetes.md lists. Empty: no TLS.
-# In a running cluster, first set it together with settings.tls-optional.
+# Secret with the key 'secret', the file that 'dynamo secret new' writes. The nodes derive their certificates
+# and the password from it. Empty: the installation generates one, RELEASE-secret, unless tlsSecret or
+# settings.insecure is set. Create your own for 'helm template' and Argo CD, and to rotate it.
+clusterSecret: ""
+
+# Secret with tls.crt, tls.key and ca.crt, in place of a cluster secret. All nodes and clients then need a
+# certificate of this authority. The nodes' certificate must be for the names that docs/kubernetes.md lists.
 tlsSecret: ""
 
-# Secret with users.txt, the file that 'dynamo user' writes. It needs tlsSecret and credentialsSecret,
-# and turns on node-certificates. Empty: no users.
+# Secret with users.txt, the file that 'dynamo user' writes. It needs credentialsSecret, and
+# turns on node-certificates. Empty: only the user default of the cluster secret.
 usersSecret: ""
 
 # Secret with the key 'credentials': NAME:SECRET of a user with all rights. Commands in the pods and
@@ -68,8 +77,8 @@ storage:
   className: ""
 
 # OnDelete: you restart one pod after the other, each when 'dynamo status --may-stop' allows it.
-# RollingUpdate: Kubernetes does it. It waits until a restarted pod is ready, but does
-# not ask whether other nodes are down.
+# RollingUpdate: Kubernetes does it, from the highest number down. It waits until a restarted pod is ready,
+# but not for pods with lower numbers. So 'helm upgrade' fails unless all pods are ready.
 updateStrategy: OnDelete
 
 # Time for a node to stop. It needs stop-delay, 15 s for its clients, and the time to close its

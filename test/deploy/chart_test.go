@@ -2,8 +2,12 @@ package deploy
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -45,37 +49,57 @@ type objects struct {
 	services map[string]*corev1.Service
 	budget   *policyv1.PodDisruptionBudget // nil if there is none
 	monitor  *serviceMonitor               // nil if there is none
+	secret   *corev1.Secret                // nil if there is none
 	test     corev1.Pod
 	notes    string
 }
 
-// present is a Kubernetes cluster with a StatefulSet of so many pods. 0 means that there is none.
+// present is a Kubernetes cluster with a StatefulSet of so many pods. 0 means that there is none, and that the chart is installed.
 type present struct {
 	dynamic.NamespaceableResourceInterface
-	pods   int64
-	env    map[string]string // of the StatefulSet
-	claims []string
+	pods              int64
+	unready, outdated int64             // of these pods
+	env               map[string]string // of the StatefulSet
+	mounted           string            // its cluster secret
+	secrets           map[string]string // the cluster secrets, by the names of their Secrets
+	claims            []string
+
+	kind string // that the chart asks for
 }
 
-func (p present) GetClientFor(string, string) (dynamic.NamespaceableResourceInterface, bool, error) {
+// generated is a cluster that the chart has installed with its defaults.
+func generated(pods int64) present {
+	return present{pods: pods, mounted: "kv-secret", secrets: map[string]string{"kv-secret": "a\n"}}
+}
+
+func (p present) GetClientFor(_, kind string) (dynamic.NamespaceableResourceInterface, bool, error) {
+	p.kind = kind
 	return p, true, nil
 }
 
 func (p present) Namespace(string) dynamic.ResourceInterface { return p }
 
 func (p present) Get(_ context.Context, name string, _ metav1.GetOptions, _ ...string) (*unstructured.Unstructured, error) {
-	if p.pods == 0 {
-		return &unstructured.Unstructured{}, nil
-	}
-	if name != "kv" {
+	switch text, found := p.secrets[name]; {
+	case p.kind == "Secret" && found:
+		return &unstructured.Unstructured{Object: map[string]any{"data": map[string]any{"secret": base64.StdEncoding.EncodeToString([]byte(text))}}}, nil
+	case p.kind == "Secret" || p.pods == 0:
+		return &unstructured.Unstructured{Object: map[string]any{}}, nil
+	case name != "kv":
 		return nil, errors.New("the chart asks for " + name)
 	}
-	var env []any
+	var env, volumes []any
 	for name, value := range p.env {
 		env = append(env, map[string]any{"name": name, "value": value})
 	}
-	pod := map[string]any{"spec": map[string]any{"containers": []any{map[string]any{"env": env}}}}
-	return &unstructured.Unstructured{Object: map[string]any{"spec": map[string]any{"replicas": p.pods, "template": pod}}}, nil
+	if p.mounted != "" {
+		volumes = append(volumes, map[string]any{"name": "cluster", "secret": map[string]any{"secretName": p.mounted}})
+	}
+	pod := map[string]any{"spec": map[string]any{"containers": []any{map[string]any{"env": env}}, "volumes": volumes}}
+	return &unstructured.Unstructured{Object: map[string]any{
+		"spec":   map[string]any{"replicas": p.pods, "template": pod},
+		"status": map[string]any{"replicas": p.pods, "readyReplicas": p.pods - p.unready, "updatedReplicas": p.pods - p.outdated},
+	}}, nil
 }
 
 func (p present) List(context.Context, metav1.ListOptions) (*unstructured.UnstructuredList, error) {
@@ -102,7 +126,7 @@ func renderRelease(t *testing.T, release, values string, now present) (*objects,
 	if err := yaml.Unmarshal([]byte(values), &given); err != nil {
 		t.Fatal(err)
 	}
-	all, err := util.ToRenderValues(chart, given, common.ReleaseOptions{Name: release, Namespace: "db", IsInstall: true}, nil)
+	all, err := util.ToRenderValues(chart, given, common.ReleaseOptions{Name: release, Namespace: "db", IsInstall: now.pods == 0, IsUpgrade: now.pods > 0}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -138,6 +162,9 @@ func (o *objects) add(t *testing.T, file, doc string) {
 		into = &o.set
 	case "v1 Pod":
 		into = &o.test
+	case "v1 Secret":
+		o.secret = new(corev1.Secret)
+		into = o.secret
 	case "v1 ConfigMap":
 		into = &o.config
 	case "v1 Service":
@@ -203,7 +230,7 @@ func (o *objects) settings(t *testing.T) map[string]any {
 const everything = `
 image: registry.example/dynamo:1
 nodes: 5
-settings: {engine: lss, max-hint-bytes: 2147483648, room-low-share: 0.2, read-hedge: false}
+settings: {engine: lss, max-hint-bytes: 2147483648, room-low-share: 0.2, read-hedge: false, "n": 5, redis-conditions: "off", datacentre: "010"}
 tlsSecret: tls-secret
 usersSecret: users-secret
 credentialsSecret: credentials-secret
@@ -306,8 +333,8 @@ func (o *objects) checkStorage(t *testing.T) {
 	}
 	volumes := o.set.Spec.Template.Spec.Volumes
 	if s["tls-cert"] == "" {
-		if len(volumes) > 0 {
-			t.Errorf("volumes without TLS: %+v", volumes)
+		if len(volumes) != 1 || volumes[0].Secret.SecretName != o.secret.Name || s["secret-file"] != mounts[volumes[0].Name]+"/secret" {
+			t.Errorf("the secret is in %v, and the volumes are %+v", s["secret-file"], volumes)
 		}
 		return
 	}
@@ -334,6 +361,9 @@ func (o *objects) checkTest(t *testing.T) {
 	t.Helper()
 	if o.test.Labels["app.kubernetes.io/name"] == o.set.Spec.Template.Labels["app.kubernetes.io/name"] {
 		t.Error("the Services lead to the test")
+	}
+	if policy := o.test.Annotations["helm.sh/hook-delete-policy"]; strings.Contains(policy, "hook-succeeded") {
+		t.Errorf("with the policy %s, Helm 3 deletes the pod before it reads the logs", policy)
 	}
 	var steps []string
 	for _, c := range slices.Concat(o.test.Spec.InitContainers, o.test.Spec.Containers) {
@@ -449,10 +479,72 @@ func TestChartSettings(t *testing.T) {
 	s := o.settings(t)
 	for name, want := range map[string]any{
 		"engine": "lss", "max-hint-bytes": float64(1 << 31), "room-low-share": 0.2, "read-hedge": false, "stop-delay": "5s",
+		"redis-conditions": "off", "datacentre": "010",
 	} {
 		if s[name] != want {
 			t.Errorf("%s is %v, want %v", name, s[name], want)
 		}
+	}
+}
+
+// An installation creates the secret, and nothing replaces it.
+func TestGeneratedSecret(t *testing.T) {
+	o, err := render(t, "{image: dynamo, settings: {allowed-hosts: db.example}}", present{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !*o.secret.Immutable || o.secret.Annotations["helm.sh/resource-policy"] != "keep" {
+		t.Errorf("the secret can be replaced or deleted: %+v", o.secret.ObjectMeta)
+	}
+	file := filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(file, o.secret.Data["secret"], 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run(t, nil, "secret", "ca", "--secret-file", file)
+	hosts, _ := o.settings(t)["allowed-hosts"].([]any)
+	for _, host := range []string{"kv", "kv.db.svc", "kv.db.svc.cluster.local", "kv-nodes.db.svc", "db.example"} {
+		if !slices.Contains(hosts, any(host)) {
+			t.Errorf("the certificate is for %v, but not for %s", hosts, host)
+		}
+	}
+
+	for _, c := range []struct {
+		values string
+		now    present
+	}{
+		{"nodes: 3", generated(3)},
+		{"nodes: 3", generated(0)}, // after 'helm uninstall'
+		{"clusterSecret: own", present{}},
+		{"tlsSecret: t", present{}},
+		{"settings: {insecure: true}", present{}},
+		{"settings: {insecure: true}", present{pods: 3}},
+	} {
+		other, err := render(t, "{image: dynamo, "+c.values+"}", c.now)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if other.secret != nil {
+			t.Errorf("%s with %+v creates a secret", c.values, c.now)
+		}
+		other.settings(t) // the program accepts them
+	}
+}
+
+// Kubernetes refuses a change of the claims' template. That stops 'helm template' from giving an open cluster a secret.
+func TestRenderingOfflineCannotCloseACluster(t *testing.T) {
+	claims := func(values string, now present) []corev1.PersistentVolumeClaim {
+		o, err := render(t, "{image: dynamo, "+values+"}", now)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return o.set.Spec.VolumeClaimTemplates
+	}
+	open := claims("settings: {insecure: true}", present{})
+	if reflect.DeepEqual(open, claims("nodes: 3", present{})) {
+		t.Error("Kubernetes would accept the generated secret")
+	}
+	if !reflect.DeepEqual(open, claims("clusterSecret: own", present{})) || !reflect.DeepEqual(open, claims("nodes: 3", generated(3))) {
+		t.Error("Kubernetes would refuse an upgrade that the operator has prepared")
 	}
 }
 
@@ -467,7 +559,12 @@ func TestChartRefuses(t *testing.T) {
 		"{image: dynamo, storage: {gigabytes: 1}}": "gigabytes",
 
 		"{image: dynamo, settings: {engnie: lss}}":                                 "settings.engnie is not a setting",
-		"{image: dynamo, usersSecret: u, credentialsSecret: c}":                    "usersSecret needs tlsSecret",
+		"{image: dynamo, usersSecret: u, settings: {insecure: true}}":              "usersSecret needs a cluster secret or tlsSecret",
+		"{image: dynamo, clusterSecret: c, tlsSecret: t}":                          "use only one of them",
+		"{image: dynamo, tlsSecret: t, settings: {tls-optional: true}}":            "settings.insecure=true",
+		"{image: dynamo, settings: {n: 5}}":                                        `quote it, as in "n": 5`,
+		"{image: dynamo, settings: {redis-conditions: off}}":                       "quote the value",
+		"{image: dynamo, settings: {datacentre: 010}}":                             "quote the value",
 		"{image: dynamo, usersSecret: u, tlsSecret: t}":                            "usersSecret needs credentialsSecret",
 		"{image: dynamo, encryptionSecret: e, settings: {encryption-key-file: f}}": "is set by the chart",
 	} {
@@ -481,6 +578,8 @@ func TestChartRefuses(t *testing.T) {
 func TestChartLooksAtTheCluster(t *testing.T) {
 	five := []string{"data-kv-0", "data-kv-1", "data-kv-2", "data-kv-3", "data-kv-4"}
 	secure := map[string]string{"DYNAMO_TLS_CERT": "/tls/tls.crt"}
+	insecure := map[string]string{"DYNAMO_INSECURE": "true"}
+	secrets := map[string]string{"own": "a\n", "both": "a\nb\n", "swapped": "b\na\n", "other": "b\n"}
 	for _, c := range []struct {
 		values  string
 		now     present
@@ -491,12 +590,32 @@ func TestChartLooksAtTheCluster(t *testing.T) {
 		{"nodes: 3", present{claims: five[4:]}, "data-kv-4"},
 		{"nodes: 5", present{claims: five}, ""},
 		{"ignoreExtraClaims: true", present{claims: five}, ""},
-		{"nodes: 3", present{pods: 5, claims: five}, ""},
+		{"tlsSecret: t", present{pods: 5, env: secure, claims: five}, ""},
 		{"tlsSecret: t", present{pods: 3}, "settings.tls-optional=true"},
-		{"tlsSecret: t, settings: {tls-optional: true}", present{pods: 3}, ""},
+		{"tlsSecret: t, settings: {tls-optional: true, insecure: true}", present{pods: 3}, ""},
 		{"tlsSecret: t", present{pods: 3, env: secure}, ""},
 		{"nodes: 3", present{pods: 3, env: secure}, "the running nodes require TLS"},
-		{"nodes: 3", present{pods: 3, env: map[string]string{"DYNAMO_TLS_CERT": "", "DYNAMO_TLS_OPTIONAL": "true"}}, ""},
+		{"settings: {insecure: true}", present{pods: 3, env: map[string]string{"DYNAMO_TLS_CERT": "", "DYNAMO_TLS_OPTIONAL": "true"}}, ""},
+
+		{"nodes: 3", present{pods: 3}, "an upgrade creates none"},
+		{"nodes: 3", present{pods: 3, secrets: generated(0).secrets}, "an upgrade creates none"},
+		{"nodes: 3", present{pods: 3, mounted: "kv-secret"}, "there is no Secret kv-secret"},
+		{"clusterSecret: own", present{pods: 3, secrets: secrets}, "settings.insecure=true"},
+		{"clusterSecret: own, settings: {insecure: true}", present{pods: 3}, "there is no Secret own"},
+		{"clusterSecret: own, settings: {insecure: true}", present{pods: 3, secrets: secrets}, ""},
+		{"clusterSecret: own", present{pods: 3, env: insecure, mounted: "own", secrets: secrets}, ""},
+		{"clusterSecret: own", present{pods: 3, outdated: 1, env: insecure, mounted: "own", secrets: secrets}, "restart them first"},
+		{"clusterSecret: own", present{pods: 3, env: secure, secrets: secrets}, "cannot reach each other"},
+		{"tlsSecret: t", generated(3), "cannot reach each other"},
+		{"settings: {insecure: true}", generated(3), "clusterSecret=kv-secret,settings.insecure=true"},
+		{"settings: {insecure: true}", present{pods: 3, env: insecure, mounted: "own"}, ""},
+		{"clusterSecret: both", present{pods: 3, mounted: "own", secrets: secrets}, ""},
+		{"clusterSecret: swapped", present{pods: 3, mounted: "own", secrets: secrets}, "Rotate the secret"},
+		{"clusterSecret: other", present{pods: 3, mounted: "own", secrets: secrets}, "Rotate the secret"},
+
+		{"tlsSecret: t, updateStrategy: RollingUpdate", present{pods: 3, env: secure}, ""},
+		{"tlsSecret: t, updateStrategy: RollingUpdate", present{pods: 3, unready: 1, env: secure}, "only 2 of 3 pods are ready"},
+		{"tlsSecret: t", present{pods: 3, unready: 1, env: secure}, ""},
 	} {
 		_, err := render(t, "{image: dynamo, "+c.values+"}", c.now)
 		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
@@ -515,7 +634,7 @@ func TestLongReleaseName(t *testing.T) {
 
 // An upgrade keeps the number of pods that 'kubectl scale' has set.
 func TestUpgradeKeepsTheScale(t *testing.T) {
-	o, err := render(t, "image: dynamo", present{pods: 7})
+	o, err := render(t, "image: dynamo", generated(7))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -536,13 +655,13 @@ func TestNotes(t *testing.T) {
 	if err != nil || strings.Contains(three.notes, " leave ") {
 		t.Fatalf("with three nodes, the notes fail or offer to remove one: %v", err)
 	}
-	o, err := render(t, "image: dynamo", present{pods: 4})
+	o, err := render(t, "image: dynamo", generated(4))
 	if err != nil {
 		t.Fatal(err)
 	}
 	entrypoint := find(t, `ENTRYPOINT \["(.+)"\]`, read(t, "docker/Dockerfile"))
-	commands := regexp.MustCompile(` -- `+entrypoint+` (.+?)(?: &&)?\n`).FindAllStringSubmatch(o.notes, -1)
-	if len(commands) != 3 {
+	commands := regexp.MustCompile(` -- `+entrypoint+` (.+?)(?: &&| [|>] .*)?\n`).FindAllStringSubmatch(o.notes, -1)
+	if len(commands) != 5 {
 		t.Errorf("%d commands are found in:\n%s", len(commands), o.notes)
 	}
 	for _, m := range commands {
@@ -557,6 +676,7 @@ func TestImage(t *testing.T) {
 	if volume := find(t, `(?m)^VOLUME (.+)$`, text); got["data"] != volume {
 		t.Errorf("the data is in %v, and the volume at %s", got["data"], volume)
 	}
+	run(t, nil, append(strings.Split(find(t, `(?m)^HEALTHCHECK .* CMD \["/dynamo", "(.+)"\]$`, text), `", "`), "--help")...)
 	if temporary := find(t, `(?m)^ENV TMPDIR=(.+)$`, text); temporary != got["data"] {
 		t.Errorf("temporary files are in %s, but only the volume is writable", temporary)
 	}

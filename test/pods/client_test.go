@@ -22,10 +22,9 @@ const clientPod = `{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "cli
   "containers": [{
     "name": "client", "image": %q, "args": ["serve", "--id=idle", "--engine=memory", "--partitions=1", "--listen=127.0.0.1:7171"],
     "securityContext": {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}},
-    "volumeMounts": [{"name": "data", "mountPath": "/data"}, {"name": "tls", "mountPath": "/tls"}, {"name": "ops", "mountPath": "/ops"}]}],
+    "volumeMounts": [{"name": "data", "mountPath": "/data"}, {"name": "client", "mountPath": "/client"}]}],
   "volumes": [
-    {"name": "data", "emptyDir": {}}, {"name": "tls", "secret": {"secretName": "client-tls", "defaultMode": 288}},
-    {"name": "ops", "secret": {"secretName": "ops", "defaultMode": 288}}]}}`
+    {"name": "data", "emptyDir": {}}, {"name": "client", "secret": {"secretName": "client", "defaultMode": 288, "optional": true}}]}}`
 
 // line is a key as dynamo import and dynamo export write it.
 type line struct {
@@ -49,6 +48,16 @@ func (c *cluster) newClient() *client {
 	c.must(c.kubectlWith(strings.NewReader(fmt.Sprintf(clientPod, *image)), "create", "--filename", "-"))
 	c.must(c.kubectl("wait", "--for=condition=Ready", "--timeout=5m", "pod/client"))
 	return &client{cluster: c, flags: []string{"--addr", release + "." + c.namespace + ".svc:7171"}, acknowledged: map[string]string{}}
+}
+
+// useSecret gives the client the password and the CA, as the notes of the chart say.
+func (c *client) useSecret() {
+	password, ca := c.must(c.dynamo("secret", "password")), c.must(c.dynamo("secret", "ca"))
+	c.must(c.kubectl("create", "secret", "generic", "client", "--from-literal", "credentials=default:"+password, "--from-literal", "ca.pem="+ca))
+	c.must(c.kubectl("annotate", "pod", "client", "secret=created")) // the kubelet then mounts it at once
+	flags := []string{"--tls-ca", "/client/ca.pem", "--credentials-file", "/client/credentials"}
+	c.await("the client has the password", func() (string, error) { return c.command(nil, append([]string{"status"}, flags...)...) })
+	c.addFlags(flags...)
 }
 
 // addFlags changes how the client connects from now on.

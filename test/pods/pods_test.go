@@ -31,6 +31,9 @@ func TestChartOnPods(t *testing.T) {
 	c.must(c.helm("install", release, cmp.Or(*fromChart, *chart), "--set", values))
 	client := c.newClient()
 	c.awaitNodes(3)
+	if *fromChart == "" {
+		client.useSecret()
+	}
 	c.await("the first keys are written", func() (string, error) { return client.write(baseKeys, valueBytes) })
 
 	stop := make(chan struct{})
@@ -42,13 +45,13 @@ func TestChartOnPods(t *testing.T) {
 		name string
 		run  func()
 	}{
-		{"upgrade", func() { c.upgrade("image="+*image, "settings.log-level=info") }},
-		{"helm test", func() { c.must(c.helm("test", release)) }},
+		{"upgrade", client.upgradeAndClose},
+		{"helm test", func() { c.must(c.helm("test", release, "--logs")) }},
 		{"evict each pod", func() { c.evictAll(false) }},
 		{"replace each claim", func() { c.evictAll(true) }},
 		{"scale up, and install again", c.scaleUpAndReinstall},
 		{"scale down", c.scaleDown},
-		{"turn on TLS and users", client.secure},
+		{"turn on users", client.addUsers},
 		{"helm test", func() { c.must(c.helm("test", release)) }},
 		{"back up and restore", c.backUpAndRestore},
 	} {
@@ -66,26 +69,15 @@ func (c *cluster) ifChartHas(value, text string) string {
 	return ""
 }
 
-// createSecrets creates the secrets of the nodes and of the client.
+// createSecrets creates the secrets that the steps give to the nodes.
 func (c *cluster) createSecrets() {
 	dir := c.t.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
-	domain := "." + c.namespace + ".svc"
-	c.must(c.run(nil, program, "cert", "authority", "--dir", dir))
-	c.must(c.run(nil, program, "cert", "node", "--dir", dir, strings.Join([]string{pod(0), pod(1), pod(2), pod(3)}, ","),
-		release+domain, release+"-nodes"+domain, "*."+release+"-nodes"+domain))
-	c.must(c.run(nil, program, "cert", "client", "--dir", dir, "client"))
-	credentials := c.must(c.run(nil, program, "user", "add", "ops", "read", "write", "admin", "--users", file("users.txt")))
-	c.must("", os.WriteFile(file("credentials"), []byte(credentials), 0o600))
+	c.must("", os.WriteFile(file("secret"), []byte(c.must(c.run(nil, program, "secret", "new"))), 0o600))
 	c.must("", os.WriteFile(file("disk.key"), fmt.Appendf(nil, "%x", rand.Text()+rand.Text()[:6]), 0o600))
 
-	tls := func(name string) []string {
-		return []string{"tls.crt=" + file(name+".pem"), "tls.key=" + file(name+"-key.pem"), "ca.crt=" + file("ca.pem")}
-	}
-	for name, files := range map[string][]string{
-		"tls": tls(pod(0)), "client-tls": tls("client"), "users": {file("users.txt")}, "ops": {file("credentials")}, "disk-key": {file("disk.key")},
-	} {
-		c.must(c.kubectl("create", "secret", "generic", name, "--from-file", strings.Join(files, ",")))
+	for name, key := range map[string]string{"cluster": "secret", "disk-key": "disk.key"} {
+		c.must(c.kubectl("create", "secret", "generic", name, "--from-file", file(key)))
 	}
 }
 
@@ -121,16 +113,48 @@ func (c *cluster) scaleDown() {
 	c.awaitNodes(3)
 }
 
-// secure moves the nodes and the client to TLS, and then turns users on.
-func (c *client) secure() {
-	if _, err := c.helm("upgrade", release, *chart, "--reset-then-reuse-values", "--set", "tlsSecret=tls"); err == nil {
-		c.t.Fatal("TLS can be turned on without tls-optional")
+// upgradeAndClose upgrades the nodes. The cluster of an older chart is open, and moves to a secret.
+func (c *client) upgradeAndClose() {
+	if *fromChart == "" {
+		before := c.must(c.dynamo("secret", "ca"))
+		c.upgrade("image="+*image, "settings.log-level=info")
+		if c.must(c.dynamo("secret", "ca")) != before {
+			c.t.Fatal("the upgrade has changed the secret")
+		}
+	} else {
+		_, err := c.helm("upgrade", release, *chart, "--reset-then-reuse-values", "--set", "image="+*image)
+		if err == nil || !strings.Contains(err.Error(), "an upgrade creates none") {
+			c.t.Fatalf("an upgrade of an open cluster without settings.insecure: %v", err)
+		}
+		c.upgrade("image="+*image, "clusterSecret=cluster", "settings.insecure=true")
+		c.useSecret()
+		c.upgrade("settings.insecure=false")
 	}
-	c.upgrade("tlsSecret=tls", "settings.tls-optional=true")
-	c.addFlags("--tls-ca", "/tls/ca.crt", "--tls-cert", "/tls/tls.crt", "--tls-key", "/tls/tls.key", "--credentials-file", "/ops/credentials")
-	c.upgrade("settings.tls-optional=false", "usersSecret=users", "credentialsSecret=ops")
-	if _, err := c.kubectl("exec", "client", "--", "/dynamo", "status", "--addr", release+"."+c.namespace+".svc:7171", "--tls-ca", "/tls/ca.crt"); err == nil {
-		c.t.Fatal("a client without credentials gets the status")
+	c.wantRefusal("--tls-ca", "/client/ca.pem")
+	c.wantRefusal("--credentials-file", "/client/credentials")
+}
+
+// addUsers gives the nodes a users file, in which the user default keeps its password.
+func (c *client) addUsers() {
+	dir := c.t.TempDir()
+	users, password, credentials := filepath.Join(dir, "users.txt"), filepath.Join(dir, "password"), filepath.Join(dir, "credentials")
+	c.must("", os.WriteFile(password, []byte(c.must(c.dynamo("secret", "password"))), 0o600))
+	c.must(c.run(nil, program, "user", "add", "default", "read", "write", "--users", users, "--secret-file", password))
+	c.must("", os.WriteFile(credentials, []byte(c.must(c.run(nil, program, "user", "add", "ops", "read", "write", "admin", "--users", users))), 0o600))
+	c.must(c.kubectl("create", "secret", "generic", "users", "--from-file", users))
+	c.must(c.kubectl("create", "secret", "generic", "ops", "--from-file", credentials))
+	c.upgrade("usersSecret=users", "credentialsSecret=ops")
+	if _, err := c.command(nil, "layout", "set", "--replicas", "2", "--dry-run"); err == nil || !strings.Contains(err.Error(), "needs the right admin") {
+		c.t.Fatalf("the user default may still change the layout: %v", err)
+	}
+}
+
+// wantRefusal fails if a client with only these flags gets the status.
+func (c *client) wantRefusal(flags ...string) {
+	c.t.Helper()
+	status := []string{"exec", "client", "--", "/dynamo", "status", "--addr", release + "." + c.namespace + ".svc:7171"}
+	if _, err := c.kubectl(append(status, flags...)...); err == nil {
+		c.t.Fatalf("a client with only %q gets the status", flags)
 	}
 }
 

@@ -32,6 +32,31 @@ is not ready while it refills its disk.
 /health{{ if gt (int (include "dynamo.replicas" .)) 1 }}?peers=1&filled=true{{ end }}
 {{- end }}
 
+{{/* "true" if a setting is on, otherwise nothing. It takes a list of the root and the setting's name. */}}
+{{- define "dynamo.isOn" -}}
+{{- if has (get ((first .).Values.settings | default dict) (last .) | toString | lower) (list "true" "t" "1") }}true{{ end }}
+{{- end }}
+
+{{/* "true" if the values choose no other way to secure the cluster, and do not leave it open. */}}
+{{- define "dynamo.generatesSecret" -}}
+{{- if not (or .Values.clusterSecret .Values.tlsSecret (include "dynamo.isOn" (list . "insecure"))) }}true{{ end }}
+{{- end }}
+
+{{/* Name of the Secret with the cluster secret, or nothing. */}}
+{{- define "dynamo.clusterSecret" -}}
+{{- if include "dynamo.generatesSecret" . }}{{ .Release.Name }}-secret{{ else }}{{ .Values.clusterSecret | default "" }}{{ end }}
+{{- end }}
+
+{{/* Names of the Services, followed by those of settings.allowed-hosts. A node with a secret issues its certificate for them. */}}
+{{- define "dynamo.hosts" -}}
+{{- $hosts := list }}
+{{- range $service := list .Release.Name (printf "%s-nodes" .Release.Name) (printf "*.%s-nodes" .Release.Name) }}
+{{- $inNamespace := printf "%s.%s" $service $.Release.Namespace }}
+{{- $hosts = concat $hosts (list $service $inNamespace (printf "%s.svc" $inNamespace) (printf "%s.svc.cluster.local" $inNamespace)) }}
+{{- end }}
+{{- append $hosts (get (.Values.settings | default dict) "allowed-hosts") | compact | join "," }}
+{{- end }}
+
 {{/* Fields that the pods of the nodes share with that of 'helm test'. */}}
 {{- define "dynamo.podSettings" -}}
 securityContext:
@@ -72,6 +97,10 @@ securityContext:
 
 {{/* Variables with which commands connect to the nodes. A node takes its certificate from them too. */}}
 {{- define "dynamo.clientVariables" -}}
+{{- if include "dynamo.clusterSecret" . }}
+- name: DYNAMO_SECRET_FILE
+  value: /cluster/secret
+{{- end }}
 {{- if .Values.tlsSecret }}
 - name: DYNAMO_TLS_CERT
   value: /tls/tls.crt

@@ -1,5 +1,6 @@
 {{- include "dynamo.check" . }}
-{{- $secrets := dict "tls" .Values.tlsSecret "users" .Values.usersSecret "encryption" .Values.encryptionSecret "credentials" .Values.credentialsSecret }}
+{{- $clusterSecret := include "dynamo.clusterSecret" . }}
+{{- $secrets := dict "cluster" $clusterSecret "tls" .Values.tlsSecret "users" .Values.usersSecret "encryption" .Values.encryptionSecret "credentials" .Values.credentialsSecret }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -34,7 +35,7 @@ spec:
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       {{- include "dynamo.podSettings" . | nindent 6 }}
       {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . }}
+      priorityClassName: {{ . | quote }}
       {{- end }}
       {{- /* After 'helm upgrade --reuse-values' the value may be missing. */}}
       {{- $placement := .Values.placement | default dict }}
@@ -69,6 +70,10 @@ spec:
             - --data=/data
             - --monitor-listen=:9090
             - --sentinel-listen=:26379
+            {{- if $clusterSecret }}
+            # An older image would ignore the variable, and run open.
+            - --secret-file=$(DYNAMO_SECRET_FILE)
+            {{- end }}
           env:
             - name: POD_NAME
               valueFrom:
@@ -106,7 +111,11 @@ spec:
             - name: DYNAMO_ENCRYPTION_KEY_FILE
               value: /encryption/disk.key
             {{- end }}
-            {{- range $name, $value := .Values.settings }}
+            {{- $settings := .Values.settings | default dict }}
+            {{- if $clusterSecret }}
+            {{- $settings = set (deepCopy $settings) "allowed-hosts" (include "dynamo.hosts" .) }}
+            {{- end }}
+            {{- range $name, $value := $settings }}
             - name: DYNAMO_{{ $name | upper | replace "-" "_" }}
               value: {{ kindIs "string" $value | ternary $value (toJson $value) | quote }}
             {{- end }}
@@ -153,10 +162,23 @@ spec:
   volumeClaimTemplates:
     - metadata:
         name: data
+        {{- /*
+        'helm template' cannot tell an upgrade from an installation, and would give an open cluster a secret. Kubernetes refuses
+        a change of this template, so that such an upgrade fails before it stops a pod.
+        */}}
+        {{- $present := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+        {{- $annotations := include "dynamo.generatesSecret" . | empty | ternary dict (dict "dynamo/secret" "generated") }}
+        {{- if $present }}
+        {{- $annotations = dig "metadata" "annotations" dict (first (dig "spec" "volumeClaimTemplates" (list dict) $present)) }}
+        {{- end }}
+        {{- with $annotations }}
+        annotations:
+          {{- toYaml . | nindent 10 }}
+        {{- end }}
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}
-        storageClassName: {{ . }}
+        storageClassName: {{ . | quote }}
         {{- end }}
         resources:
           requests:

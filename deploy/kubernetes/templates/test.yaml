@@ -1,4 +1,4 @@
-{{- $secrets := dict "tls" .Values.tlsSecret "credentials" .Values.credentialsSecret }}
+{{- $secrets := dict "cluster" (include "dynamo.clusterSecret" .) "tls" .Values.tlsSecret "credentials" .Values.credentialsSecret }}
 {{- $key := "helm-test/$(POD_UID)" }}
 # 'helm test' runs this pod. It writes and reads an ordinary key and a guarded key through the Service for clients.
 apiVersion: v1
@@ -11,7 +11,8 @@ metadata:
     app.kubernetes.io/instance: {{ .Release.Name }}-test
   annotations:
     helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    # The pod stays until the next test, because Helm 3 reads it for 'helm test --logs' after it has succeeded.
+    helm.sh/hook-delete-policy: before-hook-creation
 spec:
   # A failed step is repeated, because the nodes may still be starting.
   restartPolicy: OnFailure
