@@ -247,7 +247,9 @@ func (v visitor) wantOnlyPublicRoutes(paths []string) {
 			if method == http.MethodGet && slices.Contains(public, path) {
 				want = []int{http.StatusOK}
 			}
-			if code, body := v.http(mainPort, method, path); !slices.Contains(want, code) || strings.Contains(body, `"not_found"`) {
+			code, body := v.http(mainPort, method, path)
+			searchedKey := code == http.StatusNotFound && !strings.Contains(body, "no_such_path")
+			if !slices.Contains(want, code) || searchedKey {
 				t.Errorf("%v: %s %s answers %d %.200s", v, method, path, code, body)
 			}
 		}
@@ -411,6 +413,9 @@ func TestDamagedSecretFile(t *testing.T) {
 		h := l.hosts[0]
 		writeSecrets(l.t, h.config.SecretFile)
 		l.await("the fault", func() bool { return strings.Contains(h.node.Status().Secret.Fault, "no secret") })
+		if got := value(l.t, h.node, "dynamo_certificate_files_unusable", ""); got != 1 {
+			l.t.Errorf("the metric is %v", got)
+		}
 		visitor{l, "app", trusting(l.t, s), s.Password()}.wantClientRoutes()
 		writeSecrets(l.t, h.config.SecretFile, s)
 		l.await("the fault to end", func() bool { return h.node.Status().Secret.Fault == "" })
