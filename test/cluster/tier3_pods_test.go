@@ -93,7 +93,7 @@ func (o *pods) unplug(host int) {
 	o.net.ip(o.net.router, "rule", "add", "to", hostAddr(host), "blackhole")
 }
 
-// chartArgs returns the arguments of the program in the chart.
+// chartArgs returns the arguments of the program in the chart, with settings.insecure.
 func chartArgs(t *testing.T) []string {
 	t.Helper()
 	chart, err := os.ReadFile(filepath.Join("..", "..", "deploy", "kubernetes", "templates", "statefulset.yaml"))
@@ -105,6 +105,7 @@ func chartArgs(t *testing.T) []string {
 	if !found {
 		t.Fatal("the chart has no arguments")
 	}
+	list, _, _ = strings.Cut(list, "{{- if $clusterSecret }}") // these pods are open; package pods tests the secret
 	list = strings.NewReplacer(`{{ include "dynamo.peers" . }}`, podPeers, "$(EXPECT)", fmt.Sprint(podExpect)).Replace(list)
 	var args []string
 	for line := range strings.Lines(list) {
