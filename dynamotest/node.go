@@ -62,6 +62,7 @@ func newNode(cfg *dynamo.Config) (*dynamo.Node, error) {
 	}
 	network := memconn.New()
 	options := testaccess.Options(node)
+	options.Runtime.Node.FixedAddr = false // no cluster can call the node on its new network
 	options.Open = false
 	options.Listen = network.Listen
 	options.Dial = network.Dialer(host)

@@ -12,11 +12,12 @@ FROM scratch
 COPY dynamo /dynamo
 USER 65532:65532
 WORKDIR /data
-ENV DYNAMO_DATA=/data
+# Unlike DYNAMO_DATA, this yields to a settings file.
+ENV DYNAMO_DEFAULT_DATA=/data
 # There is no /tmp, and the volume is writable even if the root file system is read-only.
 ENV TMPDIR=/data
 VOLUME /data
 EXPOSE 7171
-# The check finds the node like other commands do: with DYNAMO_ADDR, DYNAMO_TLS_* and DYNAMO_CREDENTIALS_FILE.
-HEALTHCHECK --interval=10s --timeout=5s --start-period=1m CMD ["/dynamo", "status"]
+# The check needs no password. It finds the node like other commands do: with DYNAMO_ADDR and DYNAMO_TLS_*.
+HEALTHCHECK --interval=10s --timeout=5s --start-period=1m CMD ["/dynamo", "status", "--live"]
 ENTRYPOINT ["/dynamo"]
