@@ -472,6 +472,12 @@ const (
 	QuorumEach   = "each"
 )
 
+// The values of Config.RedisDatabase0 besides the numbers 1 to 15. [Node.SetRedisDatabase0] takes them too.
+const (
+	RedisDatabase0Guarded  = 16  // guarded keys in a database of their own
+	RedisDatabase0Ordinary = 100 // the ordinary keys, which are also Redis database 100
+)
+
 // The values of Config.RedisConditions.
 const (
 	RedisConditionsOff   = "off"

@@ -256,7 +256,7 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 	n.Zone, n.Datacentre, n.Weight = c.Zone, c.Datacentre, c.Weight
 	n.MoveFrom = c.MoveFrom
 	n.IP = c.AdvertiseIP
-	n.RedisDatabase0 = uint8(c.RedisDatabase0)
+	n.RedisDatabase0 = settings.Database0Of(c.RedisDatabase0)
 	n.Shards = cmp.Or(c.Shards, settings.DefaultShards(runtime.GOMAXPROCS(0), debug.SetMemoryLimit(-1)))
 	o.Storage.Cores = min(n.Shards, runtime.GOMAXPROCS(0))
 	n.Coordinator = c.coordinatorConfig()

@@ -201,7 +201,7 @@ func IfExists() Option { return store.IfExists() }
 // IfVersion makes the write of a guarded key succeed only if the key has this version. See [store.IfVersion].
 func IfVersion(version uint64) Option { return store.IfVersion(version) }
 
-// WithDatabase sets the database of a guarded key, from 1 to 15, instead of 1. See [store.WithDatabase].
+// WithDatabase sets the database of a guarded key, from 0 to 15, instead of 1. See [store.WithDatabase].
 func WithDatabase(n int) Option { return store.WithDatabase(n) }
 
 // KeepExpiry makes the change of a guarded key keep the expiry time of the old value. See [store.KeepExpiry].

@@ -2,7 +2,6 @@ package store
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -35,14 +34,16 @@ func withCondition(c request.Condition) Option {
 	}
 }
 
-// WithDatabase sets the database of a guarded key, from 1 to 15, instead of 1. Each database has its own keys. They are
-// those that a Redis client sees in the database with this number.
+// WithDatabase sets the database of a guarded key, from 0 to 15, instead of 1. Each database has its own keys. They are
+// those that a Redis client sees in the database with this number, except that
+// a cluster can give Redis clients other keys as database 0.
 func WithDatabase(n int) Option {
 	return func(o *options) {
-		if n < 1 || n > kvstore.MaxDatabase {
-			o.Reject(fmt.Errorf("the database is %d; guarded keys are in databases 1 to %d", n, kvstore.MaxDatabase))
+		database, err := kvstore.GuardedDatabase(n)
+		if err != nil {
+			o.Reject(err)
 		}
-		o.Database = uint8(n)
+		o.Database = database
 	}
 }
 

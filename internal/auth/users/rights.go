@@ -30,6 +30,10 @@ func (r *Rights) databasesOf(right clientop.Right, keys string) (covered kvstore
 			covered |= g.databases
 		}
 	}
+	if covered.Has(0) {
+		// Redis clients know both as database 0, depending on the cluster.
+		covered |= kvstore.OnlyDatabase(kvstore.GuardedZero)
+	}
 	return covered
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
 )
 
 // The messages that clients of Redis publish belong to no partition and are never stored, so they bypass the loops.
@@ -30,6 +31,12 @@ func newInbox() *inbox { return &inbox{waiting: make(chan *core.Envelope, maxInb
 
 // Agreed returns the format that all members read, as the cluster has decided.
 func (r *Runtime) Agreed() core.Format { return r.view.Load().Agreed }
+
+// Database0 returns the meaning of Redis database 0. known is false until the node has served in a cluster.
+func (r *Runtime) Database0() (meaning decision.Meaning, known bool) {
+	v := r.view.Load()
+	return v.Database0, v.Cluster != 0
+}
 
 // Broadcast sends published messages once to each other member, in all datacentres. It does not wait, and reports no failure.
 func (r *Runtime) Broadcast(m *core.Published) {

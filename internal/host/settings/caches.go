@@ -1,7 +1,6 @@
 package settings
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 
@@ -16,7 +15,7 @@ const minCacheLimit = 1_000_000
 // cacheLimits is for a text that ParseCacheLimits reads.
 func cacheLimits() *Limits {
 	return &Limits{
-		text: fmt.Sprintf("databases between %d and %d, each with one size of at least 1MB, such as 2=10GiB,3=500MiB", core.FirstCacheDatabase, kvstore.MaxDatabase),
+		text: "databases 0 and 2 to 15, each with one size of at least 1MB, such as 0=10GiB,3=500MiB",
 		allow: func(v any) bool {
 			_, ok := ParseCacheLimits(v.(string))
 			return ok
@@ -31,8 +30,12 @@ func ParseCacheLimits(text string) (limits core.CacheLimits, ok bool) {
 	}
 	for part := range strings.SplitSeq(text, ",") {
 		name, size, _ := strings.Cut(part, "=")
-		database, err := strconv.Atoi(strings.TrimSpace(name))
-		if err != nil || database < core.FirstCacheDatabase || database > kvstore.MaxDatabase || limits[database] != 0 {
+		number, err := strconv.Atoi(strings.TrimSpace(name))
+		if err != nil {
+			return core.CacheLimits{}, false
+		}
+		database, err := kvstore.GuardedDatabase(number)
+		if err != nil || database < core.FirstCacheDatabase || limits[database] != 0 {
 			return core.CacheLimits{}, false
 		}
 		if limits[database], ok = space.ParseSize(size); !ok || limits[database] < minCacheLimit {

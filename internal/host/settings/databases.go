@@ -1,7 +1,7 @@
 package settings
 
 import (
-	"fmt"
+	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
@@ -9,7 +9,7 @@ import (
 // guardedDatabases is for a text that ParseDatabases reads.
 func guardedDatabases() *Limits {
 	return &Limits{
-		text: fmt.Sprintf("numbers or ranges between 1 and %d, such as 1 or 2-15 or 1,4-6", kvstore.MaxDatabase),
+		text: "numbers or ranges between 0 and 15, such as 0 or 2-15 or 1,4-6",
 		allow: func(v any) bool {
 			_, ok := ParseDatabases(v.(string))
 			return ok
@@ -17,20 +17,15 @@ func guardedDatabases() *Limits {
 	}
 }
 
-// ParseDatabases returns the databases with guarded keys that a text such as "1,4-6" names, in ascending order. An empty text
+// ParseDatabases returns the stored databases with guarded keys that a text such as "1,4-6" names, in ascending order. An empty text
 // names none.
 func ParseDatabases(text string) (databases []uint8, ok bool) {
 	if text == "" {
 		return nil, true
 	}
 	set, ok := kvstore.ParseDatabases(text)
-	if !ok || set.Has(0) {
-		return nil, false
+	if set.Has(0) {
+		set = set&^kvstore.OnlyDatabase(0) | kvstore.OnlyDatabase(kvstore.GuardedZero)
 	}
-	for database := range uint8(kvstore.MaxDatabase + 1) {
-		if set.Has(database) {
-			databases = append(databases, database)
-		}
-	}
-	return databases, true
+	return slices.Collect(set.All()), ok
 }

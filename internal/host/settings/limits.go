@@ -15,6 +15,8 @@ type Limits struct {
 	// Words are the allowed values, if there are only a few. Their letter case does not
 	// matter in flags, variables and files.
 	Words []string
+	// Names has the texts that stand for values of a number in flags, variables and files.
+	Names map[string]int
 
 	text  string // such as "between 1 and 16"
 	allow func(value any) bool

@@ -12,7 +12,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/space"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/mux"
@@ -132,10 +131,10 @@ func requests() []Setting {
 			"additional host:port that answers only as Redis Sentinel, such as :26379; StackExchange.Redis and redis-rs need it"),
 		setting("SentinelAliases", "sentinel-aliases", []string(nil), nil,
 			"additional master names that mean the same as mymaster, for programs with a fixed name"),
-		setting("RedisDatabase0", "redis-database-0", 0, orZero("ordinary keys", between(1, kvstore.MaxDatabase)),
-			"guarded database that Redis clients get in place of database 0, so that locks and scripts work with their default URL, %s; they no longer see the keys of database 0; must be the same on all nodes"),
+		setting("RedisDatabase0", "redis-database-0", 0, database0(),
+			"keys that Redis clients get as database 0 in a new cluster: %s; if not set, guarded; a cluster that was upgraded from release 0.9 keeps its meaning, so keep this setting during the upgrade"),
 		setting("RedisConditions", "redis-conditions", "off", oneOf("off", "local").orAlias(""),
-			"whether Redis database 0 accepts NX, XX and scripts: %s; local is unsafe for locks, because each datacentre and each side of a network partition has its own winner"),
+			"whether ordinary keys, which are Redis database 100, accept NX, XX and scripts: %s; local is unsafe for locks, because each datacentre and each side of a network partition has its own winner"),
 		setting("RedisUnordered", "redis-unordered", "", guardedDatabases(),
 			"Redis databases in which a command waits only for earlier commands on its connection that share a key: %s; for caches and rate limiters; an unlock can then overtake a write whose reply the client has not awaited"),
 	}

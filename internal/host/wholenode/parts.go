@@ -244,7 +244,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Backend: p.Runtime, Batches: p.batches, Pollers: p.pollers, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
 		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
 		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions, Unordered: o.RedisUnordered,
-		Database0: o.Runtime.Node.RedisDatabase0, MaxClients: connections.Clients, Sentinel: s.sentinelOptions(p), ScriptPeers: p.Runtime,
+		Database0: p.Runtime.Database0, MaxClients: connections.Clients, Sentinel: s.sentinelOptions(p), ScriptPeers: p.Runtime,
 		Budget: budget,
 	})
 	p.http = httpapi.New(httpapi.Options{

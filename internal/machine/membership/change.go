@@ -47,6 +47,10 @@ func (m *Machine) votingChange(now core.Now, st *telemetry.ClusterStatus, change
 				s = m.guarding.Change(next)(s)
 			}
 		}
+		if change.Datacentre != "" {
+			// The datacentre may be the only one that has recorded the latest meaning, and its decisions go with it.
+			s.Database0 = s.Database0.Newer(m.topology.Database0())
+		}
 		return operator.Apply(st, now.Wall, change, s)
 	}
 	return c

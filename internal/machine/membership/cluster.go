@@ -23,7 +23,7 @@ func (m *Machine) formCluster(first []core.Member, out *core.Out) {
 		out.Failed = fmt.Errorf("form a cluster: %w", err)
 		return
 	}
-	d := decision.State{Number: 1, Format: uint32(m.health.OwnFormat()), Voters: []decision.Disk{m.roster.Self.Disk()}}
+	d := decision.State{Number: 1, Format: uint32(m.health.OwnFormat()), Voters: []decision.Disk{m.roster.Self.Disk()}, Database0: m.firstDatabase0()}
 
 	// With several first members, nobody serves until all have joined. The founder could otherwise acknowledge a write
 	// and lose its disk, and the others would form another cluster without that write.

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/health"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
@@ -95,10 +96,13 @@ type Config struct {
 	Fenced bool
 	// InMemory says that the node loses its data whenever it stops.
 	InMemory bool
-	// CacheLimits, RedisDatabase0 and IP are announced to the peers; see core.Member.
-	CacheLimits    string
-	RedisDatabase0 uint8
-	IP             string
+	// RedisDatabase0 is the meaning of Redis database 0 until the cluster has decided, and in a cluster that this node forms.
+	// It is the zero value unless an operator has set it.
+	RedisDatabase0 decision.Database0
+
+	// CacheLimits and IP are announced to the peers; see core.Member.
+	CacheLimits string
+	IP          string
 
 	// Buckets are the upper bounds of the histogram of gossip durations. Without buckets
 	// there is no histogram.
@@ -156,7 +160,7 @@ func initialRecord(c *Config) core.Member {
 		State:      core.Joining,
 
 		CacheLimits:    c.CacheLimits,
-		RedisDatabase0: c.RedisDatabase0,
+		RedisDatabase0: c.inheritedDatabase0(),
 		IP:             c.IP,
 	}
 }

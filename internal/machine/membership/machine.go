@@ -146,6 +146,7 @@ func (m *Machine) finishStep(now core.Now, out *core.Out) {
 	m.changeHome(now)
 	m.planner.AdvancePhase()
 	m.advanceFounding(now, out)
+	m.announceDatabase0()
 	m.planner.Plan(now, m.disk.Confirmed)
 	if m.roster.CanSend() {
 		m.recoverInMemory(now, out)

@@ -26,7 +26,7 @@ func (m *Machine) View() *core.View {
 	}
 	v := &core.View{
 		Self: r.Self.ID, Cluster: r.Cluster, HomeID: t.HomeID, Layouts: t.Published, OtherDatacentres: t.OthersView(),
-		Agreed: t.Agreed(), Clock: m.health.Clock,
+		Agreed: t.Agreed(), Database0: m.database0().Meaning, Clock: m.health.Clock,
 		Leaving: t.Decisions.IsLeaving(r.Self.Disk()), Indexed: m.written.indexed.Base, Removed: t.RemovedInstances(),
 		MembersOnly: t.AnyDecisions(func(s *decision.State) bool { return len(s.RemovedDatacentres) > 0 || len(s.Line) > 0 }),
 		Guard:       m.guarding.Published.Guard, Acceptor: m.guarding.Acceptor(), Votes: m.disk.Clock,
@@ -112,6 +112,7 @@ func (m *Machine) Status() telemetry.ClusterStatus {
 		Decisions: m.topology.Decisions, Guard: m.guarding.Published.Guard, ExpelledBy: m.topology.ExpelledBy, StopKnown: m.gossip.StopKnown(),
 		Clock: m.health.Clock.State, ClockOffset: m.health.ClockOffset, ClockTied: m.health.Clock.Tied, ClockDisputed: m.health.Clock.Disputed,
 	}
+	s.Database0, s.Database0Setting = m.database0(), m.cfg.RedisDatabase0
 	s.VotersLost = m.voting.VotersLost()
 	s.OtherLine = m.topology.OtherLine()
 	s.Members = m.memberStatuses()

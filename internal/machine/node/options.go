@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/space"
@@ -86,8 +87,8 @@ type Options struct {
 	Space space.Thresholds // at which the disk counts as low or full; the zero value is the default
 
 	CacheLimits core.CacheLimits // above which the node evicts keys
-	// RedisDatabase0 is announced to the peers; see core.Member.
-	RedisDatabase0 uint8
+	// RedisDatabase0 is as in membership.Config.
+	RedisDatabase0 decision.Database0
 }
 
 // Route returns the index of the shard that must handle an envelope from a peer, or −1 for Control.

@@ -1,6 +1,7 @@
 package clientop
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -18,10 +19,12 @@ type Change struct {
 	Copies []Copies
 	// Fallbacks is the limit of a SetFallbacks, or ring.AllFallbacks.
 	Fallbacks int
+	// Database0 is the new meaning of a SetDatabase0.
+	Database0 decision.Meaning
 	// Datacentre is removed as a whole by RemoveNodes, or drained by DrainDatacentre, if it has its own copies.
 	Datacentre string
 	// Force removes nodes although writes may be lost, or although fewer than half of the
-	// members agree.
+	// members agree. It also changes Redis database 0, or divides the cluster, although that database has keys.
 	Force bool
 }
 
@@ -56,6 +59,8 @@ const (
 	SetFallbacks
 	// DrainDatacentre makes the Datacentre refuse clients, and give all its writes to the other datacentres.
 	DrainDatacentre
+	// SetDatabase0 changes which keys Redis clients find in database 0.
+	SetDatabase0
 )
 
 // String returns the name of the kind, as in logs.
@@ -73,6 +78,8 @@ func (k ChangeKind) String() string {
 		return "replicas"
 	case SetFallbacks:
 		return "fallbacks"
+	case SetDatabase0:
+		return "redis-database-0"
 	case CancelChange:
 		return "cancel"
 	case AcceptLoss:

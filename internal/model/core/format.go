@@ -13,3 +13,6 @@ const (
 // FormatLargeCollections is the format from which guarded sets, hashes and sorted sets have their own limits, and transactions read
 // values of any size. Release 0.9 reads such a collection, but could neither add to it nor use it in a transaction.
 const FormatLargeCollections Format = 22
+
+// FormatDatabase0 is the format from which there are keys in kvstore.GuardedZero, and a decision.Database0.
+const FormatDatabase0 Format = 22

@@ -99,8 +99,9 @@ type Member struct {
 	Redis    RedisOffer
 	// CacheLimits is the text of the member's CacheLimits. Only the status uses it.
 	CacheLimits string
-	// RedisDatabase0 is the database that the member gives Redis clients for database 0. Only the status uses it.
-	RedisDatabase0 uint8
+	// RedisDatabase0 is the database that the member gives Redis clients for database 0. It is the member's setting until the
+	// cluster has decided.
+	RedisDatabase0 decision.Meaning
 	// IP is the IP address to which the host name in Addr leads, or empty. Peers try it first, because DNS may have an old one.
 	IP string
 }
@@ -260,6 +261,8 @@ type View struct {
 	// Agreed is the oldest format that a member may read, as the cluster has decided. It never gets
 	// older, even if a member is replaced or starts again. It is at least FormatOldest.
 	Agreed Format
+	// Database0 is the meaning of Redis database 0 at this node.
+	Database0 decision.Meaning
 	// Older has the members whose programs cannot read Agreed, sorted. They get no messages, and
 	// theirs are dropped.
 	Older []id.Node

@@ -32,6 +32,9 @@ const drainVersion = 4
 // lineVersion begins a State whose Line is not empty. The line follows, and then one of the other versions.
 const lineVersion = 5
 
+// database0Version begins a State whose Database0 is decided. That follows, and then one of the other versions.
+const database0Version = 6
+
 const (
 	// MaxDatacentres is the number of datacentres that a datacentre can divide off, and of removed ones that are remembered.
 	MaxDatacentres = 64
@@ -44,6 +47,9 @@ var ErrInvalid = errors.New("invalid decisions")
 
 // AppendBinary appends the encoded state to b.
 func (s *State) AppendBinary(b []byte) []byte {
+	if d := s.Database0; d.IsDecided() {
+		b = appendBool(appendNumbers(append(b, database0Version), d.Number, uint64(d.Meaning)), d.Explicit)
+	}
 	if len(s.Line) > 0 {
 		b = s.Line.AppendBinary(append(b, lineVersion))
 	}
@@ -219,8 +225,21 @@ func (d *decoder) drain() uint64 {
 	return number
 }
 
+// database0 reads State.Database0, if the encoding has it.
+func (d *decoder) database0() Database0 {
+	if !d.skipVersion(database0Version) {
+		return Database0{}
+	}
+	decided := Database0{Number: d.Uvarint(math.MaxUint64), Meaning: Meaning(d.Uvarint(uint64(Guarded))), Explicit: d.Uvarint(1) == 1}
+	if !decided.IsDecided() {
+		d.Failf("the number of the decision on Redis database 0 is 0")
+	}
+	return decided
+}
+
 // state reads a state, which is the last part of each encoding.
 func (d *decoder) state() State {
+	database0 := d.database0()
 	var line Line
 	if d.skipVersion(lineVersion) {
 		line = d.line()
@@ -246,7 +265,7 @@ func (d *decoder) state() State {
 	}
 	s.Replicas = int(d.Uvarint(ring.MaxReplicas))
 	s.Quorums = ring.Quorums{R: int(d.Uvarint(uint64(s.Replicas))), W: int(d.Uvarint(uint64(s.Replicas)))}
-	s.Fallbacks = fallbacks
+	s.Fallbacks, s.Database0 = fallbacks, database0
 	s.Moved, s.Cancelled = d.name(), d.name()
 	s.Stop = Stop{d.node(), d.Uvarint(math.MaxUint64), int64(d.Uvarint(math.MaxInt64))}
 	if d.Len() > 0 {

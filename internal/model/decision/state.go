@@ -47,6 +47,8 @@ type State struct {
 	RemovedDatacentres []RemovedDatacentre
 	// Guard says who votes on guarded keys; nil: there were none yet. Only the first datacentre decides on it.
 	Guard *Guard
+	// Database0 is the meaning of Redis database 0.
+	Database0 Database0
 }
 
 // Fallbacks is the limit of the fallbacks of each partition.
@@ -351,6 +353,6 @@ func (s *State) Equal(o *State) bool {
 	return s.Number == o.Number && slices.Equal(s.Line, o.Line) && s.Replicas == o.Replicas && s.Quorums == o.Quorums && s.Fallbacks == o.Fallbacks &&
 		s.Moved == o.Moved && s.Cancelled == o.Cancelled && s.Stop == o.Stop && s.Format == o.Format && s.Home == o.Home && s.Drain == o.Drain &&
 		slices.EqualFunc(s.Datacentres, o.Datacentres, func(a, b Datacentre) bool { return a.equal(&b) }) &&
-		slices.Equal(s.RemovedDatacentres, o.RemovedDatacentres) && s.Guard.NameOrZero() == o.Guard.NameOrZero() &&
+		slices.Equal(s.RemovedDatacentres, o.RemovedDatacentres) && s.Database0 == o.Database0 && s.Guard.NameOrZero() == o.Guard.NameOrZero() &&
 		slices.Equal(s.Voters, o.Voters) && slices.Equal(s.Leaving, o.Leaving) && slices.Equal(s.Removed, o.Removed)
 }

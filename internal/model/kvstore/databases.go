@@ -1,19 +1,36 @@
 package kvstore
 
 import (
+	"fmt"
 	"iter"
 	"strconv"
 	"strings"
 )
 
-// Guarded keys are in the databases 1 to MaxDatabase. Database 0 has the ordinary keys.
+// Guarded keys are stored in the databases 1 to MaxDatabase. Database 0 has the ordinary keys.
 const (
 	DefaultDatabase = 1
-	MaxDatabase     = 15
+	// GuardedZero is the database that Redis clients of a new cluster know as 0. Release 0.9 cannot read its keys.
+	GuardedZero = 16
+	MaxDatabase = GuardedZero
 )
 
+// RedisOrdinary is the number under which Redis clients find the ordinary keys in every cluster.
+const RedisOrdinary = 100
+
+// GuardedDatabase returns the stored database for a user's number of a database with guarded keys, in which 0 stands for GuardedZero.
+func GuardedDatabase[N int | uint64](number N) (database uint8, err error) {
+	switch {
+	case number < 0 || number > MaxDatabase:
+		return 0, fmt.Errorf("the database is %d; guarded keys are in databases 0 to 15", number)
+	case number == 0:
+		return GuardedZero, nil
+	}
+	return uint8(number), nil
+}
+
 // Databases is a set of databases. Database 0 stands for ordinary keys and rows.
-type Databases uint16
+type Databases uint32
 
 // AllDatabases has the databases 0 to MaxDatabase.
 const AllDatabases Databases = 1<<(MaxDatabase+1) - 1

@@ -26,6 +26,10 @@ type ClusterStatus struct {
 	Decisions decision.State
 	// Guard is the newest one of all datacentres, or nil.
 	Guard *decision.Guard
+	// Database0 is the newest decision of all datacentres on Redis database 0. Until there is one, it has this node's meaning.
+	Database0 decision.Database0
+	// Database0Setting is what this node's settings say about it. It is Explicit if they say anything.
+	Database0Setting decision.Database0
 	// ExpelledBy is a member that has removed this node by force, because it was lost.
 	ExpelledBy id.Node
 	// VotersLost is as in View.

@@ -199,7 +199,7 @@ func eachGuardedParam(r *http.Request, names []string, f func(name, value string
 func parseDatabase(name, value string) (uint8, error) {
 	n, err := strconv.ParseUint(strings.TrimSpace(value), 10, 64)
 	if err != nil {
-		return 0, rules.Invalidf("%s is %q; it must be a number between 1 and %d", name, value, kvstore.MaxDatabase)
+		return 0, rules.Invalidf("%s is %q; it must be a number between 0 and 15", name, value)
 	}
 	return rules.DatabaseOf(n)
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -60,7 +59,7 @@ func selectDB(c *call, args [][]byte) {
 	switch {
 	case err != nil:
 		c.refuse("ERR invalid DB index")
-	case n < 0 || n > kvstore.MaxDatabase:
+	case !isDatabase(n):
 		c.refuse("ERR DB index is out of range")
 	case c.session.transaction != nil:
 		c.session.transaction.selected = uint8(n)

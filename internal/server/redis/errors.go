@@ -39,7 +39,7 @@ func failureOf(op clientop.Op, r clientop.Result) string {
 	case contract.CodeQuorum:
 		return "CLUSTERDOWN quorum: " + message
 	case contract.CodeNoMajority:
-		return "CLUSTERDOWN " + message
+		return "CLUSTERDOWN " + message + "; if nodes have lost their data, 'dynamo status' says whether to use 'dynamo layout accept-loss'"
 	case contract.CodeOverloaded, contract.CodeStopped, contract.CodeWrongClock, contract.CodeStale:
 		return "TRYAGAIN " + message
 	case contract.CodeStorageFull:

@@ -7,6 +7,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
@@ -18,6 +19,9 @@ import (
 // execute begins a command. An error ends the connection.
 func (t *session) execute(args [][]byte) error {
 	t.server.commands.Add(1)
+	if !t.followDatabase0() {
+		return errQuit
+	}
 	var memory [32]byte
 	c := &call{session: t, resp: t.resp, database: t.database(), text: "OK"}
 	c.command = t.table()[string(syntax.Lower(args[0], &memory))]
@@ -56,15 +60,7 @@ func (t *session) nextSelected() uint8 {
 }
 
 // database returns the stored database of the next command.
-func (t *session) database() uint8 { return t.server.databaseOf(t.nextSelected()) }
-
-// numberOf returns the number under which the client finds a stored database. ok is false if Options.Database0 hides it.
-func (t *session) numberOf(database uint8) (number uint8, ok bool) {
-	if database == t.server.Database0 && database != t.selected {
-		return 0, true
-	}
-	return database, database == t.server.databaseOf(database)
-}
+func (t *session) database() uint8 { return t.databaseOf(t.nextSelected()) }
 
 // table returns the commands of the selected database.
 func (t *session) table() map[string]*command {
@@ -91,6 +87,10 @@ func (t *session) check(c *call, args [][]byte) string {
 		if err := t.allows(t.server.needs.user, ""); err != nil {
 			return refusalOf(err)
 		}
+	}
+	if t.lacksDatabase0 && t.nextSelected() == 0 && cmd.Has(commands.Reads|commands.Writes|commands.Lists) {
+		// The node may be ready when the request reaches a shard, and would then use the wrong keys.
+		return failureOf(clientop.OpGet, clientop.NotExecuted(contract.CodeNotReady))
 	}
 	if t.transaction != nil {
 		if line := t.checkInTransaction(c); line != "" {

@@ -112,7 +112,7 @@ func (t *session) describeKeys(st *telemetry.ClusterStatus) string {
 	if s.StoredKeys == nil || layout == nil || layout.Load(st.Self) == 0 {
 		return ""
 	}
-	var lines [kvstore.MaxDatabase + 1]string
+	var lines [kvstore.RedisOrdinary + 1]string
 	for database, stored := range s.StoredKeys() {
 		if number, visible := t.numberOf(uint8(database)); visible && stored > 0 {
 			keys := stored * uint64(layout.Partitions()) / uint64(layout.Load(st.Self))
@@ -153,7 +153,7 @@ func config(c *call, args [][]byte) {
 	var found [][2]string
 	for _, setting := range [][2]string{
 		{"appendonly", durable},
-		{"databases", fmt.Sprint(kvstore.MaxDatabase + 1)},
+		{"databases", fmt.Sprint(redisDatabases)},
 		{"maxclients", fmt.Sprint(c.session.server.MaxClients)},
 		{"maxmemory", fmt.Sprint(c.session.server.MaxMemory)},
 		{"maxmemory-policy", evictionPolicy(c.session.server.Backend.Status().Caches, c.database)},

@@ -27,7 +27,10 @@ func countEvictions(caches []telemetry.CacheStatus) (n uint64) {
 func (t *session) describeCaches(caches []telemetry.CacheStatus) string {
 	var lines strings.Builder
 	for _, c := range caches {
-		number, _ := t.numberOf(c.Database) // only database 0 can be hidden
+		number, visible := t.numberOf(c.Database)
+		if !visible {
+			continue
+		}
 		fmt.Fprintf(&lines, "cache_db%d:bytes=%d,limit=%d,keys=%d,evicted_keys=%d,tombstones=%d\n", number, c.Bytes, c.Limit, c.Keys, c.Evictions, c.Tombstones)
 	}
 	return lines.String()

@@ -35,9 +35,11 @@ func TestKeyspaceHasTheNumbersOfTheClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	st := telemetry.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
-	server := &Server{Options: Options{Database0: 2, StoredKeys: func() []uint64 { return []uint64{10, 11, 12} }}}
-	for selected, want := range []string{"db0:keys=12 db1:keys=11 ", "db0:keys=12 db1:keys=11 ", "db1:keys=11 db2:keys=12 "} {
-		s := &session{server: server, input: input{selected: uint8(selected)}}
+	server := &Server{Options: Options{StoredKeys: func() []uint64 { return []uint64{10, 11, 12} }}}
+	for selected, want := range []string{
+		"db0:keys=12 db1:keys=11 db100:keys=10 ", "db0:keys=12 db1:keys=11 db100:keys=10 ", "db1:keys=11 db2:keys=12 db100:keys=10 ",
+	} {
+		s := &session{server: server, input: input{selected: uint8(selected), database0: 2}}
 		if got := strings.ReplaceAll(s.describeKeys(&st), ",expires=0,avg_ttl=0\n", " "); got != want {
 			t.Errorf("in database %d: %q, want %q", selected, got, want)
 		}

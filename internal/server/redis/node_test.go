@@ -28,6 +28,7 @@ func start(t testing.TB, id string, change func(*dynamo.Config)) *dynamo.Node {
 	c.N, c.R, c.W, c.Partitions, c.StorageEngine = 1, 1, 1, 16, "memory"
 	c.RequestTimeout, c.PeerTimeout = patience, 2*time.Second // so that a slow machine does not matter
 	c.StopDelay = time.Nanosecond
+	c.RedisDatabase0 = dynamo.RedisDatabase0Ordinary // database0_test.go has the tests of the default
 	if change != nil {
 		change(c)
 	}

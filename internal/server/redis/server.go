@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -12,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
@@ -43,11 +43,12 @@ type Options struct {
 	StoredKeys  func() []uint64   // estimates the keys that this node stores, by database; nil: they are not known
 	Logger      *slog.Logger
 	MaxClients  int // the connections that the node accepts, for INFO
-	// Database0 is the database that clients get when they use database 0. All other options have the numbers of the stored databases.
-	Database0 uint8
-	// LocalConditions lets database 0 take NX, XX and scripts, and sends all its writes to the first live owner of their key.
+	// Database0 returns what clients get as database 0, if the node knows that; nil: ordinary keys. All other options have the
+	// numbers of the stored databases.
+	Database0 func() (meaning decision.Meaning, known bool)
+	// LocalConditions lets ordinary keys take NX, XX and scripts, and sends all their writes to the first live owner of their key.
 	LocalConditions bool
-	// Unordered has the databases, from 1 to 15, in which a command waits only for earlier ones with a common key.
+	// Unordered has the guarded databases in which a command waits only for earlier ones with a common key.
 	Unordered []uint8
 }
 
@@ -127,9 +128,6 @@ func (s *Server) Close() {
 	s.broker.Close()
 	s.background.Wait()
 }
-
-// databaseOf returns the stored database for a client's number.
-func (s *Server) databaseOf(number uint8) uint8 { return cmp.Or(number, s.Database0) }
 
 // ChannelStats returns the figures of publish and subscribe.
 func (s *Server) ChannelStats() pubsub.Stats { return s.broker.Stats() }

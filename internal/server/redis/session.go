@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/osutil/watchdog"
@@ -87,6 +88,10 @@ type input struct {
 	keyOrder *keyOrder // nil until the first job that needs it
 	// subscribed is true if the client was last told that it has subscriptions.
 	subscribed bool
+	// lacksDatabase0 is true while the node does not know what database 0 means.
+	lacksDatabase0 bool
+	// database0 is the meaning of database 0 for the present command. A change needs session.mu.
+	database0 decision.Meaning
 	// Changes of the next two need session.mu, because other connections read them for CLIENT LIST.
 	selected    uint8        // the client's number for its database
 	resp        int          // version of the protocol

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	errSecondKey = "ERR a transaction can have only one key: in database 0, two keys cannot be used in one step; " + refusal.UseGuarded +
+	errSecondKey = "ERR a transaction can have only one key: two ordinary keys cannot be used in one step; " + refusal.UseGuarded +
 		", or send the commands without MULTI (in redis-py: pipeline(transaction=False))"
 	errSecondDatabase = "ERR the keys of a transaction and of its WATCH must be in one database"
 )

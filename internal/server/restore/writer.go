@@ -61,7 +61,7 @@ const (
 // Above waits for a guard whose versions are higher. This one changes no key, because none can have the version 1.
 func (w *Writer) RaiseVersions(ctx context.Context, above uint64) clientop.Result {
 	write := clientop.GuardedWrite{If: clientop.IfVersion, Version: 1, Above: above}
-	q := &clientop.Request{Op: clientop.OpGuardedWrite, Key: kvstore.NewKey("restore"), Guarded: &clientop.Guarded{Database: kvstore.MaxDatabase, Write: write}}
+	q := &clientop.Request{Op: clientop.OpGuardedWrite, Key: kvstore.NewKey("restore"), Guarded: &clientop.Guarded{Database: kvstore.DefaultDatabase, Write: write}}
 	return w.Backend.Do(ctx, q, rules.ChangeTimeout)
 }
 

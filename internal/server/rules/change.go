@@ -44,7 +44,7 @@ func CheckChange(c *clientop.Change) error {
 		if c.Fallbacks < 0 || c.Fallbacks > ring.MaxFallbacks {
 			return Invalidf("the fallback limit is %d; it must be between 1 and %d, or all", c.Fallbacks, ring.MaxFallbacks)
 		}
-	case clientop.CancelChange, clientop.AcceptLoss:
+	case clientop.CancelChange, clientop.AcceptLoss, clientop.SetDatabase0:
 	}
 	if c.Kind == clientop.ReplaceNode && c.Replacement == "" {
 		return Invalidf("no node is specified to replace %s", c.Nodes[0])

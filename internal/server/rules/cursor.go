@@ -14,7 +14,7 @@ import (
 
 // A cursor is base64url without padding of these parts:
 //
-//	format    1 byte; its high four bits are the database of the key; cursorAtRow or cursorSearching for a row
+//	format    1 byte; its high four bits are the database of the key, modulo 16; cursorAtRow or cursorSearching for a row
 //	position  8 bytes, big endian: the first one of the partition, or that of the key
 //	key       the last one that was read; none: the partition was not begun
 //	checksum  4 bytes: xxhash of all this and the prefix, plus the database of the list; inverted in a list of collections
@@ -88,6 +88,9 @@ func parseCursor(q *KeysQuery, l *ring.Layout) (place, error) {
 	if key := body[cursorHead:]; len(key) > 0 {
 		after, err := kvstore.ParseKeyOrRow(key, isAtRow(body[0]))
 		p.mark = mark{after: after, database: body[0] >> databaseShift, searching: body[0] == cursorSearching}
+		if p.database == 0 && q.Database != 0 {
+			p.database = kvstore.GuardedZero
+		}
 		if err != nil || p.after.Position() != at || !p.belongsTo(q, l) { // a client can compute the checksum
 			return place{}, damaged
 		}

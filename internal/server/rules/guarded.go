@@ -9,16 +9,13 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
-// DatabaseOf returns the database of guarded keys that a client has named, or a *Refused.
+// DatabaseOf returns the stored database of guarded keys that a client has named, or a *Refused.
 func DatabaseOf(n uint64) (uint8, error) {
-	if n < 1 || n > kvstore.MaxDatabase {
-		return 0, invalidDatabase(n)
+	database, err := kvstore.GuardedDatabase(n)
+	if err != nil {
+		return 0, Invalidf("%v", err)
 	}
-	return uint8(n), nil
-}
-
-func invalidDatabase(n any) error {
-	return Invalidf("the database is %d; guarded keys are in databases 1 to %d", n, kvstore.MaxDatabase)
+	return database, nil
 }
 
 // IfVersion returns a write whose condition is that the key has a version. A key that does not exist has the version 0.

@@ -104,8 +104,9 @@ func ListKeys(ctx context.Context, b Backend, q KeysQuery) (KeysPage, clientop.R
 		return KeysPage{}, clientop.Result{}, Invalidf("the prefix has %d bytes; a collection name has at most %d", len(q.Prefix), id.MaxCollectionBytes)
 	case q.Limit < 0:
 		return KeysPage{}, clientop.Result{}, Invalidf("limit is %d; it must be at least 1", q.Limit)
-	case q.Database > kvstore.MaxDatabase:
-		return KeysPage{}, clientop.Result{}, invalidDatabase(q.Database)
+	}
+	if _, err := DatabaseOf(uint64(q.Database)); err != nil {
+		return KeysPage{}, clientop.Result{}, err
 	}
 	if err := checkOptions(clientop.OpListKeys, &q.Options); err != nil && !q.Values {
 		return KeysPage{}, clientop.Result{}, err

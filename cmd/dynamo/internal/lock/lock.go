@@ -62,7 +62,7 @@ lost, 126 if the command cannot be run, and 127 if it is not found.`,
 	f.SortFlags = false
 	f.DurationVar(&l.ttl, "ttl", store.DefaultLockTTL, "the lock expires this long after its last renewal; at least 1s")
 	f.DurationVar(&l.wait, "wait", 0, "give up after this time; 0s tries once (default: no limit)")
-	f.IntVar(&l.database, "db", kvstore.DefaultDatabase, "the database of the lock, 1 to 15")
+	f.IntVar(&l.database, "db", kvstore.DefaultDatabase, "the database of the lock, 0 to 15")
 	f.StringVar(&l.addr, "addr", remote.AddrFromEnv(), remote.AddrUsage)
 	l.node.Access.Register(cmd)
 	return cmd
@@ -73,7 +73,7 @@ func (l *locker) run(cmd *cobra.Command, name string, command []string) error {
 		cli.Require(name != "" && len(name) <= id.MaxKeyBytes, "the name has %d bytes; it must have 1 to %d", len(name), id.MaxKeyBytes),
 		cli.Between("ttl", l.ttl, store.MinLockTTL, contract.MaxTTL),
 		cli.Require(l.wait >= 0, "wait is %v; it must not be negative", l.wait),
-		cli.Between("db", l.database, 1, kvstore.MaxDatabase),
+		cli.Between("db", l.database, 0, kvstore.MaxDatabase),
 	); err != nil {
 		return cli.Usage(cmd, err)
 	}

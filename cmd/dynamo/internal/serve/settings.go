@@ -41,6 +41,11 @@ func (s *nodeSettings) register(cmd *cobra.Command) {
 	all := settings.All()
 	for _, one := range all {
 		register(flags, one.In(s.config), one.Flag, withFlags(all, one.Description()))
+		if one.Limits != nil && one.Limits.Names != nil {
+			f := flags.Lookup(one.Flag)
+			f.Value = namedNumber{one.In(s.config).(*int), one.Limits.Names}
+			f.DefValue = f.Value.String()
+		}
 		if one.IsSize() {
 			cli.AllowUnits(flags.Lookup(one.Flag))
 		}

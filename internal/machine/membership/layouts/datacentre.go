@@ -113,6 +113,7 @@ func firstLayouts(from *ring.Layout, d *decision.State, s *decision.Datacentre, 
 func firstDecisions(before *decision.State, s *decision.Datacentre) decision.State {
 	first := decision.State{
 		Number: 1, Removed: before.Removed, RemovedDatacentres: before.RemovedDatacentres, Replicas: s.Replicas, Quorums: s.Quorums, Format: before.Format, Home: s.Name,
+		Database0: before.Database0,
 	}
 	return first.WithVoters(slices.DeleteFunc(slices.Clone(s.Founders), func(founder decision.Disk) bool {
 		_, removed := before.FindRemoved(founder)

@@ -39,6 +39,8 @@ func Apply(st *telemetry.ClusterStatus, wall time.Duration, c *clientop.Change, 
 		}
 	case clientop.SetFallbacks:
 		a.setFallbacks()
+	case clientop.SetDatabase0:
+		a.setDatabase0()
 	case clientop.CancelChange:
 		a.cancel()
 	case clientop.AcceptLoss:

@@ -42,6 +42,9 @@ func (a *applier) setCopies() {
 	}
 	if a.state.Home == "" {
 		a.state.Home = a.largestDatacentre(all)
+		if len(all) > 1 {
+			a.noteGuardedDatabase0()
+		}
 	}
 	for _, c := range all {
 		a.setCopiesOf(c)

@@ -170,6 +170,15 @@ func (t *Topology) DecidedFormat() core.Format {
 	return f
 }
 
+// Database0 returns the newest decision of all datacentres on Redis database 0.
+func (t *Topology) Database0() decision.Database0 {
+	newest := t.Decisions.Database0
+	for i := range t.Others {
+		newest = newest.Newer(t.Others[i].Decisions.Database0)
+	}
+	return newest
+}
+
 // AnyDecisions reports whether something holds for the decisions of this datacentre or of another one.
 func (t *Topology) AnyDecisions(holds func(*decision.State) bool) bool {
 	found := holds(&t.Decisions)

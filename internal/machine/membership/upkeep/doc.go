@@ -11,4 +11,10 @@
 // read it are refused. A new cluster begins with the newest format of its founder. An upgraded
 // cluster decides on a newer one when all members read it, dead ones included: after
 // trialPeriod.
+//
+// # Redis database 0
+//
+// In a cluster of release 0.9, each node's setting gives the meaning of Redis database 0. After the
+// decision on the format, the first datacentre records that meaning as soon as all members announce
+// the same one. The other datacentres copy its decisions on this subject.
 package upkeep

@@ -55,6 +55,7 @@ const (
 	changeGuard          // the guard needs another second group, or none
 	finishGuard          // the second group has copied its partitions
 	endUpgrade           // all members run this program, and have not agreed on its format
+	recordDatabase0      // this datacentre has not recorded the meaning of Redis database 0
 )
 
 // New returns an Upkeep that wants nothing yet.
@@ -170,6 +171,9 @@ func (u *Upkeep) neededChange(now core.Now) (kind, func(decision.State) decision
 	}
 	if u.upgradeComplete(now) {
 		return endUpgrade, requireFormat(core.FormatNewest)
+	}
+	if needed, ok := u.neededDatabase0(); ok {
+		return recordDatabase0, u.recordDatabase0(needed)
 	}
 	return nothing, nil
 }

@@ -96,6 +96,9 @@ func decisionsSize(s *decision.State) int {
 	size := fieldBytes + 2*id.MaxNodeBytes + 16*10 + (len(s.Voters)+2*len(s.Leaving)+len(s.Removed))*diskBytes + 11*len(s.Removed)
 	size += len(s.Home) + 3*10 + 11 // with the drain
 	size += lineSize(s.Line)
+	if s.Database0.IsDecided() {
+		size += 3 + varintBytes
+	}
 	if s.Guard != nil {
 		size += 1 + len(s.Guard.Encoded())
 	}

@@ -558,7 +558,7 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		Stamp:       adopted,
 		Synced:      ring.Name{Number: in.SyncedNumber, Digest: in.SyncedDigest},
 
-		RedisDatabase0: uint8(min(in.RedisDatabase0, kvstore.MaxDatabase)),
+		RedisDatabase0: decision.Meaning(min(in.RedisDatabase0, kvstore.MaxDatabase)),
 	}, cmp.Or(stateErr, stampErr, fillErr)
 }
 

@@ -93,9 +93,9 @@ type Where uint8
 // The kinds of databases.
 const (
 	Everywhere Where = iota
-	Conditions       // database 0 with --redis-conditions local
+	Conditions       // ordinary keys with --redis-conditions local
 	Guarded          // database 1
-	Caches           // the databases 2 to 15
+	Caches           // the other guarded databases
 	Nowhere
 )
 
@@ -124,7 +124,7 @@ func (w Where) Advice() string {
 	return [...]string{
 		Conditions: "; " + refusal.UseGuarded + "; for sessions and rate limits, see also the --redis-conditions setting",
 		Guarded:    "; " + refusal.UseGuarded,
-		Caches:     "; keep the cache in a database from 2 to 15 (for a client without that option, see --redis-database-0), or delete the keys that SCAN finds",
+		Caches:     "; keep the cache in a database from 2 to 15 or in a guarded database 0, or delete the keys that SCAN finds",
 		Nowhere:    "",
 	}[w]
 }

@@ -1,13 +1,13 @@
 package commands
 
-// Why database 0 lacks a command.
+// Why ordinary keys lack a command.
 const (
 	noWatch     = "two nodes could change the key at the same time without noticing it"
 	noConsensus = "two nodes could execute it at the same time, so it would not work as a lock"
 	noChange    = "it reads and writes in two steps, and would lose concurrent writes"
-	noScripts   = "database 0 runs no scripts, because two nodes could run them at the same time"
+	noScripts   = "ordinary keys have no scripts, because two nodes could run them at the same time"
 	noFractions = "numbers with a fraction do not add up to the same sum on all nodes, unlike those of INCRBY"
-	noTwoKeys   = "database 0 cannot use several keys in one step"
+	noTwoKeys   = "several ordinary keys cannot be used in one step"
 	noSorted    = "sorted sets would not merge"
 )
 
@@ -71,7 +71,7 @@ func forSets() []Command {
 		{"scard", 2, OneKey, Reads, Everywhere, "the number of members", ""},
 		{"sscan", -3, OneKey, Reads, Everywhere, "all members of a set in one reply; with MATCH", ""},
 		{"spop", -2, OneKey, Reads | Writes, Guarded, "removes random members from a set", "two nodes could remove and return the same member"},
-		{"srandmember", -2, OneKey, Reads, Guarded, "random members of a set", "database 0 does not pick members at random"},
+		{"srandmember", -2, OneKey, Reads, Guarded, "random members of a set", "members of ordinary keys are not picked at random"},
 		{"sunion", -2, OnlyKeys, Reads | Atomic, Guarded, "the members of any of the sets", noTwoKeys},
 		{"sinter", -2, OnlyKeys, Reads | Atomic, Guarded, "the members that all sets have", noTwoKeys},
 		{"sdiff", -2, OnlyKeys, Reads | Atomic, Guarded, "the members that only the first set has", noTwoKeys},
@@ -137,10 +137,10 @@ func forKeys() []Command {
 		{"exists", -2, OnlyKeys, Reads, Everywhere, "the number of keys that exist", ""},
 		{"touch", -2, OnlyKeys, Reads, Everywhere, "EXISTS", ""},
 		{"type", 2, OneKey, Reads, Everywhere, "the type of a value", ""},
-		{"rename", 3, TwoKeys, Reads | Writes | Atomic, Everywhere, "moves a value to another key; in database 0 it copies the value, and then deletes it", ""},
+		{"rename", 3, TwoKeys, Reads | Writes | Atomic, Everywhere, "moves a value to another key; for ordinary keys it copies the value, and then deletes it", ""},
 		{"renamenx", 3, TwoKeys, Reads | Writes | Atomic, Guarded, "RENAME unless the new key exists", noConsensus},
-		{"guard.version", 2, OneKey, Reads, Guarded, "the value of a key and its version, which is a fencing token", "the keys of database 0 have no versions"},
-		{"flushdb", -1, NoKey, Lists | Writes, Caches, "deletes all keys one by one", "databases 0 and 1 have the keys and locks of all interfaces"},
+		{"guard.version", 2, OneKey, Reads, Guarded, "the value of a key and its version, which is a fencing token", "ordinary keys have no versions"},
+		{"flushdb", -1, NoKey, Lists | Writes, Caches, "deletes all keys one by one", "all interfaces share the ordinary keys, and have their locks in database 1"},
 	}
 }
 
@@ -160,7 +160,7 @@ func forExpiry() []Command {
 
 func forTransactions() []Command {
 	return []Command{
-		{"multi", 1, NoKey, Quick, Everywhere, "begins a transaction; in database 0 its commands must have the same key", ""},
+		{"multi", 1, NoKey, Quick, Everywhere, "begins a transaction; for ordinary keys its commands must have the same key", ""},
 		{"exec", 1, NoKey, 0, Everywhere, "executes a transaction in one step", ""},
 		{"discard", 1, NoKey, 0, Everywhere, "ends a transaction without executing it", ""},
 		{"watch", -2, OnlyKeys, Reads, Guarded, "makes the next transaction fail if one of the keys changes", noWatch},
@@ -203,7 +203,7 @@ func forConnections() []Command {
 		{"hello", -1, NoKey, Open, Everywhere, "chooses RESP2 or RESP3; with AUTH and SETNAME", ""},
 		{"ping", -1, NoKey, Quick | Queues, Everywhere, "PONG, or the argument", ""},
 		{"echo", 2, NoKey, Quick | Queues, Everywhere, "the argument", ""},
-		{"select", 2, NoKey, Queues, Everywhere, "chooses a database; 1 to 15 have guarded keys", ""},
+		{"select", 2, NoKey, Queues, Everywhere, "chooses a database; 0 to 15 have guarded keys, and 100 has the ordinary keys", ""},
 		{"client", -2, NoKey, 0, Everywhere, "ID, INFO, LIST, GETNAME, SETNAME, SETINFO, REPLY, NO-EVICT and NO-TOUCH", ""},
 		{"sentinel", -2, NoKey, 0, Everywhere, "names a serving node: GET-MASTER-ADDR-BY-NAME, MASTER, MASTERS, SENTINELS, REPLICAS and SLAVES", ""},
 		{"wait", 3, NoKey, Barrier, Everywhere, "the number of additional copies of the connection's writes", ""},

@@ -37,7 +37,7 @@ func ValueOf(s *types.Snapshot) clientop.GuardedValue {
 
 // TooManyWrites returns the reply of a command whose recording is full.
 func TooManyWrites() Reply {
-	return Abort(fmt.Sprintf("ERR a transaction or script in database 0 can have at most %d writes, with less than %d MiB; nothing was written",
+	return Abort(fmt.Sprintf("ERR a transaction or script for ordinary keys can have at most %d writes, with less than %d MiB; nothing was written",
 		types.MaxSteps, id.MaxValueBytes>>20))
 }
 

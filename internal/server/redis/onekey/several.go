@@ -43,7 +43,7 @@ func (s *Spec) parseSeveral(args [][]byte) (Command, string) {
 			return s.runForEach(vs, args, env)
 		case env.Recording != nil:
 			env.Effects.Refuse(s.Name, refusal.NeedsGuarded)
-			return Error("ERR " + strings.ToUpper(s.Name) + " is not supported in scripts of database 0; " + refusal.UseGuarded)
+			return Error("ERR " + strings.ToUpper(s.Name) + " is not supported in scripts for ordinary keys; " + refusal.UseGuarded)
 		}
 		return s.atomic(vs, args, env)
 	})

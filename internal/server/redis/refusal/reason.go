@@ -25,7 +25,7 @@ const (
 )
 
 // UseGuarded is the advice for what only guarded keys can do.
-const UseGuarded = "use database 1 (SELECT 1, or redis://host:port/1), or let --redis-database-0 replace database 0 with a guarded one"
+const UseGuarded = "use a database with guarded keys, such as 1 (SELECT 1, or redis://host:port/1)"
 
 // Info describes a reason to operators.
 type Info struct {
@@ -38,13 +38,13 @@ type Info struct {
 func (r Reason) Info() Info {
 	const noHelp = "; no database or setting helps"
 	return [reasons]Info{
-		NeedsGuarded:    {"needs_guarded_keys", "database", "database 0 cannot do this; " + UseGuarded},
-		NeedsConditions: {"needs_conditions", "setting", "database 0 has no conditions or scripts; " + UseGuarded + "; without locks, --redis-conditions local helps too"},
-		Flush:           {"flush", "database", "databases 0 and 1 cannot be flushed; keep the cache in a database from 2 to 15, or let --redis-database-0 replace database 0 with one of these"},
+		NeedsGuarded:    {"needs_guarded_keys", "database", "ordinary keys cannot do this; " + UseGuarded},
+		NeedsConditions: {"needs_conditions", "setting", "ordinary keys have no conditions or scripts; " + UseGuarded + "; without locks, --redis-conditions local helps too"},
+		Flush:           {"flush", "database", "ordinary keys and database 1 cannot be flushed; keep the cache in a database from 2 to 15, or in a guarded database 0"},
 		NoCommand:       {"no_command", "nothing", "the command does not exist here" + noHelp},
 		InTransaction:   {"in_transaction", "nothing", "a transaction cannot have this command, or keys of two databases" + noHelp},
 		InScript:        {"in_script", "nothing", "a script cannot call this command" + noHelp},
-		UndeclaredKey:   {"undeclared_key", "database", "a script in database 0 uses a key that is not in KEYS; " + UseGuarded},
+		UndeclaredKey:   {"undeclared_key", "database", "a script for ordinary keys uses a key that is not in KEYS; " + UseGuarded},
 		LuaLibrary:      {"lua_library", "nothing", "a script needs a missing part of Lua, such as loadstring" + noHelp},
 		Notifications:   {"notifications", "nothing", "there are no keyspace notifications" + noHelp},
 		TooLarge:        {"too_large", "setting", "a value, set or hash is too large; store less in one key, or raise --max-value-bytes"},

@@ -25,7 +25,7 @@ func (r *run) checkKey(command string, key []byte) string {
 		return ""
 	case r.Database == 0:
 		r.env.Effects.Refuse(command, refusal.UndeclaredKey)
-		return "ERR a script in database 0 can only use the keys in KEYS; " + refusal.UseGuarded
+		return "ERR a script for ordinary keys can only use the keys in KEYS; " + refusal.UseGuarded
 	}
 	// This also applies to a key that the node has read, because another command of the transaction may have needed fewer rights for it.
 	return r.env.Effects.MayUse(r.Database, key, r.ReadOnly)
