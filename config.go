@@ -94,8 +94,8 @@ type Config struct {
 	// as Room describes. Other engines do not use it.
 	MaxMemoryBytes int64
 	// Sizes per node above which the least recently used keys of a database are evicted, even
-	// locks: databases between 2 and 15, each with one size of at least 1MB, such as
-	// 2=10GiB,3=500MiB; if empty, nothing is evicted.
+	// locks: databases 0 and 2 to 15, each with one size of at least 1MB, such as
+	// 0=10GiB,3=500MiB; if empty, nothing is evicted.
 	CacheLimit string
 	// Period in which the node reads and checks all stored data once, between 1m and 8760h, or 0
 	// (off) (default 168h0m0s).
@@ -174,16 +174,16 @@ type Config struct {
 	SentinelAddr string
 	// Additional master names that mean the same as mymaster, for programs with a fixed name.
 	SentinelAliases []string
-	// Guarded database that Redis clients get in place of database 0, so that locks and scripts
-	// work with their default URL, between 1 and 15, or 0 (ordinary keys); they no longer see
-	// the keys of database 0; must be the same on all nodes.
+	// Keys that Redis clients get as database 0 in a new cluster: guarded, ordinary, or a
+	// database between 1 and 15; if not set, guarded; a cluster that was upgraded from release
+	// 0.9 keeps its meaning, so keep this setting during the upgrade.
 	RedisDatabase0 int
-	// Whether Redis database 0 accepts NX, XX and scripts: off or local; local is unsafe for
-	// locks, because each datacentre and each side of a network partition has its own winner
-	// (default off).
+	// Whether ordinary keys, which are Redis database 100, accept NX, XX and scripts: off or
+	// local; local is unsafe for locks, because each datacentre and each side of a network
+	// partition has its own winner (default off).
 	RedisConditions string
 	// Redis databases in which a command waits only for earlier commands on its connection that
-	// share a key: numbers or ranges between 1 and 15, such as 1 or 2-15 or 1,4-6; for caches
+	// share a key: numbers or ranges between 0 and 15, such as 0 or 2-15 or 1,4-6; for caches
 	// and rate limiters; an unlock can then overtake a write whose reply the client has not
 	// awaited.
 	RedisUnordered string

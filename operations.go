@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/host/settings"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -53,11 +55,12 @@ type clusterChange struct {
 func DryRun() ChangeOption { return func(c *clusterChange) { c.dryRun = true } }
 
 // Force is for Remove and Replace. It removes nodes although acknowledged writes may be lost with
-// them, or although half of the nodes or more are lost and cannot agree.
+// them, or although half of the nodes or more are lost and cannot agree. [Node.SetRedisDatabase0] and
+// [Node.SetDatacentreReplicas] need it if Redis database 0 has keys.
 func Force() ChangeOption {
 	return func(c *clusterChange) {
-		if c.Kind != clientop.RemoveNodes && c.Kind != clientop.ReplaceNode {
-			c.setErr(errors.New("the Force option is only for Remove and Replace"))
+		if c.Kind != clientop.RemoveNodes && c.Kind != clientop.ReplaceNode && c.Kind != clientop.SetDatabase0 && len(c.Copies) == 0 {
+			c.setErr(errors.New("the Force option is only for Remove and Replace, and for SetRedisDatabase0 and SetDatacentreReplicas"))
 		}
 		c.Force = true
 	}
@@ -133,6 +136,8 @@ func (n *Node) SetReplicas(ctx context.Context, replicas int, options ...ChangeO
 
 // SetDatacentreReplicas gives each datacentre its own copies of all keys, as many as replicas says for its name.
 // R and W are majorities of the copies in a datacentre.
+//
+// Guarded keys then wait for the link between the datacentres. So if the guarded Redis database 0 has keys, the first call needs [Force].
 func (n *Node) SetDatacentreReplicas(ctx context.Context, replicas map[string]int, options ...ChangeOption) (*ChangeResult, error) {
 	c := changeOf(clientop.SetReplicas)
 	if len(replicas) == 0 {
@@ -154,6 +159,18 @@ const AllFallbacks = ring.AllFallbacks
 // If datacentres have their own copies, it applies to that of this node.
 func (n *Node) SetFallbacks(ctx context.Context, limit int, options ...ChangeOption) (*ChangeResult, error) {
 	return n.change(ctx, &clusterChange{Change: clientop.Change{Kind: clientop.SetFallbacks, Fallbacks: limit}}, options)
+}
+
+// SetRedisDatabase0 changes which keys Redis clients find in database 0, in the whole cluster: [RedisDatabase0Guarded],
+// [RedisDatabase0Ordinary], or a database from 1 to 15. All members must be running. It is refused while the present database 0
+// has keys, unless [Force] is set. No key is moved or deleted.
+func (n *Node) SetRedisDatabase0(ctx context.Context, meaning int, options ...ChangeOption) (*ChangeResult, error) {
+	c := changeOf(clientop.SetDatabase0)
+	if meaning != RedisDatabase0Ordinary && (meaning < 1 || meaning > RedisDatabase0Guarded) {
+		c.setErr(fmt.Errorf("the meaning is %d; it must be RedisDatabase0Guarded, RedisDatabase0Ordinary, or between 1 and 15", meaning))
+	}
+	c.Database0 = settings.Database0Of(meaning).Meaning
+	return n.change(ctx, c, options)
 }
 
 // CancelChange goes back to the owners from before the present change, and keeps nodes that are

@@ -64,8 +64,10 @@ type Status struct {
 	// DifferentCacheLimits has the Config.CacheLimit of each live member. It is empty if they all have the same
 	// limits.
 	DifferentCacheLimits map[string]string
+	// RedisDatabase0 says which keys Redis clients find in database 0. It is zero until the node is in a cluster.
+	RedisDatabase0 RedisDatabase0
 	// DifferentRedisDatabase0 has the Config.RedisDatabase0 of each live member. It is empty if they all have the
-	// same one.
+	// same one, or the cluster has decided.
 	DifferentRedisDatabase0 map[string]int
 	// UsersFault says why the node cannot use the file Config.Users, so that it keeps the users that it had.
 	UsersFault string
@@ -267,7 +269,7 @@ type Drain struct {
 
 // CacheStatus describes a database with a size limit at one node.
 type CacheStatus struct {
-	Database int // 2 to 15
+	Database int // 2 to 15, or 16 for guarded database 0
 	// State is active, counting (the size is still too low) or catching_up (the node evicts only in the partitions
 	// that it has compared).
 	State        string
@@ -283,6 +285,19 @@ type CacheStatus struct {
 	DelayedWrites uint64
 	// WriteDelay is the time by which each write is slowed down at present.
 	WriteDelay time.Duration
+}
+
+// RedisDatabase0 says which keys Redis clients find in database 0.
+type RedisDatabase0 struct {
+	Meaning string // guarded, ordinary, or the number of the database from 1 to 15 that it stands for
+	// Decided means that the meaning holds for the whole cluster. During the upgrade from release 0.9, each node
+	// follows its own setting.
+	Decided bool
+	// Explicit means that an operator has chosen the meaning, or that the cluster has inherited it. Otherwise it is
+	// the default.
+	Explicit bool
+	// IgnoredSetting is this node's Config.RedisDatabase0, if that contradicts the meaning.
+	IgnoredSetting string
 }
 
 // ClientCertificate is a certificate that a client uses.
@@ -306,7 +321,7 @@ type RedisRefusal struct {
 // RedisOrderWait describes up to a minute in which most commands for a database of Redis have waited at one node,
 // because their connections had earlier commands for other keys.
 type RedisOrderWait struct {
-	Database int       // 1 to 15
+	Database int       // 1 to 15, or 16 for guarded database 0
 	Commands uint64    // the commands with keys that one node got within a minute
 	Waited   uint64    // those that have waited
 	Last     time.Time // the time of the latest wait
@@ -377,6 +392,7 @@ func convertStatus(in *nodestatus.Status) Status {
 		Drain:                   convertDrain(in.Drain),
 		Caches:                  convertEach(in.Caches, convertCacheStatus),
 		DifferentCacheLimits:    in.DifferentCacheLimits,
+		RedisDatabase0:          convertRedisDatabase0(&in.RedisDatabase0),
 		DifferentRedisDatabase0: in.DifferentRedisDatabase0,
 		UsersFault:              in.UsersFault,
 		ClientCertificates:      convertEach(in.ClientCertificates, convertClientCertificate),
@@ -592,6 +608,18 @@ func convertCacheStatus(in *nodestatus.Cache) CacheStatus {
 		Evictions:     in.Evictions,
 		DelayedWrites: in.DelayedWrites,
 		WriteDelay:    in.PublicWriteDelay(),
+	}
+}
+
+func convertRedisDatabase0(in *nodestatus.RedisDatabase0) RedisDatabase0 {
+	if in == nil {
+		return RedisDatabase0{}
+	}
+	return RedisDatabase0{
+		Meaning:        in.Meaning,
+		Decided:        in.Decided,
+		Explicit:       in.Explicit,
+		IgnoredSetting: in.IgnoredSetting,
 	}
 }
 

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -11,7 +10,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -216,26 +214,9 @@ func (c *command) runDay(program string, events []event) (*day, error) {
 // connect returns a client that repeats no command, so that each failure counts.
 func (d *day) connect(nodes procs.Cluster, callers int) *resp.DB {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-		if err != nil || d.database == 0 {
-			return conn, err
-		}
-		if err := selectDatabase(conn, d.database); err != nil {
-			return nil, errors.Join(err, conn.Close())
-		}
-		return conn, nil
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
 	}
-	return resp.New(nodes.Addrs(), callers, dial, credentials.Credentials{})
-}
-
-func selectDatabase(conn net.Conn, database int) error {
-	errDeadline := conn.SetDeadline(time.Now().Add(opTimeout))
-	_, errWrite := fmt.Fprintf(conn, "*2\r\n$6\r\nSELECT\r\n$%d\r\n%d\r\n", len(strconv.Itoa(database)), database)
-	reply, err := bufio.NewReader(conn).ReadString('\n')
-	if err == nil && reply != "+OK\r\n" {
-		err = fmt.Errorf("SELECT answers %q", reply)
-	}
-	return errors.Join(errDeadline, errWrite, err, conn.SetDeadline(time.Time{}))
+	return resp.New(nodes.Addrs(), d.database, callers, dial, credentials.Credentials{})
 }
 
 // chooseShopRate measures the peak rate in the first day. All later ones get the same share of it.

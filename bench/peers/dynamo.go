@@ -83,7 +83,9 @@ func (d *dynamo) limitMemory(cmd *exec.Cmd) error {
 	if d.memory != "" {
 		cmd.Env = append(cmd.Environ(), "GOMEMLIMIT="+d.memory)
 	}
-	cmd.Env = append(cmd.Environ(), d.env...)
+	// Database 0 has the ordinary keys. Older programs, which can be measured too, accept this variable and its value.
+	cmd.Env = append(cmd.Environ(), "DYNAMO_REDIS_DATABASE_0=0")
+	cmd.Env = append(cmd.Env, d.env...)
 	return cmd.Start()
 }
 

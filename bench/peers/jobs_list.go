@@ -31,7 +31,7 @@ type job struct {
 
 	isPipeline bool // it has one connection, and its figures count commands
 	unordered  bool // guarded keys are in a database of --redis-unordered
-	isScript   bool // database 0 does not run it
+	isScript   bool // ordinary keys do not run it
 }
 
 // allJobs returns the jobs in the order in which they run.

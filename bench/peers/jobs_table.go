@@ -15,7 +15,7 @@ func (r rounds) compareJobs() string {
 	}
 	slices.Sort(counts)
 	var out strings.Builder
-	out.WriteString("| callers | job | a second | guarded | Redis | server CPU µs | guarded | Redis | rate against Redis | guarded against database 0 |\n")
+	out.WriteString("| callers | job | a second | guarded | Redis | server CPU µs | guarded | Redis | rate against Redis | guarded against ordinary |\n")
 	out.WriteString("|--:|---|--:|--:|--:|--:|--:|--:|--:|--:|\n")
 	for _, callers := range slices.Compact(counts) {
 		r.writeJobs(&out, callers, "")

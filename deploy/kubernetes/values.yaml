@@ -18,8 +18,6 @@ ignoreExtraClaims: false
 settings:
   # Services must notice in this time that a pod stops.
   stop-delay: 5s
-  # Lets Redis applications use locks and scripts with their default URL; see docs/guide/redis.md.
-  # redis-database-0: 2
 
 # Label of the pods with the zone of their machine. Replicas are in different zones if possible.
 # Kubernetes sets this label from version 1.35 on. Without the label, nodes have no zone.

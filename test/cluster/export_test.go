@@ -54,13 +54,13 @@ func TestExportIntoAnotherCluster(t *testing.T) {
 	t.Parallel()
 	from, to := startNodes(t, 3), startNodes(t, 3, "--partitions", "4")[0]
 	keys := fillAllKinds(t, from)
-	for _, db := range []string{"0", "1", "15"} {
+	for _, db := range []string{"0", "1", "15", "100"} {
 		from[0].redisLines("SELECT "+db, "INCRBY visits 3", `SADD tags red "\xff"`, `HSET user name Ada photo "\xff"`, `SET "\xfe" "\xfd" EX 9000`)
 		from[1].redisLines("SELECT "+db, "INCRBY visits 4", "EXPIRE tags 9000", "HINCRBY user logins 2", "SET gone 1", "DEL gone")
 		to.redisLines("SELECT "+db, "INCRBY visits 100", "EXPIRE visits 9000", "HINCRBY tags n 1", "HINCRBY user logins 50", "HSET user old 1", "EXPIRE user 9000")
 	}
 	want := from[2].exported()
-	if len(want) != len(keys)+3*4 {
+	if len(want) != len(keys)+4*4 {
 		t.Fatalf("the export has %d lines", len(want))
 	}
 	for _, written := range []int{len(want), 0} {
@@ -77,7 +77,7 @@ func TestExportIntoAnotherCluster(t *testing.T) {
 			t.Fatalf("%q: %s", key, diff)
 		}
 	}
-	for _, db := range []string{"0", "1", "15"} {
+	for _, db := range []string{"0", "1", "15", "100"} {
 		got := to.redisLines("SELECT "+db, "INCR visits", "TTL visits", `SADD tags "\xff" blue`, "HINCRBY user logins 1", "HLEN user", "HGET user photo", `GET "\xfe"`)
 		if want := "+OK :8 :-1 :1 :3 :3 $1 \xff $1 \xfd"; got != want {
 			t.Errorf("database %s answers %q; want %q", db, got, want)

@@ -67,7 +67,7 @@ func connectRedis(t *testing.T, p *process) *redisConn {
 // the logs of the engines, which the simulator does not run.
 func TestKillsWithLargeKey(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 3)
+	nodes := startNodes(t, 3, "--redis-database-0", "ordinary")
 	var h largeHash
 	for _, first := range nodes {
 		var writers sync.WaitGroup

@@ -121,6 +121,7 @@ func newSmallNode(t *testing.T, members int, args ...string) *smallNode {
 	t.Helper()
 	majority := strconv.Itoa(members/2 + 1)
 	args = append(args, "--n", strconv.Itoa(members), "--r", majority, "--w", majority, "--layout-delay", "200ms", "--request-timeout", patientRequest.String())
+	args = append(args, "--redis-database-0", "ordinary")
 	s := &smallNode{value: make([]byte, stalledValue)}
 	_, _ = rand.Read(s.value) // it never returns an error
 	for i := range members {

@@ -136,7 +136,7 @@ func TestTier3AnyFault(t *testing.T) {
 		prepare = prepareLoopback
 	}
 	m := prepare(t, 5)
-	m.serveAll()
+	m.serveAll("--redis-database-0", "ordinary")
 	rng := rand.New(rand.NewPCG(m.seed, 99))
 	end := time.Now().Add(time.Duration(*tier3Minutes * float64(time.Minute)))
 	for round := 0; round == 0 || time.Now().Before(end) && !t.Failed(); round++ {

@@ -27,6 +27,7 @@ func TestVirtualStopFailsNoIncrement(t *testing.T) {
 		t.Run(setting.transport+"/"+setting.conditions, func(t *testing.T) {
 			change := func(c *dynamo.Config) {
 				c.Transport, c.RedisConditions = setting.transport, setting.conditions
+				c.RedisDatabase0 = dynamo.RedisDatabase0Ordinary
 				c.StopDelay = 10 * time.Millisecond
 			}
 			inLab(t, 5, 1, change, func(t *testing.T, l *lab) {

@@ -79,7 +79,7 @@ func (n *sharedNode) redis(user, commands string) error {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", addr)
 	}
-	db := resp.New([]string{n.addr}, 1, dial, credentials.Credentials{Name: user, Secret: tenantSecret})
+	db := resp.New([]string{n.addr}, 0, 1, dial, credentials.Credentials{Name: user, Secret: tenantSecret})
 	defer db.Close()
 	for command := range strings.SplitSeq(commands, ";") {
 		var args []any
@@ -130,7 +130,7 @@ func TestDatabaseRightsOverRedis(t *testing.T) {
 	t.Parallel()
 	n := startSharedNode(t)
 	for allowed, requests := range map[string][]string{
-		"db0": {"SET a v GET", "DBSIZE", "MULTI; INCR n; EXEC"},
+		"db0": {"SET a v GET", "DBSIZE", "MULTI; INCR n; EXEC", "SELECT 100; SET a v GET"},
 		"db1": {"SELECT 1; SET a v GET", "SELECT 2; MULTI; SELECT 1; DEL a; SELECT 2; EXEC"},
 		"db2": {"SELECT 2; FLUSHDB", "SELECT 2; DBSIZE", "SELECT 2; EVAL return(1) 2 a b", "SELECT 2; WATCH a"},
 		"ops": {"SELECT 2; PUBLISH news m", "SLOWLOG RESET"},

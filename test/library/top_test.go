@@ -60,7 +60,7 @@ func (l *lab) top() (r top.Report) {
 
 // redisAt returns a function that sends a command of Redis from a host to machine i, always over the same connection.
 func (l *lab) redisAt(from string, i int) func(args ...any) {
-	db := resp.New([]string{l.hosts[i].name + ":7171"}, 1, l.net.Dialer(from), credentials.Credentials{})
+	db := resp.New([]string{l.hosts[i].name + ":7171"}, 100, 1, l.net.Dialer(from), credentials.Credentials{})
 	l.t.Cleanup(db.Close)
 	return func(args ...any) {
 		l.t.Helper()
@@ -290,7 +290,7 @@ func TestTopWithUsers(t *testing.T) {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", addr)
 	}
-	redis := resp.New([]string{n.Addr()}, 1, dial, credentials.Credentials{Name: "ann", Secret: secret})
+	redis := resp.New([]string{n.Addr()}, 100, 1, dial, credentials.Credentials{Name: "ann", Secret: secret})
 	defer redis.Close()
 	must(redis.Command(ctx, "GETDEL", key))(t)
 
@@ -339,7 +339,7 @@ func TestTopBlamesSilentPeersForGuardedKeys(t *testing.T) {
 		var clients sync.WaitGroup
 		for _, command := range commands {
 			clients.Go(func() {
-				db := resp.New([]string{"n1:7171"}, 1, l.net.Dialer("shop"), credentials.Credentials{})
+				db := resp.New([]string{"n1:7171"}, 100, 1, l.net.Dialer("shop"), credentials.Credentials{})
 				defer db.Close()
 				_, _ = db.Command(t.Context(), "SELECT", "2")
 				_, _ = db.Command(t.Context(), command...) // it fails

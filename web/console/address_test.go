@@ -84,7 +84,7 @@ func TestBackAndForward(t *testing.T) {
 		{"#node=<u>n9", "#member", "<u>n9 is not a member"},
 		{"#keys=a", "#unknown:not([hidden])", "no such page"},
 		{"#node=n3", "#member", "Node n3"},
-		{"#list=a&in=16", "#unknown:not([hidden])", "from 1 to 15"},
+		{"#list=a&in=16", "#unknown:not([hidden])", "from 0 to 15"},
 	} {
 		p.Eval(fmt.Sprintf("location.hash = %q", typed.hash), nil)
 		p.WaitText(typed.part, typed.text)

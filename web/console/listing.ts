@@ -5,8 +5,8 @@ import { getJSON, isRefusal, messageOf } from "./api.ts";
 import { maxNameBytes, sweep } from "./collection.ts";
 import { type Name, pathOf } from "./content.ts";
 import { type Bytes, bytesOf, fromBase64, percentEncode } from "./format.ts";
-import { hasGuardedKeys } from "./guarded.ts";
-import { databases, type Scope } from "./route.ts";
+import { hasGuardedKeys, lacksDatabase } from "./guarded.ts";
+import { databases, guardedZero, type Scope } from "./route.ts";
 import type { CollectionPage, KeyPage, RowPage } from "./schemas.ts";
 
 /** Stands for the collections, in place of a database. */
@@ -40,7 +40,7 @@ export class Listing {
   ) {
     const named = prefix.length > maxNameBytes ? [] : [collections];
     const sources = { all: [0, ...databases, ...named], ordinary: [0], rows: [0], guarded: [...databases], collections: named };
-    this.left = new Map(Object.entries(sources)).get(scope) ?? [Number(scope)];
+    this.left = new Map(Object.entries(sources)).get(scope) ?? [Number(scope) || guardedZero];
   }
 
   /** The database that is being read, and the share of it that is done; undefined at the end. */
@@ -56,6 +56,10 @@ export class Listing {
     try {
       await this.readPage(database, limit, stop);
     } catch (error) {
+      if (lacksDatabase(error, database) && this.left.length > 1) {
+        this.left.shift();
+        return;
+      }
       // During a network partition, collections can be listed although guarded keys cannot.
       const unavailable = database > 0 && (isRefusal(error, "no_majority") || isRefusal(error, "timeout"));
       if (!unavailable || this.scope !== "all") throw error;

@@ -5,7 +5,7 @@ import { update } from "../shared/render.ts";
 import { messageOf } from "./api.ts";
 import { type Bytes, nameOf } from "./format.ts";
 import { collections, type Listed, Listing } from "./listing.ts";
-import { addressOf, type Scope, scopes } from "./route.ts";
+import { addressOf, type Scope, scopes, shownNumber } from "./route.ts";
 
 const pageKeys = 100;
 
@@ -129,7 +129,7 @@ export class ListView {
     if (!place && this.listing.incomplete) return `${this.describeFound()} found`;
     if (!place && keys.length === 0) return `There is no such ${onlyCollections ? "collection" : "key"}.`;
     if (!place) return `${this.describeFound()} in total`;
-    const guarded = `the guarded keys in database ${place.database}`;
+    const guarded = `the guarded keys in database ${shownNumber(place.database)}`;
     const source = { 0: "the ordinary keys", [collections]: "the collections" }[place.database] ?? guarded;
     return `${this.describeFound()} so far, in ${Math.floor(100 * place.share)} % of ${source}`;
   }
@@ -158,7 +158,7 @@ function drawKeys(keys: Listed[]): Child {
         {},
         el("a", { href: addressOf({ view: "key", key, row }), title: name }, name),
         database === collections && el("span", { class: "pill" }, rows === undefined ? "collection" : plural(rows, "row")),
-        database > 0 && el("span", { class: "pill" }, `guarded, db ${database}`),
+        database > 0 && el("span", { class: "pill" }, `guarded, db ${shownNumber(database)}`),
       ),
     );
 }

@@ -5,7 +5,7 @@ import { type Child, colourClass, el, plural } from "../shared/dom.ts";
 import { healthOf } from "./api.ts";
 import { short, size } from "./format.ts";
 import type { Figure } from "./history.ts";
-import { addressOf } from "./route.ts";
+import { addressOf, shownNumber } from "./route.ts";
 import type { LayoutProgress, Member, Report, Status } from "./schemas.ts";
 
 /** A member with all that is known about it. */
@@ -184,7 +184,7 @@ function drawDisk({ report }: Row): Child {
 function drawCaches({ report }: Row): Child {
   if (!report?.caches) return "–";
   return report.caches.map((cache) => {
-    const text = `db ${cache.database}: ${size(cache.bytes)} of ${size(cache.limit_bytes)}, ${short(cache.evictions)} evicted`;
+    const text = `db ${shownNumber(cache.database)}: ${size(cache.bytes)} of ${size(cache.limit_bytes)}, ${short(cache.evictions)} evicted`;
     return el("div", {}, marked(text, cache.allowed_bytes < cache.limit_bytes && "warn"));
   });
 }

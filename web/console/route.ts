@@ -13,8 +13,14 @@ export type Route =
   | { view: "top"; prefix: Bytes }
   | { view: "unknown" };
 
-/** The numbers of the databases of guarded keys. */
-export const databases = Array.from({ length: 15 }, (_, i) => i + 1);
+/** The number that nodes report for the guarded database 0, because 0 stands for ordinary keys there. */
+export const guardedZero = 16;
+
+/** The databases of guarded keys, with the numbers that nodes report. */
+export const databases = [guardedZero, ...Array.from({ length: 15 }, (_, i) => i + 1)];
+
+/** Returns the number under which users know a database of guarded keys. */
+export const shownNumber = (database: number) => database % guardedZero;
 
 export const scopes: [Scope, string][] = [
   ["all", "all keys and collections"],
@@ -22,7 +28,7 @@ export const scopes: [Scope, string][] = [
   ["collections", "collections"],
   ["rows", "rows of this collection"],
   ["guarded", "guarded keys"],
-  ...databases.map((n): [Scope, string] => [String(n), `guarded keys, database ${n}`]),
+  ...databases.map(shownNumber).map((n): [Scope, string] => [String(n), `guarded keys, database ${n}`]),
 ];
 
 export function addressOf(route: Route): string {

@@ -621,7 +621,9 @@ export interface components {
             different_cache_limits?: {
                 [key: string]: string;
             };
-            /** @description the `--redis-database-0` of each live member. It is absent if they all have the same one. */
+            /** @description says which keys Redis clients find in database 0. It is absent until the node is in a cluster. */
+            redis_database_0?: components["schemas"]["RedisDatabase0"];
+            /** @description the `--redis-database-0` of each live member. It is absent if they all have the same one, or the cluster has decided. */
             different_redis_database_0?: {
                 [key: string]: number;
             };
@@ -1390,7 +1392,7 @@ export interface components {
         };
         /** @description Describes a database with a size limit at one node. */
         Cache: {
-            /** @description 2 to 15. */
+            /** @description 2 to 15, or 16 for guarded database 0. */
             database: number;
             /** @description active, counting (the size is still too low) or catching_up (the node evicts only in the partitions that it has compared). */
             state: string;
@@ -1434,6 +1436,17 @@ export interface components {
             /** @description says why the cache does not keep its limit: no_majority, catching_up or evictions_fail if it has evicted nothing for 10 s, or tombstones if the node refuses new keys. */
             obstacle?: string;
         };
+        /** @description Says which keys Redis clients find in database 0. */
+        RedisDatabase0: {
+            /** @description guarded, ordinary, or the number of the database from 1 to 15 that it stands for. */
+            meaning: string;
+            /** @description the meaning holds for the whole cluster. During the upgrade from release 0.9, each node follows its own setting. */
+            decided: boolean;
+            /** @description an operator has chosen the meaning, or that the cluster has inherited it. Otherwise it is the default. */
+            explicit: boolean;
+            /** @description this node's `--redis-database-0`, if that contradicts the meaning. */
+            ignored_setting?: string;
+        };
         /** @description A certificate that a client uses. */
         ClientCertificate: {
             /** @description its common name, or else another name or its serial number. */
@@ -1468,7 +1481,7 @@ export interface components {
         };
         /** @description Describes up to a minute in which most commands for a database of Redis have waited at one node, because their connections had earlier commands for other keys. */
         RedisOrderWait: {
-            /** @description 1 to 15. */
+            /** @description 1 to 15, or 16 for guarded database 0. */
             database: number;
             /**
              * Format: int64
@@ -1894,6 +1907,7 @@ export type Tls = components['schemas']['TLS'];
 export type Replication = components['schemas']['Replication'];
 export type Drain = components['schemas']['Drain'];
 export type Cache = components['schemas']['Cache'];
+export type RedisDatabase0 = components['schemas']['RedisDatabase0'];
 export type ClientCertificate = components['schemas']['ClientCertificate'];
 export type RedisRefusal = components['schemas']['RedisRefusal'];
 export type RedisOrderWait = components['schemas']['RedisOrderWait'];

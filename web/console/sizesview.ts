@@ -3,7 +3,7 @@
 import { byId, type Child, el, fill, plural } from "../shared/dom.ts";
 import { getJSON, isRefusal, messageOf, withTimeout } from "./api.ts";
 import { type Bytes, bytesOf, clock, encode, nameOf, percent, percentEncode, short, size } from "./format.ts";
-import { addressOf } from "./route.ts";
+import { addressOf, shownNumber } from "./route.ts";
 import type { PrefixSize, Sizes, SizeUsage } from "./schemas.ts";
 import { drawKey, drawKind, drawName, drawShare, drawTable } from "./tables.ts";
 
@@ -94,7 +94,7 @@ export class SizesView {
     const prefix = bytesOf(row.prefix, row.prefix_base64);
     if (prefix.length === 0) return drawName(el("span", { class: "muted" }, "no prefix"), drawKind(row));
     if (prefix.length !== this.prefix?.length) return drawName(this.linkTo(prefix, nameOf(prefix)), drawKind(row));
-    const scope = row.kind === "rows" ? "rows" : String(row.database ?? "ordinary");
+    const scope = row.kind === "rows" ? "rows" : row.database ? String(shownNumber(row.database)) : "ordinary";
     return drawName(el("a", { href: addressOf({ view: "list", prefix, scope }) }, nameOf(prefix)), drawKind(row));
   }
 

@@ -2,7 +2,7 @@
 
 import { type Child, el } from "../shared/dom.ts";
 import { type Bytes, bytesOf, nameOf, percent } from "./format.ts";
-import { addressOf } from "./route.ts";
+import { addressOf, shownNumber } from "./route.ts";
 import type { BusyKey, KeySize } from "./schemas.ts";
 
 export interface Column<Row> {
@@ -42,7 +42,7 @@ export function drawName(name: HTMLElement, ...labels: Child[]): HTMLElement {
 
 /** Draws a label for each kind of keys but the ordinary one. */
 export function drawKind({ kind, database }: NamedKey): Child {
-  if (kind === "guarded") return el("span", { class: "pill" }, `guarded, db ${database}`);
+  if (kind === "guarded") return el("span", { class: "pill" }, `guarded, db ${shownNumber(database ?? 0)}`);
   return (kind === "rows" || kind === "collection") && el("span", { class: "pill" }, "rows");
 }
 

@@ -24,14 +24,14 @@ import (
 	"github.com/dynamo-kv/dynamo/web/browser"
 )
 
-// sendRedis sends commands over one connection to the node with an index, and returns the last reply. Each reply must be one line.
+// sendRedis sends commands for ordinary keys over one connection to the node with an index, and returns the last reply. Each reply must be one line.
 func (c *cluster) sendRedis(node int, commands ...string) (last string) {
 	c.t.Helper()
 	conn, err := new(net.Dialer).DialContext(c.t.Context(), "tcp", c.nodes[node].Addr())
 	must(c.t, err)
 	defer func() { _ = conn.Close() }()
 	replies := bufio.NewReader(conn)
-	for _, command := range commands {
+	for _, command := range append([]string{"SELECT 100"}, commands...) {
 		words := strings.Fields(command)
 		request := fmt.Appendf(nil, "*%d\r\n", len(words))
 		for _, word := range words {

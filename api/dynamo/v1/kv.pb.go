@@ -2173,7 +2173,7 @@ func (x *Content) GetOmitted() bool {
 type GetExpiryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// Database is 0 for an ordinary key, and from 1 to 15 for a guarded one.
+	// Database is 0 for an ordinary key, and from 1 to 16 for a guarded one. 16 is Redis database 0.
 	Database uint32 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"`
 	// The rest has the same meaning as in a GetRequest. It is only allowed for an ordinary key.
 	R              uint32     `protobuf:"varint,3,opt,name=r,proto3" json:"r,omitempty"`
@@ -3028,7 +3028,7 @@ func (x *WriteReply) GetRequired() uint32 {
 type GuardedGetRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// Database is from 1 to 15. 0 means 1.
+	// Database is from 1 to 16, where 16 is Redis database 0. 0 means 1.
 	Database      uint32 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"`
 	Wait          *Wait  `protobuf:"bytes,3,opt,name=wait,proto3" json:"wait,omitempty"` // as in a GetRequest
 	unknownFields protoimpl.UnknownFields

@@ -7207,7 +7207,7 @@ type Member struct {
 	// Redis_addr is the host:port for clients of Redis, or empty if that is addr.
 	RedisAddr string `protobuf:"bytes,27,opt,name=redis_addr,json=redisAddr,proto3" json:"redis_addr,omitempty"`
 	// Redis_readiness says whether Sentinel may name the member: 0 not known, 1 it does not serve, 2 it has no quorum,
-	// 3 only as a last choice, 4 yes.
+	// 3 only as a last choice, 4 yes, 5 it lacks the majority for a guarded database 0.
 	RedisReadiness uint32 `protobuf:"varint,28,opt,name=redis_readiness,json=redisReadiness,proto3" json:"redis_readiness,omitempty"`
 	// Sentinel_used says that a client has used Sentinel at the member.
 	SentinelUsed bool `protobuf:"varint,29,opt,name=sentinel_used,json=sentinelUsed,proto3" json:"sentinel_used,omitempty"`

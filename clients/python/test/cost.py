@@ -18,7 +18,7 @@ keys = [f"key/{i % 1000}" for i in range(int(count))]
 def connect(ours: Any, theirs: Any) -> Any:
     """Returns a function that sends the request for a key."""
     if library == "redis":
-        db = theirs.from_url(f"redis://{address}")
+        db = theirs.from_url(f"redis://{address}/100")
         return db.get if op == "get" else partial(db.set, value=VALUE)
     db = ours.Client(address)
     return db.get if op == "get" else partial(db.put, value=VALUE, overwrite=True)

@@ -5,7 +5,7 @@ import { Redis } from "ioredis";
 
 const VALUE = "x".repeat(100);
 const [op, atOnce, library, address, count] = process.argv.slice(2);
-const db = library === "redis" ? new Redis(`redis://${address}`) : new Client(address);
+const db = library === "redis" ? new Redis(`redis://${address}/100`) : new Client(address);
 
 /** @param {string} key */
 async function request(key) {

@@ -27,9 +27,11 @@ func (r *Rights) has(right clientop.Right, keys string) bool { return r.database
 func TestRightsForDatabases(t *testing.T) {
 	for _, test := range []struct{ given, written, ofCart string }{
 		{"read@2", "read@2", "2"},
-		{"read@3,0,2,15=cart/,a@b", "read@0,2-3,15=a@b,cart/", "0,2-3,15"},
+		{"read@3,0,2,15=cart/,a@b", "read@0,2-3,15=a@b,cart/", "0,2-3,15-16"},
 		{"read=user/ read@2 read@1=cart/ write@3", "read@1=cart/ read@2 read=user/ write@3", "1-2"},
-		{"read@0-15", "read", "0-15"},
+		{"read@0-15", "read@0-15", "0-16"},
+		{"read@0-16", "read", "0-16"},
+		{"read@16", "read@16", "16"},
 		{"read=cart/@2", "read=cart/@2", ""},
 	} {
 		rights, err := ParseRights(strings.Fields(test.given))
@@ -37,7 +39,7 @@ func TestRightsForDatabases(t *testing.T) {
 			t.Errorf("%+v: got %q, which covers the databases %q: %v", test, rights.String(), got, err)
 		}
 	}
-	for _, given := range []string{"read@", "read@16", "read@2,", "read@3-2", "read@=cart/", "read@2@3", "read@2=", "@2"} {
+	for _, given := range []string{"read@", "read@17", "read@2,", "read@3-2", "read@=cart/", "read@2@3", "read@2=", "@2"} {
 		if _, err := ParseRights([]string{given}); err == nil {
 			t.Errorf("%s was accepted", given)
 		}

@@ -110,14 +110,15 @@ var needs = func() map[string]Need {
 		"POST /v1/backup":  readAll,
 		"POST /v1/restore": {rights: readWrite}, // for the prefix of the request; it says which values differ
 
-		"POST /v1/leave":              adminAll,
-		"POST /v1/remove":             adminAll,
-		"POST /v1/replace":            adminAll,
-		"POST /v1/layout":             adminAll,
-		"POST /v1/layout/fallbacks":   adminAll,
-		"POST /v1/layout/cancel":      adminAll,
-		"POST /v1/layout/accept-loss": adminAll,
-		"POST /v1/may-stop":           adminAll,
+		"POST /v1/leave":                   adminAll,
+		"POST /v1/remove":                  adminAll,
+		"POST /v1/replace":                 adminAll,
+		"POST /v1/layout":                  adminAll,
+		"POST /v1/layout/fallbacks":        adminAll,
+		"POST /v1/layout/redis-database-0": adminAll,
+		"POST /v1/layout/cancel":           adminAll,
+		"POST /v1/layout/accept-loss":      adminAll,
+		"POST /v1/may-stop":                adminAll,
 
 		"GET /v1/top": user, // it names only the keys that the user may read
 

@@ -232,6 +232,7 @@ func (r *Runtime) publish() {
 	}
 	r.announceMembers(before, &status)
 	r.logVoters(before, &status)
+	r.logDatabase0(before, &status)
 	r.logSpace(before.Space, status.Space)
 	if status.Trees.Wrong > before.Trees.Wrong {
 		r.logger.Error("a hash tree or a row index did not match the stored records; the node repairs it; check the disk")
@@ -253,6 +254,18 @@ func (r *Runtime) logVoters(before, after *telemetry.ClusterStatus) {
 	}
 	if len(after.OtherLine) > len(before.OtherLine) {
 		r.logger.Error("some nodes follow another line of decisions, so there are two clusters", "nodes", after.OtherLine)
+	}
+}
+
+// logDatabase0 logs when the meaning of Redis database 0 changes, or begins to contradict this node's setting.
+func (r *Runtime) logDatabase0(before, after *telemetry.ClusterStatus) {
+	meaning := after.Database0.Meaning.String()
+	if before.Serving && before.Database0 != after.Database0 {
+		r.logger.Info("the cluster has decided on Redis database 0", "meaning", meaning)
+	}
+	if after.IgnoresDatabase0Setting() && !before.IgnoresDatabase0Setting() {
+		r.logger.Warn("this node ignores its redis-database-0 setting; only dynamo layout set changes the meaning in an existing cluster",
+			"setting", after.Database0Setting.Meaning.String(), "meaning", meaning)
 	}
 }
 

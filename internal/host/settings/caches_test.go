@@ -7,6 +7,7 @@ func TestParseCacheLimits(t *testing.T) {
 		"":                         "",
 		"2=10GiB,3=500MiB":         "2=10GiB,3=500MiB",
 		" 15 = 1.5 gib, 2=1048576": "2=1MiB,15=1536MiB",
+		"0=1GiB":                   "16=1GiB",
 		"2=10GB,3=1000001B":        "2=10GB,3=1000001B",
 	} {
 		if got, ok := ParseCacheLimits(text); !ok || got.String() != want {
@@ -14,7 +15,7 @@ func TestParseCacheLimits(t *testing.T) {
 		}
 	}
 	for _, text := range []string{
-		"0=1GiB", "1=1GiB", "16=1GiB", "-2=1GiB", "2-3=1GiB", "1GiB", "2", "2=", "2=0", "2=500", "2=-1GiB", "2=GiB", "2=1G", "2=NaN",
+		"0=1GiB,16=1GiB", "1=1GiB", "17=1GiB", "-2=1GiB", "2-3=1GiB", "1GiB", "2", "2=", "2=0", "2=500", "2=-1GiB", "2=GiB", "2=1G", "2=NaN",
 		"2=1GiB,", "2=1GiB,2=2GiB", "2=99999999999TiB",
 	} {
 		if got, ok := ParseCacheLimits(text); ok {

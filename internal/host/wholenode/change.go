@@ -30,29 +30,40 @@ func (s *Service) Change(ctx context.Context, c *clientop.Change, dryRun bool, t
 func (s *Service) change(ctx context.Context, p *Parts, c *clientop.Change, dryRun bool, timeout time.Duration) (clientop.Reply, nodestatus.Plan) {
 	st := p.Runtime.Status()
 	if !dryRun {
-		reply := s.changeWithAudit(ctx, p, c, timeout)
+		reply := s.changeWithAudit(ctx, p, &st, c, timeout)
 		if reply.Result.Code != contract.CodeOK {
 			return reply, nodestatus.Plan{}
 		}
+		reply.Notes = append(reply.Notes, p.noteRacingWrites(ctx, &st, c, timeout)...)
 		plan, _ := p.preview(&st, c)
 		return reply, plan
 	}
 	if st.Layouts.Newest() == nil {
 		return clientop.Reply{Result: clientop.Result{Code: contract.CodeNotReady}}, nodestatus.Plan{}
 	}
+	if why := p.refusalForKeys(ctx, &st, c, timeout); why != "" {
+		return refused(why), nodestatus.Plan{}
+	}
 	plan, reply := p.preview(&st, c)
 	return reply, plan
 }
 
+func refused(why string) clientop.Reply {
+	return clientop.Reply{Result: clientop.Result{Code: contract.CodeRefused}, Detail: why}
+}
+
 // changeWithAudit asks for a change, and writes the request and its outcome to the audit log.
-func (s *Service) changeWithAudit(ctx context.Context, p *Parts, c *clientop.Change, timeout time.Duration) clientop.Reply {
+func (s *Service) changeWithAudit(ctx context.Context, p *Parts, st *telemetry.ClusterStatus, c *clientop.Change, timeout time.Duration) clientop.Reply {
 	from, details := top.SenderOf(ctx), auditDetails(c)
 	// Operators repeat this request until the node may stop, and it destroys nothing. So only the permission is logged.
 	logsAll := c.Kind != clientop.StopNode
 	if logsAll {
 		auditlog.Record(s.logger, from, auditlog.Change, details...)
 	}
-	reply := p.Runtime.Change(ctx, c, timeout)
+	reply := refused(p.refusalForKeys(ctx, st, c, timeout))
+	if reply.Detail == "" {
+		reply = p.Runtime.Change(ctx, c, timeout)
+	}
 	switch code := reply.Result.Code; {
 	case code == contract.CodeOK:
 		auditlog.RecordEnd(s.logger, from, auditlog.Change, auditlog.Done, "", details...)
@@ -81,6 +92,9 @@ func auditDetails(c *clientop.Change) []any {
 	if c.Kind == clientop.SetFallbacks {
 		details = append(details, "fallbacks", c.Fallbacks)
 	}
+	if c.Kind == clientop.SetDatabase0 {
+		details = append(details, "meaning", c.Database0.String())
+	}
 	return details
 }
 
@@ -88,7 +102,7 @@ func auditDetails(c *clientop.Change) []any {
 func (p *Parts) preview(st *telemetry.ClusterStatus, c *clientop.Change) (nodestatus.Plan, clientop.Reply) {
 	next, notes, refusal := operator.Preview(st, time.Duration(time.Now().UnixNano()), c)
 	if refusal != "" {
-		return nodestatus.Plan{}, clientop.Reply{Result: clientop.Result{Code: contract.CodeRefused}, Detail: refusal}
+		return nodestatus.Plan{}, refused(refusal)
 	}
 	reply := clientop.Reply{Result: clientop.Result{Code: contract.CodeOK}, Notes: notes}
 	if next == nil {

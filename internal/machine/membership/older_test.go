@@ -47,7 +47,12 @@ func stopWithFormat(t *testing.T, nodes []*node, f core.Format) {
 	t.Helper()
 	for _, n := range nodes {
 		n.crash()
-		n.decide(t, func(s *decision.State) { s.Format = uint32(f) })
+		n.decide(t, func(s *decision.State) {
+			s.Format = uint32(f)
+			if f < core.FormatDatabase0 {
+				s.Database0 = decision.Database0{}
+			}
+		})
 	}
 }
 

@@ -21,4 +21,5 @@ const (
 	ReadinessNoQuorum                    // it reaches too few nodes for a write of any key
 	ReadinessLastChoice                  // it serves, but it leaves the cluster or has a wrong clock
 	ReadinessFull
+	ReadinessNoMajority // it serves ordinary keys, but reaches too few members for a guarded Redis database 0
 )

@@ -27,6 +27,17 @@ func (m Meaning) String() string {
 	return strconv.Itoa(int(m))
 }
 
+// Stored returns the stored database for the number that a Redis client selects.
+func (m Meaning) Stored(number uint8) uint8 {
+	switch number {
+	case 0:
+		return uint8(m)
+	case kvstore.RedisOrdinary:
+		return 0
+	}
+	return number
+}
+
 // ParseMeaning is the inverse of Meaning.String.
 func ParseMeaning(text string) (m Meaning, ok bool) {
 	for m := Ordinary; m <= Guarded; m++ {

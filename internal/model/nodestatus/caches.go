@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/space"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Cache describes a database with a size limit at one node.
 type Cache struct {
-	Database int `json:"database"` // 2 to 15
+	Database int `json:"database"` // 2 to 15, or 16 for guarded database 0
 	// State is active, counting (the size is still too low) or catching_up (the node evicts only in the partitions that it has compared).
 	State        string `json:"state"`
 	Bytes        uint64 `json:"bytes"`         // of the keys and values that the node stores
@@ -34,8 +35,11 @@ type Cache struct {
 // String returns the line for dynamo status.
 func (c *Cache) String() string {
 	return fmt.Sprintf("cache in database %d: %s of %s, %s, %s by this node",
-		c.Database, space.Size(c.Bytes), space.Size(c.LimitBytes), plural(c.Keys, "key"), plural(c.Evictions, "eviction"))
+		c.number(), space.Size(c.Bytes), space.Size(c.LimitBytes), plural(c.Keys, "key"), plural(c.Evictions, "eviction"))
 }
+
+// number returns the number that the database has in --cache-limit.
+func (c *Cache) number() int { return c.Database % kvstore.GuardedZero }
 
 func cachesOf(st *telemetry.ClusterStatus) (caches []Cache) {
 	for _, c := range st.Caches {
@@ -54,12 +58,12 @@ func (n *noteList) addCaches(st *Status) {
 		describeByValue(st.DifferentCacheLimits))
 	hasDeadOwner := slices.ContainsFunc(st.Members, func(m Member) bool { return m.Status == "dead" && m.Partitions > 0 })
 	for _, c := range st.Caches {
-		n.when(c.State == core.CacheCounting.String(), "this node is still measuring the size of database %d", c.Database)
-		n.when(c.AllowedBytes < c.LimitBytes, "this node limits database %d to %s, because its disk is low on space", c.Database, space.Size(c.AllowedBytes))
-		n.when(c.WriteDelay >= 1, "writes to database %d are slowed down by %.0f ms, because they outrun eviction", c.Database, c.WriteDelay)
-		n.when(c.Obstacle != "", "database %d %s", c.Database, describeObstacle(c.Obstacle))
+		n.when(c.State == core.CacheCounting.String(), "this node is still measuring the size of database %d", c.number())
+		n.when(c.AllowedBytes < c.LimitBytes, "this node limits database %d to %s, because its disk is low on space", c.number(), space.Size(c.AllowedBytes))
+		n.when(c.WriteDelay >= 1, "writes to database %d are slowed down by %.0f ms, because they outrun eviction", c.number(), c.WriteDelay)
+		n.when(c.Obstacle != "", "database %d %s", c.number(), describeObstacle(c.Obstacle))
 		n.when(hasDeadOwner && c.Tombstones > 0, "database %d has %s of evicted or deleted keys; their number grows until the dead nodes return or are removed",
-			c.Database, plural(c.Tombstones, "tombstone"))
+			c.number(), plural(c.Tombstones, "tombstone"))
 	}
 }
 

@@ -73,8 +73,7 @@ func (n *noteList) addCluster(st *Status) {
 	n.urgentWhen(st.VotersLost, "all voters that this node knows have lost their disks, but it may not know all members; "+
 		"first start or reconnect the other members, and name one of them in --join; only if none is missing, use 'dynamo layout accept-loss'")
 	n.urgentWhen(st.NotJoined != "", "%s", st.NotJoined)
-	n.urgentWhen(len(st.DifferentRedisDatabase0) > 0, "the nodes have different values of --redis-database-0, so the keys that a Redis client "+
-		"finds depend on its node; give all nodes the same value: %s", describeByValue(st.DifferentRedisDatabase0))
+	n.addDatabase0(st)
 	n.when(st.UnderReplicated, "under-replicated: fewer than %s", plural(st.Layout.Replicas, "node"))
 	n.when(t.Left > 0, "this node is copying partitions of the new layout: %d of %s left", t.Left, plural(t.Pulls, "partition"))
 	n.urgentWhen(len(t.Blocked) > 0, "the layout change is waiting for these nodes: %s", strings.Join(t.Blocked, ", "))

@@ -9,7 +9,7 @@ import (
 // RedisOrderWait describes up to a minute in which most commands for a database of Redis have waited at one node, because
 // their connections had earlier commands for other keys.
 type RedisOrderWait struct {
-	Database int       `json:"database"` // 1 to 15
+	Database int       `json:"database"` // 1 to 15, or 16 for guarded database 0
 	Commands uint64    `json:"commands"` // the commands with keys that one node got within a minute
 	Waited   uint64    `json:"waited"`   // those that have waited
 	Last     time.Time `json:"last"`     // the time of the latest wait

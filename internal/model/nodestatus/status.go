@@ -77,7 +77,10 @@ type Status struct {
 	Caches []Cache `json:"caches,omitempty"`
 	// DifferentCacheLimits has the --cache-limit of each live member. It is absent if they all have the same limits.
 	DifferentCacheLimits map[string]string `json:"different_cache_limits,omitempty"`
-	// DifferentRedisDatabase0 has the --redis-database-0 of each live member. It is absent if they all have the same one.
+	// RedisDatabase0 says which keys Redis clients find in database 0. It is absent until the node is in a cluster.
+	RedisDatabase0 RedisDatabase0 `json:"redis_database_0,omitzero"`
+	// DifferentRedisDatabase0 has the --redis-database-0 of each live member. It is absent if they all have the same one, or the
+	// cluster has decided.
 	DifferentRedisDatabase0 map[string]int `json:"different_redis_database_0,omitempty"`
 	// UsersFault says why the node cannot use the file --users, so that it keeps the users that it had.
 	UsersFault string `json:"users_fault,omitempty"`
@@ -309,7 +312,7 @@ func Of(st telemetry.ClusterStatus, at *time.Location) Status {
 	out.Replication, out.Drain = ReplicationOf(&st), DrainOf(&st)
 	out.Caches = cachesOf(&st)
 	out.DifferentCacheLimits = differentValues(&st, func(m *core.Member) string { return m.CacheLimits })
-	out.DifferentRedisDatabase0 = differentValues(&st, func(m *core.Member) int { return int(m.RedisDatabase0) })
+	out.RedisDatabase0, out.DifferentRedisDatabase0 = redisDatabase0Of(&st), differentDatabases0(&st)
 	if st.Cluster != 0 {
 		out.Cluster = fmt.Sprintf("%016x", st.Cluster)
 	}

@@ -95,6 +95,11 @@ type ClusterStatus struct {
 	ClockDisputed bool
 }
 
+// IgnoresDatabase0Setting reports whether this node's setting for Redis database 0 contradicts the meaning in its cluster.
+func (s *ClusterStatus) IgnoresDatabase0Setting() bool {
+	return s.Cluster != 0 && s.Database0Setting.Explicit && s.Database0Setting.Meaning != s.Database0.Meaning
+}
+
 // Member returns a member, or nil if there is none with this ID.
 func (s *ClusterStatus) Member(n id.Node) *MemberStatus {
 	i, ok := slices.BinarySearchFunc(s.Members, n, func(m MemberStatus, n id.Node) int { return cmp.Compare(m.ID, n) })

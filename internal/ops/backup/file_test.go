@@ -238,7 +238,7 @@ func TestChangedFiles(t *testing.T) {
 		{"cut behind the signature", "ends too early", whole[:30]},
 		{"zeros", "zeros", make([]byte, 100)},
 		{"another file", "not a backup", []byte("My diary of this summer, with some pictures")},
-		{"newer format", "use a newer program", replace("\x1a\n\x01", "\x1a\n\x05")},
+		{"newer format", "use a newer program", replace("\x1a\n\x01", "\x1a\n\x06")},
 	} {
 		_, _, err := c.readHead(bytes.NewReader(tt.file))
 		if err == nil || !strings.Contains(err.Error(), tt.want) || errors.Is(err, io.EOF) {

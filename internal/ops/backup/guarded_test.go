@@ -99,7 +99,7 @@ func text(s string) clientop.GuardedValue {
 // fillGuarded writes guarded keys of all kinds, also with the names of ordinary ones.
 func (c *cluster) fillGuarded() {
 	for i := range 60 {
-		c.putGuarded(uint8(1+i%kvstore.MaxDatabase), fmt.Sprint("key-", i/2), text(fmt.Sprint("guarded-", i)))
+		c.putGuarded(uint8(1+i%15), fmt.Sprint("key-", i/2), text(fmt.Sprint("guarded-", i)))
 	}
 	c.putGuarded(1, "\xff\x00", clientop.GuardedValue{Type: types.Value})
 	c.putGuarded(2, "set", clientop.GuardedValue{Type: types.Set, Data: []byte("only Redis reads this")})

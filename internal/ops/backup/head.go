@@ -23,6 +23,9 @@ const (
 	formatTypes   = 2 // adds blocks with sets and maps. Files without them keep formatValues.
 	formatGuarded = 3 // adds blocks with guarded keys. Files without them keep an older version.
 	formatRows    = 4 // adds blocks with rows. Files without them, and streams, keep an older version.
+	// formatGuardedZero adds the keys of kvstore.GuardedZero. Files without them keep an older version, and so do streams from a
+	// cluster whose Redis clients do not use that database.
+	formatGuardedZero = 5
 )
 
 // endMark ends each complete backup, after the size of its last frame.
@@ -60,6 +63,9 @@ type Head struct {
 	// HighestVersion is the highest version of a guarded key that the cluster could have issued when the backup began. It is
 	// 0 if the cluster has had no guarded keys, and in backups of older releases.
 	HighestVersion uint64 `json:"highest_version,omitzero,string"`
+	// RedisDatabase0 says which keys Redis clients have found in database 0: guarded, ordinary, or a number. It is empty if the
+	// nodes have differed, and in backups of older releases.
+	RedisDatabase0 string `json:"redis_database_0,omitempty"`
 }
 
 // Totals says what a complete backup has.
@@ -103,8 +109,8 @@ func (c *Codec) readHead(r io.Reader) (h Head, size int, err error) {
 		return h, 0, err
 	case n < len(begin) || !bytes.HasPrefix(begin, []byte(signature)):
 		return h, 0, errors.New(describe(begin[:n]))
-	case begin[len(signature)] < formatValues || begin[len(signature)] > formatRows:
-		return h, 0, fmt.Errorf("it has format version %d, and this program reads versions up to %d; use a newer program", begin[len(signature)], formatRows)
+	case begin[len(signature)] < formatValues || begin[len(signature)] > formatGuardedZero:
+		return h, 0, fmt.Errorf("it has format version %d, and this program reads versions up to %d; use a newer program", begin[len(signature)], formatGuardedZero)
 	}
 	f, err := readChecked(r)
 	if err == nil && f.kind != kindHead {

@@ -36,6 +36,7 @@ type Nodes struct {
 	cluster        string
 	datacentre     string // empty if all nodes share one set of replicas
 	highestVersion uint64
+	Database0      nodestatus.RedisDatabase0
 
 	mu  sync.Mutex // held while say runs
 	say func(string)
@@ -66,7 +67,7 @@ func NewNodes(st *nodestatus.Status, addr string, o nodehttp.Options, say func(s
 	}
 	n := &Nodes{
 		client: nodehttp.New(o), all: []*node{{addr: addr}}, say: say,
-		cluster: st.Cluster, datacentre: st.Home(), highestVersion: highestVersionOf(st),
+		cluster: st.Cluster, datacentre: st.Home(), highestVersion: highestVersionOf(st), Database0: st.RedisDatabase0,
 	}
 	for _, m := range st.Members {
 		// A node that is joining has no partitions yet, but will soon.
@@ -96,7 +97,7 @@ func (e *answerError) Error() string { return e.addr + ": " + e.message }
 
 // ask sends a request to a node. prefix is that of all its keys. The caller closes the body of the answer.
 func (n *Nodes) ask(ctx context.Context, addr, path string, query url.Values, prefix, body []byte) (*http.Response, error) {
-	header := map[string]string{FormatHeader: strconv.Itoa(formatRows), PrefixHeader: url.PathEscape(string(prefix))}
+	header := map[string]string{FormatHeader: strconv.Itoa(formatGuardedZero), PrefixHeader: url.PathEscape(string(prefix))}
 	r := &nodehttp.Request{Addr: addr, Path: path, Query: query.Encode(), Header: header, Body: body}
 	if body != nil {
 		r.Method = http.MethodPost

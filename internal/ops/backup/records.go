@@ -19,6 +19,7 @@ func ReadRecords(
 	if partitions == 0 {
 		return 0, errNoLayout
 	}
+	n.warnOfSkipping(skipGuarded)
 	codec := NewCodec(maxSectionBytes)
 	var one sync.Mutex // held for a block, so that the others wait compressed
 	t := &taking{TakeOptions: &TakeOptions{Nodes: n, Status: st, SkipGuarded: skipGuarded}, prefix: prefix, name: "export"}

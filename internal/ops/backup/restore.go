@@ -41,8 +41,11 @@ type RestoreOptions struct {
 	In    io.Reader // has the backup, if there are no paths
 	// Prefix is that of the keys to restore.
 	Prefix []byte
-	// Database, if not nil, is the only database to restore. Database 0 has the ordinary keys and the rows.
+	// Database, if not nil, is the only database to restore. kvstore.RedisOrdinary has the ordinary keys and the rows. So has 0,
+	// unless the backup has a guarded Redis database 0.
 	Database *uint8
+	// Database0, if not empty, counts in place of Head.RedisDatabase0.
+	Database0 string
 	// Replace also replaces the values of keys that differ from the backup.
 	Replace bool
 	// DryRun only counts.
@@ -53,13 +56,6 @@ type RestoreOptions struct {
 	Unordered bool
 	// Progress is called often, from several goroutines. total is 0 if it is not known.
 	Progress func(keys uint64, read, total int64)
-}
-
-// selects reports whether a record is to be restored.
-func (o *RestoreOptions) selects(rec *Record) bool {
-	otherDatabase := o.Database != nil && rec.Database != *o.Database
-	skipped := o.SkipGuarded && rec.Database != 0
-	return !otherDatabase && !skipped && bytes.HasPrefix(rec.Key.Name(), o.Prefix)
 }
 
 // Restoration is the result of Restore.
@@ -87,6 +83,7 @@ type batch struct {
 type restoring struct {
 	*RestoreOptions
 	codec *Codec
+	only  *uint8 // the stored database for RestoreOptions.Database
 
 	mu     sync.Mutex // guards the fields below
 	result Restoration
@@ -96,6 +93,17 @@ type restoring struct {
 
 func newRestoring(o *RestoreOptions) *restoring {
 	return &restoring{RestoreOptions: o, codec: NewCodec(maxSectionBytes), result: Restoration{Datacentre: o.Nodes.datacentre}}
+}
+
+// selects reports whether a record is to be restored.
+func (r *restoring) selects(rec *Record) bool {
+	return r.selectsDatabase(rec.Database) && bytes.HasPrefix(rec.Key.Name(), r.Prefix)
+}
+
+func (r *restoring) selectsDatabase(database uint8) bool {
+	otherDatabase := r.only != nil && database != *r.only
+	skipped := r.SkipGuarded && database != 0
+	return !otherDatabase && !skipped
 }
 
 // Restore writes the keys of a backup into a cluster. It reads around damaged parts. The result counts what
@@ -109,6 +117,9 @@ func Restore(ctx context.Context, o *RestoreOptions) (*Restoration, error) {
 	files, err := openWhole(r.codec, o.Paths)
 	if err != nil {
 		return &r.result, invalid(err)
+	}
+	if err := r.prepareDatabase0(&files[len(files)-1].Head); err != nil {
+		return &r.result, errors.Join(err, files.close())
 	}
 	for _, f := range files {
 		r.total += f.Bytes
@@ -131,6 +142,9 @@ func (r *restoring) restoreStream(ctx context.Context) error {
 	}
 	if err != nil {
 		return invalid(fmt.Errorf("standard input: %w", err))
+	}
+	if err := r.prepareDatabase0(&head); err != nil {
+		return err
 	}
 	r.addRead(int64(size))
 	if err := r.raiseVersions(ctx, head.Cluster, head.HighestVersion); err != nil {

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/osutil/safefile"
@@ -83,7 +84,7 @@ func Take(ctx context.Context, o *TakeOptions) (info Info, err error) {
 	defer func() { err = errors.Join(err, since.close()) }()
 	head := Head{
 		ID: newID(), Cluster: o.Status.Cluster, Partitions: o.Status.Layout.Partitions, Nodes: len(o.Status.Members), Began: time.Now().UTC(),
-		HighestVersion: highestVersionOf(o.Status), Datacentre: o.Nodes.datacentre,
+		HighestVersion: highestVersionOf(o.Status), Datacentre: o.Nodes.datacentre, RedisDatabase0: recordedDatabase0(o.Status),
 	}
 	if len(since) > 0 {
 		last := since[len(since)-1]
@@ -94,6 +95,7 @@ func Take(ctx context.Context, o *TakeOptions) (info Info, err error) {
 	if err := head.valid(); err != nil {
 		return Info{}, errNoLayout
 	}
+	o.Nodes.warnOfSkipping(o.SkipGuarded)
 	t := &taking{TakeOptions: o, since: since, name: "backup"}
 	t.store = t.add
 	if o.Path == "" {
@@ -101,6 +103,9 @@ func Take(ctx context.Context, o *TakeOptions) (info Info, err error) {
 		t.to.out, t.to.stream, t.to.format = o.Out, true, formatTypes
 		if o.Status.Guarded != nil && !o.SkipGuarded {
 			t.to.format = formatGuarded
+		}
+		if head.RedisDatabase0 == decision.Guarded.String() && !o.SkipGuarded {
+			t.to.format = formatGuardedZero
 		}
 		if err := t.to.writeHead(); err != nil {
 			return Info{}, err

@@ -104,6 +104,9 @@ func (w *writer) note(f *frame, b *Block, counts []int, p ring.Partition) error 
 	if streamedRows := w.stream && f.kind == kindRows; !streamedRows { // see formatRows
 		w.format = max(w.format, f.kind.format())
 	}
+	if !w.stream && b.HasGuardedZero() {
+		w.format = formatGuardedZero
+	}
 	if f.isPartial() && !w.parts[p].partial {
 		w.parts[p].partial = true
 		w.totals.Partial++

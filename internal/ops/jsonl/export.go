@@ -24,6 +24,7 @@ type ExportOptions struct {
 	Partitions int    // the number of blocks that are the last of their partitions
 	Prefix     []byte // of the keys to export
 	Datacentre string // that Read uses
+	Database0  string // the meaning of Redis database 0 that the lines record; empty: none
 	Progress   func(backup.Progress)
 }
 
@@ -45,7 +46,7 @@ func Export(o *ExportOptions, to io.Writer) (e Exported, err error) {
 	e.Partial, err = o.Read(func(b *backup.Block) error {
 		for i := range b.Records {
 			if r := &b.Records[i]; bytes.HasPrefix(r.Key.Name(), o.Prefix) {
-				if err := e.add(out, r); err != nil {
+				if err := e.add(out, r, o.Database0); err != nil {
 					return err
 				}
 			}
@@ -60,8 +61,8 @@ func Export(o *ExportOptions, to io.Writer) (e Exported, err error) {
 }
 
 // add writes and counts a record.
-func (e *Exported) add(out io.Writer, r *backup.Record) error {
-	text, err := encode(r)
+func (e *Exported) add(out io.Writer, r *backup.Record, database0 string) error {
+	text, err := encode(r, database0)
 	if err != nil {
 		return err
 	}

@@ -25,11 +25,11 @@ import (
 
 // checkRoundTrip checks that a record is imported as it was exported, and that its line is safe for a terminal.
 func checkRoundTrip(t rapid.TB, want *backup.Record) {
-	text, err := encode(want)
+	text, err := encode(want, "")
 	if err != nil || bytes.IndexFunc(text, unicode.IsControl) != len(text)-1 {
 		t.Fatalf("%q, %v", text, err)
 	}
-	got, err := parse(text, now, nil)
+	got, err := new(placement).parse(text, now, nil)
 	if got.Database == 0 {
 		got.Digest = want.Digest // it is not exported
 	}
@@ -49,7 +49,7 @@ func checkFile(t *testing.T, file []byte) (good int) {
 		if err != nil {
 			return good
 		}
-		r, err := parse(object, now, nil)
+		r, err := new(placement).parse(object, now, nil)
 		if err != nil {
 			if strings.ContainsFunc(err.Error(), unicode.IsControl) {
 				t.Fatalf("%q has the error %q", object, err)

@@ -17,6 +17,8 @@ import (
 // MaxBad is the number of bad lines at which an import stops, because the file is probably not meant for it.
 const MaxBad = 1000
 
+const skipWarning = "--skip-guarded also omits Redis database 0, which is guarded"
+
 // ErrNotText is wrapped by the error for an input that cannot have JSON or CSV. Nothing was written.
 var ErrNotText = errors.New("cannot be imported")
 
@@ -27,8 +29,12 @@ type ImportOptions struct {
 	Replace     bool   // also replace the values of keys that differ from their lines
 	DryRun      bool   // only check and count
 	SkipGuarded bool   // leave out guarded keys
-	Mapping     Mapping
-	Zone        *time.Location // of times that have none; nil: their lines are bad
+	// Database0, if not empty, is the meaning of Redis database 0 in the cluster of the lines, whatever they record.
+	Database0 string
+	// MoveTo, if not nil, is the Redis database that gets the keys of that database 0, and the ordinary ones.
+	MoveTo  *uint8
+	Mapping Mapping
+	Zone    *time.Location // of times that have none; nil: their lines are bad
 	// Progress is called often, from several goroutines, with the bytes that were read from the input.
 	Progress func(keys uint64, read int64)
 }
@@ -62,14 +68,16 @@ type importing struct {
 	objects   source
 	line, nth uint64 // the position of the latest object
 	seen      *seen
+	placement placement
 	result    Imported
-	err       error // of seen
+	err       error // of seen, or of a line that ends the import
 }
 
 // Import writes the keys of a text into a cluster. It leaves out bad lines, and lists them. The result counts what was
 // done, also after an error. If ctx ends, a read of in may still be running when Import returns.
 func Import(ctx context.Context, o *ImportOptions, in io.Reader) (*Imported, error) {
 	m := &importing{ImportOptions: o, result: Imported{Bad: []BadLine{}}}
+	m.placement = placement{cluster: o.Nodes.Database0, source: o.Database0, moveTo: o.MoveTo}
 	input := newInterruptible(ctx, in)
 	defer input.close()
 	var err error
@@ -109,12 +117,20 @@ func (m *importing) readAll(ctx context.Context, yield func(backup.Record) bool)
 // accept returns the record of an object, and whether it is to be written.
 func (m *importing) accept(object []byte) (_ backup.Record, ok bool) {
 	r, err := m.parse(object)
-	if err != nil {
+	hidden, isHidden := errors.AsType[hiddenError](err)
+	if err != nil && !isHidden {
 		m.noteBad(r.Name(), err)
 		return r, false
 	}
 	if !bytes.HasPrefix(r.Key.Name(), m.Prefix) || m.SkipGuarded && r.Database != 0 {
+		if m.SkipGuarded && r.Database != 0 && r.Database == m.placement.databaseOf(0) && !slices.Contains(m.result.Warnings, skipWarning) {
+			m.warn(skipWarning)
+		}
 		m.result.Skipped++
+		return r, false
+	}
+	if isHidden {
+		m.err = fmt.Errorf("line %d: %w; or add --db 0, which moves the keys into database 0", m.line, hidden.error)
 		return r, false
 	}
 	var earlier uint64
@@ -131,7 +147,7 @@ func (m *importing) parse(object []byte) (_ backup.Record, err error) {
 			return backup.Record{}, err
 		}
 	}
-	return parse(object, time.Now(), m.Zone)
+	return m.placement.parse(object, time.Now(), m.Zone)
 }
 
 func (m *importing) warn(text string) { m.result.Warnings = append(m.result.Warnings, text) }

@@ -24,6 +24,8 @@ type line struct {
 	content
 	Siblings []content `json:"siblings,omitempty"`
 	Version  uint64    `json:"version,omitzero,string"` // a string, because jq and JavaScript round large numbers
+	// Database0 is in each line, because a line of its own would disturb programs that read keys, and filters would drop it.
+	Database0 string `json:"redis_db0,omitempty"`
 }
 
 // content is a value, a set, a map or a sorted set.
@@ -41,10 +43,12 @@ type content struct {
 }
 
 // encode returns the line for a record that has values.
-func encode(r *backup.Record) ([]byte, error) {
+func encode(r *backup.Record, database0 string) ([]byte, error) {
 	l := line{Database: r.Database, Siblings: make([]content, len(r.Values))}
 	if l.Key, l.KeyBase64 = backup.TextOrBytes(r.Key.Name()); r.Key.IsRow() {
 		l.Row, l.RowBase64 = backup.TextOrBytes(r.Key.SortKey())
+	} else {
+		l.Database0 = database0
 	}
 	if r.Database != 0 {
 		l.Version = r.Digest

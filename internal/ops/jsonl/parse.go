@@ -27,13 +27,17 @@ type parser struct {
 	fields []types.Field      // of a set or map
 	scores map[string]float64 // of a sorted set, by member; nil: the key is none
 	row    *[]byte            // the sort key, if the object has one
+	origin origin
+	// hasDatedSibling is true if a sibling has a timestamp.
+	hasDatedSibling bool
 }
 
 // parse returns the record of an object. A ttl begins now, and so do values without a timestamp. After an error, the record
 // has its name if that is known.
-func parse(object []byte, now time.Time, zone *time.Location) (backup.Record, error) {
+func (pl *placement) parse(object []byte, now time.Time, zone *time.Location) (backup.Record, error) {
 	p := &parser{tokens: newTokens(object), now: now, zone: zone}
 	p.readObject("a line", p.next(), p.readField)
+	p.place(pl)
 	if p.row != nil && !p.record.Key.IsZero() {
 		p.completeRow(p.record.Key.Bytes(), *p.row)
 	}
@@ -78,7 +82,7 @@ func subjectOf(field string) string {
 		return "content"
 	case "expires", "ttl":
 		return "expiry"
-	case "db", "version", "timestamp":
+	case "db", "redis_db0", "version", "timestamp":
 		return field
 	}
 	return ""
@@ -95,7 +99,9 @@ func (p *parser) readField(name string, first json.Token) {
 	case "row", "row_base64":
 		p.row = new(p.bytes(name, first))
 	case "db":
-		p.record.Database = uint8(p.number(name, first, kvstore.MaxDatabase))
+		p.readDatabase(first)
+	case "redis_db0":
+		p.readMeaning(first)
 	case "version":
 		p.record.Digest = p.number(name, first, clientop.MaxRestoredVersion)
 	case "siblings":
@@ -144,6 +150,7 @@ func (p *parser) readSibling(first json.Token) {
 	// Without timestamps, the last sibling is the latest.
 	v := backup.Value{Timestamp: p.now.UnixNano() + int64(len(p.record.Values))}
 	p.readObject("a sibling", first, func(name string, token json.Token) {
+		p.hasDatedSibling = p.hasDatedSibling || name == "timestamp"
 		if !p.readValueField(&v, name, token) {
 			p.failf("a sibling has the field %s; use value, ttl, expires and timestamp", quote(name))
 		}

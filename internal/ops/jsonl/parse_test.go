@@ -49,10 +49,10 @@ var goodLines = [][2]string{
 
 func TestGoodLines(t *testing.T) {
 	for _, tt := range goodLines {
-		r, err := parse([]byte(tt[0]), now, nil)
+		r, err := new(placement).parse([]byte(tt[0]), now, nil)
 		if err != nil {
 			t.Errorf("%s: %v", tt[0], err)
-		} else if got, err := encode(&r); string(got) != tt[1]+"\n" || err != nil {
+		} else if got, err := encode(&r, ""); string(got) != tt[1]+"\n" || err != nil {
 			t.Errorf("%s\n got %s, %v\nwant %s", tt[0], got, err, tt[1])
 		}
 	}
@@ -60,7 +60,7 @@ func TestGoodLines(t *testing.T) {
 
 // badLines has lines, and a part of their errors.
 var badLines = [][2]string{
-	{`{"key":"a","scores":{"x":1}}`, "only databases 1 to 15 have sorted sets"},
+	{`{"key":"a","scores":{"x":1}}`, "only guarded databases have sorted sets"},
 	{`{"key":"a","db":1,"scores":{}}`, "the sorted set is empty"},
 	{`{"key":"a","db":1,"scores":{"x":"nan"}}`, "it must be a number"},
 	{`{"key":"a","db":1,"scores":{"x":1e999}}`, "it must be a number"},
@@ -95,7 +95,7 @@ var badLines = [][2]string{
 	{`{"key":"a","value":"b","expires":9223372036854775807}`, "within 100 years"},
 	{`{"key":"a","value":"b","expires":"2031-01-01T00:00:00"}`, "no time zone"},
 	{`{"key":"a","value":"b","expires":"01/02/2031"}`, "a time such as"},
-	{`{"key":"a","value":"b","db":16}`, "between 0 and 15"},
+	{`{"key":"a","value":"b","db":17}`, "between 0 and 15"},
 	{`{"key":"a","value":"b","version":"1"}`, "only a guarded key has a version"},
 	{`{"key":"a","value":"b","db":1,"version":"4611686018427387904"}`, "between 0 and 4611686018427387903"},
 	{`{"key":"a","db":1,"siblings":[{"value":"b"}]}`, "a guarded key has no siblings"},
@@ -113,7 +113,7 @@ var badLines = [][2]string{
 
 func TestBadLines(t *testing.T) {
 	for _, tt := range badLines {
-		if _, err := parse([]byte(tt[0]), now, nil); err == nil || !strings.Contains(err.Error(), tt[1]) {
+		if _, err := new(placement).parse([]byte(tt[0]), now, nil); err == nil || !strings.Contains(err.Error(), tt[1]) {
 			t.Errorf("%s: %v; want %q", tt[0], err, tt[1])
 		}
 	}
@@ -139,8 +139,8 @@ func TestLimits(t *testing.T) {
 		{clientop.MaxGuardedEntries, func(n int) string { return `{"key":1,"members":[` + list(n, `%d`) + `],"db":1}` }},
 		{clientop.MaxGuardedEntries, func(n int) string { return `{"key":1,"scores":{` + list(n, `"%d":1`) + `},"db":1}` }},
 	} {
-		_, atLimit := parse([]byte(tt.line(tt.most)), now, nil)
-		_, above := parse([]byte(tt.line(tt.most+1)), now, nil)
+		_, atLimit := new(placement).parse([]byte(tt.line(tt.most)), now, nil)
+		_, above := new(placement).parse([]byte(tt.line(tt.most+1)), now, nil)
 		if atLimit != nil || above == nil || !strings.Contains(above.Error(), fmt.Sprint(tt.most)) {
 			t.Errorf("%s: %v at the limit, and %v above it", tt.line(1), atLimit, above)
 		}
@@ -150,7 +150,7 @@ func TestLimits(t *testing.T) {
 // Nodes would take a changed line with the old digest for a repetition, and ignore it.
 func TestDigestFollowsTheLine(t *testing.T) {
 	digest := func(line string, at time.Time) uint64 {
-		r, _ := parse([]byte(line), at, nil)
+		r, _ := new(placement).parse([]byte(line), at, nil)
 		return r.Digest
 	}
 	const line = `{"key":"a","value":"b","ttl":"1h"}`

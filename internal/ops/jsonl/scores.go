@@ -66,7 +66,7 @@ func (p *parser) readScores(field string, first json.Token) {
 func (p *parser) encodeScores() []byte {
 	switch {
 	case p.record.Database == 0:
-		p.failf("only databases 1 to 15 have sorted sets; add db")
+		p.failf("only guarded databases have sorted sets; add db")
 	case len(p.scores) == 0:
 		p.failf("the sorted set is empty, and such a key does not exist; remove the line")
 	}

@@ -29,7 +29,7 @@ func summary(file string) string {
 			}
 			return strings.Join(all, " ")
 		}
-		r, _ := parse(object, now, nil)
+		r, _ := new(placement).parse(object, now, nil)
 		all = append(all, fmt.Sprint(s.line, ":", r.Key))
 	}
 }

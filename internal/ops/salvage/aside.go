@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -30,4 +31,13 @@ func ReadAside(ctx context.Context, store kvstore.Store, since time.Time, each f
 		}
 		return cmp.Or(ctx.Err(), each(&block))
 	})
+}
+
+// Database0Of returns the meaning of Redis database 0 in the cluster of a store that was set aside, or "" if it is not known.
+func Database0Of(store kvstore.Store) string {
+	state, err := stored.Load(store)
+	if err != nil || !state.Decisions.Database0.IsDecided() { // the keys of a damaged store can still be read
+		return ""
+	}
+	return state.Decisions.Database0.Meaning.String()
 }

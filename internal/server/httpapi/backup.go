@@ -105,6 +105,8 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 // tooNew returns what a block has that a program with this backup.FormatHeader cannot store, or nothing.
 func tooNew(b *backup.Block, format string) string {
 	switch {
+	case !backup.StoresGuardedZero(format) && b.HasGuardedZero():
+		return "keys in guarded database 0"
 	case !backup.StoresRows(format) && b.HasRows():
 		return "rows"
 	case !backup.StoresGuarded(format) && b.HasGuarded():

@@ -38,7 +38,7 @@ func TestBackupRefusals(t *testing.T) {
 		{"GET", "/v1/backup?partition=0&partition=1", "", 400, "each once"},
 		{"GET", "/v1/backup?part=0", "", 400, `\"part\" is unknown`},
 		{"GET", fmt.Sprint("/v1/backup?after=k&partition=", partition), "", 400, "does not belong to partition"},
-		{"GET", fmt.Sprint("/v1/backup?after=k&after_database=16&partition=", 1-partition), "", 400, "databases 1 to 15"},
+		{"GET", fmt.Sprint("/v1/backup?after=k&after_database=17&partition=", 1-partition), "", 400, "databases 0 to 15"},
 		{"GET", "/v1/backup?partition=0&after_database=1", "", 400, "the key"},
 		{"GET", "/v1/backup?partition=0&skip_guarded=maybe", "", 400, "must be true or false"},
 		{"GET", "/v1/backup?partition=0", "", 503, "0 of 2 replicas answered"},

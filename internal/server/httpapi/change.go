@@ -30,14 +30,15 @@ type changeRoute struct {
 // changeRoutes returns the paths that change the cluster.
 func changeRoutes() map[string]changeRoute {
 	return map[string]changeRoute{
-		"/v1/leave":                 {clientop.LeaveNode, []string{"node", "datacentre", "dry_run", "timeout"}},
-		"/v1/remove":                {clientop.RemoveNodes, []string{"node", "datacentre", "force", "dry_run", "timeout"}},
-		"/v1/replace":               {clientop.ReplaceNode, []string{"node", "with", "force", "dry_run", "timeout"}},
-		"/v1/may-stop":              {clientop.StopNode, []string{"node", "timeout"}},
-		layoutPath:                  {clientop.SetReplicas, []string{"replicas", "r", "w", "dry_run", "timeout"}},
-		layoutPath + "/fallbacks":   {clientop.SetFallbacks, []string{"limit", "dry_run", "timeout"}},
-		layoutPath + "/cancel":      {clientop.CancelChange, []string{"dry_run", "timeout"}},
-		layoutPath + "/accept-loss": {clientop.AcceptLoss, []string{"force", "dry_run", "timeout"}},
+		"/v1/leave":                      {clientop.LeaveNode, []string{"node", "datacentre", "dry_run", "timeout"}},
+		"/v1/remove":                     {clientop.RemoveNodes, []string{"node", "datacentre", "force", "dry_run", "timeout"}},
+		"/v1/replace":                    {clientop.ReplaceNode, []string{"node", "with", "force", "dry_run", "timeout"}},
+		"/v1/may-stop":                   {clientop.StopNode, []string{"node", "timeout"}},
+		layoutPath:                       {clientop.SetReplicas, []string{"replicas", "r", "w", "force", "dry_run", "timeout"}},
+		layoutPath + "/fallbacks":        {clientop.SetFallbacks, []string{"limit", "dry_run", "timeout"}},
+		layoutPath + "/redis-database-0": {clientop.SetDatabase0, []string{"meaning", "force", "dry_run", "timeout"}},
+		layoutPath + "/cancel":           {clientop.CancelChange, []string{"dry_run", "timeout"}},
+		layoutPath + "/accept-loss":      {clientop.AcceptLoss, []string{"force", "dry_run", "timeout"}},
 	}
 }
 
@@ -92,6 +93,9 @@ func parseChange(route changeRoute, r *http.Request) (changeQuery, error) {
 	if route.kind == clientop.SetFallbacks && !r.URL.Query().Has("limit") {
 		return q, rules.Invalidf("the query parameter limit is missing; it must be between 1 and %d, or all", ring.MaxFallbacks)
 	}
+	if route.kind == clientop.SetDatabase0 && !r.URL.Query().Has("meaning") {
+		return q, rules.Invalidf("the query parameter meaning is missing; it must be guarded, ordinary, or a database between 1 and 15")
+	}
 	if route.kind == clientop.LeaveNode && q.change.Datacentre != "" {
 		q.change.Kind = clientop.DrainDatacentre
 	}
@@ -120,6 +124,8 @@ func (q *changeQuery) parse(name, value string) (err error) {
 		}
 	case "limit":
 		c.Fallbacks, err = rules.ParseFallbacks(value)
+	case "meaning":
+		c.Database0, err = rules.ParseDatabase0(value)
 	case "r":
 		c.Quorums.R, err = parseCopies(name, value)
 	case "w":

@@ -49,19 +49,20 @@ func (o *changer) ask(t *testing.T, st telemetry.ClusterStatus, method, target s
 
 func TestChangesAreParsed(t *testing.T) {
 	for target, want := range map[string]clientop.Change{
-		"/v1/leave?node=n4":                       {Kind: clientop.LeaveNode, Nodes: []id.Node{"n4"}},
-		"/v1/remove?node=n5&node=n4&node=n5":      {Kind: clientop.RemoveNodes, Nodes: []id.Node{"n4", "n5"}},
-		"/v1/remove?node=n4&force=true":           {Kind: clientop.RemoveNodes, Nodes: []id.Node{"n4"}, Force: true},
-		"/v1/replace?node=n4&with=n9":             {Kind: clientop.ReplaceNode, Nodes: []id.Node{"n4"}, Replacement: "n9"},
-		"/v1/replace?node=n4&with=n9&force":       {Kind: clientop.ReplaceNode, Nodes: []id.Node{"n4"}, Replacement: "n9", Force: true},
-		"/v1/layout?replicas=5":                   {Kind: clientop.SetReplicas, Replicas: 5},
-		"/v1/layout?replicas=5&r=2&w=4":           {Kind: clientop.SetReplicas, Replicas: 5, Quorums: ring.Quorums{R: 2, W: 4}},
-		"/v1/layout/fallbacks?limit=3":            {Kind: clientop.SetFallbacks, Fallbacks: 3},
-		"/v1/layout/fallbacks?limit=all":          {Kind: clientop.SetFallbacks},
-		"/v1/layout/cancel":                       {Kind: clientop.CancelChange},
-		"/v1/layout/accept-loss?force=true":       {Kind: clientop.AcceptLoss, Force: true},
-		"/v1/layout/cancel?force=false&dry_run=x": {},
-		"/v1/may-stop?node=n2":                    {Kind: clientop.StopNode, Nodes: []id.Node{"n2"}},
+		"/v1/leave?node=n4":                           {Kind: clientop.LeaveNode, Nodes: []id.Node{"n4"}},
+		"/v1/remove?node=n5&node=n4&node=n5":          {Kind: clientop.RemoveNodes, Nodes: []id.Node{"n4", "n5"}},
+		"/v1/remove?node=n4&force=true":               {Kind: clientop.RemoveNodes, Nodes: []id.Node{"n4"}, Force: true},
+		"/v1/replace?node=n4&with=n9":                 {Kind: clientop.ReplaceNode, Nodes: []id.Node{"n4"}, Replacement: "n9"},
+		"/v1/replace?node=n4&with=n9&force":           {Kind: clientop.ReplaceNode, Nodes: []id.Node{"n4"}, Replacement: "n9", Force: true},
+		"/v1/layout?replicas=5":                       {Kind: clientop.SetReplicas, Replicas: 5},
+		"/v1/layout?replicas=5&r=2&w=4":               {Kind: clientop.SetReplicas, Replicas: 5, Quorums: ring.Quorums{R: 2, W: 4}},
+		"/v1/layout/fallbacks?limit=3":                {Kind: clientop.SetFallbacks, Fallbacks: 3},
+		"/v1/layout/redis-database-0?meaning=2&force": {Kind: clientop.SetDatabase0, Database0: 2, Force: true},
+		"/v1/layout/fallbacks?limit=all":              {Kind: clientop.SetFallbacks},
+		"/v1/layout/cancel":                           {Kind: clientop.CancelChange},
+		"/v1/layout/accept-loss?force=true":           {Kind: clientop.AcceptLoss, Force: true},
+		"/v1/layout/cancel?force=false&dry_run=x":     {},
+		"/v1/may-stop?node=n2":                        {Kind: clientop.StopNode, Nodes: []id.Node{"n2"}},
 	} {
 		o := &changer{reply: clientop.Reply{Result: clientop.Result{Code: contract.CodeOK}}}
 		w := o.ask(t, telemetry.ClusterStatus{}, http.MethodPost, target)

@@ -33,8 +33,8 @@ func TestExplainOfGuardedKeys(t *testing.T) {
 		{"db=2", guard, clientop.Result{Code: contract.CodeNotFound}, 200, `"disk":"000000000000000a","disk_lost":false}]}],"available":true}`},
 		{"db=2&timeout=1s", guard, clientop.Result{Code: contract.CodeNoMajority}, 200, `"error":"a guarded key needs more than half`},
 		{"db=2", nil, found, 200, `"groups":[],"available":false}`}, // the key is not read
-		{"db=0", guard, found, 400, "databases 1 to 15"},
-		{"db=16", guard, found, 400, "databases 1 to 15"},
+		{"db=0", guard, found, 200, `"database":16`},
+		{"db=17", guard, found, 400, "databases 0 to 15"},
 		{"db=1&own=true", guard, found, 400, "it must be db or timeout"},
 	} {
 		f := &fake{result: c.result}

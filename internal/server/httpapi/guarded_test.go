@@ -110,7 +110,7 @@ func TestRefusedGuardedRequests(t *testing.T) {
 		"quorum does not apply":                 {"GET ?quorum=strict", nil},
 		"only allowed for puts":                 {"DELETE /k?ttl=1s", nil},
 		"which is in the past":                  {"PUT /k?expires=5", nil},
-		"the database is 0":                     {"GET /k?db=0", nil},
+		"the database is 17":                    {"GET /k?db=17", nil},
 		"the database is 257":                   {"GET ?db=257", nil},
 		`db is \"one\"`:                         {"GET /k?db=one", nil},
 		"the key is empty":                      {"GET /", nil},

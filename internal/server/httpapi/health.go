@@ -56,6 +56,11 @@ func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 		out.Reason = notFilled
 	case unavailable != "":
 		out.Reason = unavailable
+	case q.majority && nodestatus.LacksMajority(&st, isAlive):
+		// With 503, HAProxy would close the connections of clients that use ordinary keys. With 404 it only sends no new ones.
+		out.Reason = "this node reaches at most half of the members, so most keys of Redis database 0 are unavailable"
+		s.writeJSON(w, http.StatusNotFound, out)
+		return
 	default:
 		s.writeJSON(w, http.StatusOK, out)
 		return
@@ -63,6 +68,8 @@ func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Retry-After", retryAfter)
 	s.writeJSON(w, http.StatusServiceUnavailable, out)
 }
+
+func isAlive(m *telemetry.MemberStatus) bool { return m.Status != core.Dead && !m.Unresponsive }
 
 // whyUnavailable returns the summary of the status if requests fail for the keys of healthQuery.available, and otherwise "".
 func (s *Server) whyUnavailable(st *telemetry.ClusterStatus, keys string) string {
@@ -100,6 +107,7 @@ func (s *Server) healthOf(st *telemetry.ClusterStatus) healthJSON {
 type healthQuery struct {
 	peers     int    // other members that must be reachable
 	filled    bool   // the node must have copied its ordinary and guarded keys
+	majority  bool   // the node should reach most members, if Redis database 0 is guarded
 	available string // the keys that its clients must be able to use: ordinary or all; empty: none
 }
 
@@ -118,6 +126,11 @@ func parseHealth(rawQuery string) (q healthQuery, err error) {
 	q.available = values.Get("available")
 	if values.Has("available") && q.available != "ordinary" && q.available != "all" {
 		return q, rules.Invalidf("available is %q; it must be ordinary, or all to include guarded keys", q.available)
+	}
+	if values.Has("majority") {
+		if q.majority, err = parseBool("majority", values.Get("majority")); err != nil {
+			return q, err
+		}
 	}
 	if values.Has("filled") {
 		q.filled, err = parseBool("filled", values.Get("filled"))

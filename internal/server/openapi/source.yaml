@@ -376,7 +376,7 @@ paths:
     parameters:
       - row
       - context
-      - {name: db, in: query, description: The database of a guarded key. Without it the key is an ordinary one., schema: &database {type: integer, minimum: 1, maximum: 15}}
+      - {name: db, in: query, description: The database of a guarded key. Without it the key is an ordinary one., schema: &database {type: integer, minimum: 0, maximum: 16}}
     get:
       operationId: getTtl
       tags: [ttl]
@@ -482,10 +482,15 @@ paths:
           in: query
           description: Reads and writes through the node must also work in all partitions, for ordinary keys or also for guarded ones.
           schema: {type: string, enum: [ordinary, all]}
+        - name: majority
+          in: query
+          description: If Redis database 0 is guarded, a node that passes all other checks answers with 404 unless it reaches most members.
+          schema: {type: boolean}
       responses:
         200: {description: 'The node is serving, even if it is isolated.', json: Health}
         400: BadRequest
         403: Forbidden
+        404: {description: 'The node serves ordinary keys, but lacks the majority that the request asks for.', json: Health}
         503: {description: 'The node is waiting, is stopping, or lacks what the request asks for.', headers: [Retry-After], json: Health}
 
   /live:
@@ -584,6 +589,7 @@ paths:
       operationId: setReplicas
       tags: [cluster]
       summary: Set the number of replicas
+      description: The division into datacentres needs `force` if the guarded Redis database 0 has keys.
       parameters:
         - name: replicas
           in: query
@@ -592,6 +598,7 @@ paths:
           schema: {type: string, pattern: '[0-9] *$', examples: ['3']}
         - {name: r, in: query, description: The new default of R. Datacentres have none., schema: &replicas {type: integer, minimum: 1, maximum: 16}}
         - {name: w, in: query, description: The new default of W. Datacentres have none., schema: *replicas}
+        - force
         - &change [dry_run, changeTimeout]
       responses: *changed
 
@@ -606,6 +613,22 @@ paths:
           required: true
           description: The fallbacks per partition in this node's datacentre, from 1 to 16; or `all`.
           schema: {type: string, pattern: '^(all|\+?0*([1-9]|1[0-6]))$', examples: ['3']}
+        - *change
+      responses: *changed
+
+  /v1/layout/redis-database-0:
+    post:
+      operationId: setRedisDatabase0
+      tags: [cluster]
+      summary: Change which keys Redis clients find in database 0
+      description: All members must be running. It needs `force` if the present database 0 has keys. No key is moved or deleted.
+      parameters:
+        - name: meaning
+          in: query
+          required: true
+          description: '`guarded`, `ordinary`, or a database from 1 to 15.'
+          schema: {type: string, pattern: '^(guarded|ordinary|[1-9]|1[0-5])$', examples: [guarded]}
+        - force
         - *change
       responses: *changed
 
@@ -853,12 +876,12 @@ components:
       schema: {type: integer, minimum: 1, examples: [100]}
     cursor: {in: query, description: 'The cursor of the previous page. It stays valid indefinitely, on any node.', schema: {type: string}}
     values: {in: query, description: Adds the content of each key., allowEmptyValue: true, schema: {type: boolean}}
-    db: {in: query, description: 'The database of guarded keys, by default 1.', schema: *database}
+    db: {in: query, description: 'The database of guarded keys, by default 1. 16 is the same as 0.', schema: *database}
     own: {in: query, description: Asks no other node., schema: {type: boolean}}
     node: {in: query, required: true, description: The ID of the node., schema: *nodeId}
     force:
       in: query
-      description: Proceeds even if acknowledged writes may be lost, or if half of the nodes or more are lost.
+      description: Proceeds even if acknowledged writes may be lost, or if half of the nodes or more are lost, or if Redis database 0 has keys.
       allowEmptyValue: true
       schema: {type: boolean}
     dry_run: {in: query, description: 'Changes nothing, and answers as if it had.', allowEmptyValue: true, schema: {type: boolean}}

@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"bytes"
 	"cmp"
 	"maps"
 	"slices"
@@ -11,7 +10,9 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/monitor"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
@@ -24,12 +25,15 @@ import (
 // maxSeenTransactions limits the transactions that a Checker follows at a time. Clients that disconnect leave theirs open.
 const maxSeenTransactions = 10_000
 
-// Target is a database with its settings, and what it would refuse of an application's commands.
+// Target is a kind of database, and what it would refuse of an application's commands.
 type Target struct {
-	Database        uint8     `json:"database"` // 2 stands for 2 to 15
-	LocalConditions bool      `json:"local_conditions"`
-	Refused         []Finding `json:"refused"` // in the order of their first lines
+	Database        uint8     `json:"database"`         // as clients select it; 0 stands for 0 and 2 to 15
+	LocalConditions bool      `json:"local_conditions"` // always false; release 0.9 has also judged --redis-conditions
+	Refused         []Finding `json:"refused"`          // in the order of their first lines
 }
+
+// stored returns the stored database of the target in a new cluster.
+func (t *Target) stored() uint8 { return decision.Guarded.Stored(t.Database) }
 
 // Finding counts the commands that a Target would refuse for one reason.
 type Finding struct {
@@ -56,7 +60,6 @@ type Checker struct {
 	scripts        *script.Engine
 	usages         map[uint8]*Usage
 	transactions   map[string]*seenTransaction // by client
-	declared       [][]byte                    // KEYS of the latest script; nil: the latest command is no script
 	scriptDatabase uint8                       // of the latest command that is not part of a script
 
 	// Redis shows the commands of a script or transaction without others between them, so only the latest one needs trials.
@@ -117,11 +120,7 @@ func (k *Checker) Add(m *monitor.Command) {
 	u.Commands++
 	u.LargestArgument = max(u.LargestArgument, c.largest)
 	if !c.FromScript() {
-		k.declared = nil
 		k.scriptDatabase = m.Database
-		if c.row.IsScript() {
-			k.declared = c.keys
-		}
 		c.ofSource, c.transaction = k.checkSource(c, u), k.follow(c)
 	}
 	k.try(c, u)
@@ -148,7 +147,7 @@ func (k *Checker) try(c *seenCommand, u *Usage) {
 	c.ifOrdinary = k.ordinary.run(c, spec)
 	c.ifGuarded = k.guarded.run(c, spec)
 	if c.name != "publish" { // a message has a limit of its own
-		u.LargestWrite = max(u.LargestWrite, c.largest, k.ordinary.largestWrite, k.guarded.largestString())
+		u.LargestWrite = max(u.LargestWrite, c.largest, k.guarded.largestString())
 	}
 }
 
@@ -162,7 +161,9 @@ func longest(args [][]byte) (n int) {
 func (k *Checker) usageOf(database uint8) *Usage {
 	if k.usages[database] == nil {
 		none := []Finding{}
-		k.usages[database] = &Usage{Database: database, Targets: []Target{{0, false, none}, {0, true, none}, {1, false, none}, {2, false, none}}}
+		k.usages[database] = &Usage{Database: database, Targets: []Target{
+			{Database: 0, Refused: none}, {Database: kvstore.DefaultDatabase, Refused: none}, {Database: kvstore.RedisOrdinary, Refused: none},
+		}}
 	}
 	return k.usages[database]
 }
@@ -239,8 +240,8 @@ func (t *seenTransaction) addKeys(c *seenCommand) {
 
 // judge returns why a target would refuse a command, and the name under which a node would count that.
 func (k *Checker) judge(c *seenCommand, t *Target) (string, refusal.Reason) {
-	cmd := k.catalogue.tableOf(t.Database, t.LocalConditions)[c.name]
-	hasConditions := t.Database != 0 || t.LocalConditions
+	cmd := k.catalogue.tableOf(t.stored(), false)[c.name]
+	hasConditions := t.stored() != 0
 	switch sub := refusedSubcommand(c.name, c.Args); {
 	case c.FromScript() && !hasConditions: // the script itself is refused
 		return "", refusal.None
@@ -289,7 +290,7 @@ func (c *seenCommand) exceedsLimit() bool {
 // judgeData returns why a target that has a command would refuse its data.
 func (c *seenCommand) judgeData(t *Target) refusal.Reason {
 	ofTrial := c.ifOrdinary
-	if t.Database != 0 {
+	if t.stored() != 0 {
 		ofTrial = c.ifGuarded
 	}
 	tooLargeArgument := c.largest > id.MaxValueBytes && c.name != "publish"
@@ -306,33 +307,22 @@ func (k *Checker) judgeInTransaction(c *seenCommand, cmd *command, t *Target) (s
 	case len(c.keys) == 0:
 	case len(seen.databases) > 1:
 		return c.name, refusal.InTransaction
-	case t.Database == 0 && len(seen.keys) > 1:
+	case t.stored() == 0 && len(seen.keys) > 1:
 		return "multi", refusal.NeedsGuarded
-	case len(seen.keys) > clientop.MaxTransactionKeys, seen.size > transactionLimit(t.Database):
+	case len(seen.keys) > clientop.MaxTransactionKeys, seen.size > transactionLimit(t.stored()):
 		return c.name, refusal.Limit
 	}
 	return c.name, c.judgeData(t)
 }
 
 func (k *Checker) judgeInScript(c *seenCommand, t *Target) (string, refusal.Reason) {
-	spec, known := k.catalogue.specs[c.name]
-	isUndeclared := func(key []byte) bool { return !onekey.Contains(k.declared, key) }
-	isFurther := func(key []byte) bool { return !bytes.Equal(key, k.declared[0]) }
+	_, known := k.catalogue.specs[c.name]
 	switch {
 	case c.name == "select" && string(c.Args[1]) == strconv.Itoa(int(k.scriptDatabase)):
 	case !known && c.name != "time" && c.name != "publish":
 		return c.name, refusal.InScript
 	case c.exceedsLimit():
 		return c.name, refusal.Limit
-	case k.declared == nil: // the input begins within the script
-	case t.Database != 0:
-	case slices.ContainsFunc(c.keys, isUndeclared):
-		return c.name, refusal.UndeclaredKey
-	case !known:
-	case spec.Has(commands.Writes) && slices.ContainsFunc(c.keys, isFurther):
-		return "eval", refusal.NeedsGuarded
-	case spec.RefusalInDatabase0() != refusal.None:
-		return c.name, spec.RefusalInDatabase0()
 	}
 	return c.name, c.judgeData(t)
 }

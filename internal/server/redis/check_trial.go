@@ -18,19 +18,18 @@ import (
 // trial executes one command, script or transaction of a recording with the server's own code, so that a Checker meets the same
 // limits as a node. A recording does not show what the keys had before, so they begin as missing.
 type trial struct {
-	env          onekey.Env
-	values       onekey.Values // at most clientop.MaxTransactionKeys
-	keys         [][]byte      // of values
-	largestWrite int           // in database 0: the bytes that MaxValueBytes must allow
-	published    int           // bytes of all messages
+	env       onekey.Env
+	values    onekey.Values // at most clientop.MaxTransactionKeys
+	keys      [][]byte      // of values
+	published int           // bytes of all messages
 }
 
-// newOrdinaryTrial returns a trial for database 0 of a node with the highest MaxValueBytes.
+// newOrdinaryTrial returns a trial for the ordinary keys of a node with the highest MaxValueBytes.
 func newOrdinaryTrial() *trial {
 	return &trial{env: onekey.Env{Now: now(), MaxBytes: math.MaxInt, Recording: &onekey.Recording{MaxBytes: id.MaxValueBytes}}}
 }
 
-// newGuardedTrial returns a trial for the databases 1 to 15.
+// newGuardedTrial returns a trial for guarded keys.
 func newGuardedTrial() *trial {
 	return &trial{env: onekey.Env{Now: now(), MaxBytes: clientop.MaxGuardedBytes, Agreed: core.FormatNewest, Random: rand.New(rand.NewPCG(0, 0))}}
 }
@@ -91,9 +90,6 @@ func (t *trial) runTogether(spec *onekey.Spec, args [][]byte) refusal.Reason {
 		return refusal.Limit
 	}
 	reply := t.values.Run(&cmd, t.env)
-	if r := t.env.Recording; r != nil && len(r.Steps) > 0 {
-		t.largestWrite = max(t.largestWrite, r.Steps[len(r.Steps)-1].Size())
-	}
 	if reply.Aborts {
 		return refusal.Limit
 	}

@@ -1,10 +1,14 @@
 package redis_test
 
 import (
+	"errors"
+	"fmt"
+	"net"
 	"strings"
 	"testing"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -62,15 +66,140 @@ func TestDatabase0HasTheRightsOfItsDatabase(t *testing.T) {
 	c.wantWithin("-NOPERM", "GET", "k")
 }
 
-func TestStatusReportsDifferentDatabases0(t *testing.T) {
-	started := 0
-	nodes := startCluster(t, func(c *dynamo.Config) {
-		if started++; started > 1 {
-			c.RedisDatabase0 = 2
-		}
-	})
-	wantInPage(t, nodes[1], "/v1/overview", "different values of --redis-database-0", "0 at n1; 2 at n2, n3")
-	if got := nodes[1].Status().DifferentRedisDatabase0; len(got) != 3 || got["n1"] != 0 || got["n3"] != 2 {
-		t.Errorf("the status has %v", got)
+func TestSettingsOfLaterNodesDoNotSplitDatabase0(t *testing.T) {
+	settings := []int{0, 2, dynamo.RedisDatabase0Ordinary}
+	nodes := startCluster(t, func(c *dynamo.Config) { c.RedisDatabase0, settings = settings[0], settings[1:] })
+	awaitLayout(t, nodes)
+	for i, n := range nodes {
+		connect(t, n.Addr()).want(fmt.Sprint(":", i+1), "INCR", "visits")
 	}
+	wantInPage(t, nodes[1], "/v1/overview", "ignores --redis-database-0 2", "database 0 is guarded")
+	want := dynamo.RedisDatabase0{Meaning: "guarded", Decided: true, IgnoredSetting: "ordinary"}
+	if st := nodes[2].Status(); st.RedisDatabase0 != want || st.DifferentRedisDatabase0 != nil {
+		t.Errorf("the status has %+v and %v", st.RedisDatabase0, st.DifferentRedisDatabase0)
+	}
+}
+
+func awaitLayout(t *testing.T, nodes []*dynamo.Node) {
+	t.Helper()
+	for _, n := range nodes {
+		eventually.Reaches(t, "a stable layout with all nodes", n.Status, func(st dynamo.Status) bool {
+			return st.Layout.Owners == len(nodes) && st.Layout.Stable
+		})
+	}
+}
+
+func byDefault(c *dynamo.Config) { c.RedisDatabase0 = 0 }
+
+func TestDatabase0OfANewClusterIsGuarded(t *testing.T) {
+	n := startNode(t, func(c *dynamo.Config) { c.RedisDatabase0, c.CacheLimit = 0, "0=1GiB" })
+	if _, err := n.Put(t.Context(), "shared", []byte("ordinary"), nil); err != nil {
+		t.Fatal(err)
+	}
+	c := connect(t, n.Addr())
+	c.want("+OK", "SET", "shared", "guarded", "NX")
+	if got, err := n.Guarded("shared", dynamo.WithDatabase(0)).Get(t.Context()); err != nil || string(got.Data) != "guarded" {
+		t.Errorf("the Go API finds %v, %v", got, err)
+	}
+	wantInPage(t, n, "/v1/guarded/shared?db=0", "guarded")
+	wantInPage(t, n, "/v1/guarded?db=16", "shared")
+	c.wantWithin("cache_db0:", "INFO", "memory")
+	c.want(`["databases" "16"]`, "CONFIG", "GET", "databases")
+	c.wantWithin("out of range", "SELECT", "16")
+	for database := 1; database <= 15; database++ {
+		c.want("+OK", "SELECT", fmt.Sprint(database))
+		c.want("+OK", "SET", "shared", "other", "NX")
+	}
+
+	c.want("+OK", "SELECT", "0")
+	c.want("+OK", "FLUSHDB")
+	c.want(":0", "DBSIZE")
+	c.want("+OK", "SELECT", "15")
+	c.want(`"other"`, "GET", "shared")
+	c.want("+OK", "SELECT", "100")
+	c.want(`"ordinary"`, "GET", "shared")
+	c.wantWithin("not supported", "FLUSHDB")
+	if got := n.Status().RedisRefusals; len(got) != 1 || got[0].Database != 100 {
+		t.Errorf("the status has the refusals %+v", got)
+	}
+}
+
+func TestRightsForDatabase0(t *testing.T) {
+	long.Only(t)
+	for rights, want := range map[string][2]string{ // in databases 0 and 100
+		"write@0": {"+OK", "+OK"}, "write@16": {"+OK", "-NOPERM"}, "write@1-15": {"-NOPERM", "-NOPERM"},
+	} {
+		path := usersFileWith(t, "app", rights)
+		c := connect(t, startNode(t, func(c *dynamo.Config) { c.RedisDatabase0, c.Users = 0, path }).Addr())
+		c.want("+OK", "AUTH", "app", secret)
+		c.wantWithin(want[0], "SET", "k", "v")
+		c.want("+OK", "SELECT", "100")
+		c.wantWithin(want[1], "SET", "k", "v")
+	}
+}
+
+func TestChangeOfDatabase0HidesNoKeys(t *testing.T) {
+	nodes := startCluster(t, byDefault)
+	awaitLayout(t, nodes)
+	set := func(meaning int, options ...dynamo.ChangeOption) error {
+		_, err := nodes[0].SetRedisDatabase0(t.Context(), meaning, options...)
+		return err
+	}
+	c, inTransaction := connect(t, nodes[1].Addr()), connect(t, nodes[2].Addr())
+	c.want("+OK", "SET", "k", "guarded")
+	for _, options := range [][]dynamo.ChangeOption{nil, {dynamo.DryRun()}} {
+		if err := set(dynamo.RedisDatabase0Ordinary, options...); !errors.Is(err, dynamo.ErrChangeRefused) || !strings.Contains(err.Error(), "--db 0") {
+			t.Fatalf("with a key in database 0: %v", err)
+		}
+	}
+	c.want(":1", "DEL", "k")
+	inTransaction.want("+OK", "MULTI")
+	inTransaction.want("+QUEUED", "SET", "late", "v")
+	if err := set(dynamo.RedisDatabase0Ordinary); err != nil {
+		t.Fatal(err)
+	}
+	inTransaction.send(encode("EXEC"))
+	inTransaction.wantEnd()
+	c.want("+OK", "SET", "k", "ordinary")
+	if _, err := nodes[0].Get(t.Context(), "k"); err != nil {
+		t.Errorf("after the change, the Go API does not find the key of database 0: %v", err)
+	}
+
+	if err := set(dynamo.RedisDatabase0Guarded); !errors.Is(err, dynamo.ErrChangeRefused) {
+		t.Fatalf("with an ordinary key: %v", err)
+	}
+	if err := set(dynamo.RedisDatabase0Guarded, dynamo.Force()); err != nil {
+		t.Fatal(err)
+	}
+	c.want("nil", "GET", "k")
+	c.want("+OK", "SELECT", "100")
+	c.want(`"ordinary"`, "GET", "k")
+}
+
+func TestDivisionNeedsForceIfDatabase0HasKeys(t *testing.T) {
+	n := startNode(t, func(c *dynamo.Config) { c.RedisDatabase0, c.Datacentre = 0, "eu" })
+	copies := map[string]int{"eu": 1, "us": 1}
+	if r, err := n.SetDatacentreReplicas(t.Context(), copies, dynamo.DryRun()); err != nil || !strings.Contains(r.Notes[0], "redis://host/100") {
+		t.Fatalf("without keys: %+v, %v", r, err)
+	}
+	connect(t, n.Addr()).want("+OK", "SET", "k", "v")
+	if _, err := n.SetDatacentreReplicas(t.Context(), copies); !errors.Is(err, dynamo.ErrChangeRefused) {
+		t.Fatalf("with a key: %v", err)
+	}
+	if _, err := n.SetDatacentreReplicas(t.Context(), copies, dynamo.Force()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The node cannot know whether the cluster that it will join has ordinary keys in database 0.
+func TestDatabase0WaitsForTheCluster(t *testing.T) {
+	silentSeed, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = silentSeed.Close() })
+	n := start(t, "n1", func(c *dynamo.Config) { c.Seeds = []string{silentSeed.Addr().String()} })
+	c := connect(t, n.Addr())
+	c.want("+OK", "MULTI")
+	c.wantWithin("-LOADING", "SET", "k", "v")
 }

@@ -36,15 +36,7 @@ func (t *session) followDatabase0() bool {
 }
 
 // databaseOf returns the stored database for a client's number.
-func (t *session) databaseOf(number uint8) uint8 {
-	switch number {
-	case 0:
-		return uint8(t.database0)
-	case kvstore.RedisOrdinary:
-		return 0
-	}
-	return number
-}
+func (t *session) databaseOf(number uint8) uint8 { return t.database0.Stored(number) }
 
 // numberOf returns the number under which the client finds a stored database. ok is false if there is none.
 func (t *session) numberOf(database uint8) (number uint8, ok bool) {
@@ -57,4 +49,14 @@ func (t *session) numberOf(database uint8) (number uint8, ok bool) {
 		return kvstore.RedisOrdinary, true
 	}
 	return database, database != kvstore.GuardedZero
+}
+
+// reportedNumber returns the number that the status gives a stored database, so that operators recognize their clients' URLs.
+func (s *Server) reportedNumber(database uint8) uint8 {
+	if database == 0 && s.Database0 != nil {
+		if meaning, _ := s.Database0(); meaning != decision.Ordinary {
+			return kvstore.RedisOrdinary
+		}
+	}
+	return database % kvstore.GuardedZero
 }

@@ -19,8 +19,9 @@
 //	reading.go     fetches keys for the commands that only read; package onekey has their replies, for all databases
 //	writing.go     starts the writes that package syntax has parsed
 //	strings.go …   the requests of these writes, one file for each group
-//	guarded.go     the commands of the databases 1 to 15, which are in package onekey and run in package batch
-//	ordinary.go    transactions, conditions and scripts in database 0, which use these packages too
+//	databases.go   which stored database a client's number stands for
+//	guarded.go     the commands of guarded keys, which are in package onekey and run in package batch
+//	ordinary.go    transactions, conditions and scripts for ordinary keys, which use these packages too
 //	scripts.go     EVAL and SCRIPT; package script runs them
 //	subscribe.go   subscribers and their queue of messages; package pubsub connects the nodes
 //	publish.go     PUBLISH

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -137,21 +138,28 @@ func (f *failover) lacksCertificate() bool {
 
 // run follows the status of the cluster until ctx ends.
 func (f *failover) run(ctx context.Context) {
-	var rounds dismissals
+	var rounds, minority dismissals
 	for {
 		changed := f.server.Sentinel.Gossip.Changed()
 		d := f.refresh()
 		// A stopping node keeps its connections for the stop delay, and then Leave ends them.
 		sendsOn := d.Redirects && f.lastFollower.Load() > 0 && !f.stopping.Load()
+		lacksMajority := d.Offer.Readiness == core.ReadinessNoMajority
 		if rounds.isDue(time.Now(), sendsOn, d.Offer.Readiness) {
-			f.dismissClients()
+			f.dismissClients(f.lastFollower.Load(), lacksMajority)
+		}
+		// A balancer or another sentinel may know a node on the larger side of a network partition. One round lets the clients ask.
+		if !lacksMajority || !minority.hasBegun {
+			if minority.isDue(time.Now(), lacksMajority, d.Offer.Readiness) {
+				f.dismissClients(math.MaxInt64, true)
+			}
 		}
 		select {
 		case <-time.After(refreshPause):
 		case <-ctx.Done():
 			return
 		}
-		if d.Provisional || sendsOn {
+		if d.Provisional || sendsOn || lacksMajority && !minority.hasBegun {
 			continue // the next step depends on the time
 		}
 		select {
@@ -188,15 +196,19 @@ func (r *dismissals) isDue(now time.Time, sendsOn bool, own core.Readiness) bool
 	return true
 }
 
-// dismissClients ends the connections for data. Clients such as redis-py listen for no events, and ask again only when they connect.
-func (f *failover) dismissClients() {
+// dismissClients ends the connections for data up to an ID. Clients such as redis-py listen for no events, and ask again only when
+// they connect.
+func (f *failover) dismissClients(lastID int64, onlyDatabase0 bool) {
 	for _, t := range f.server.open.List() {
-		if t.usesSentinel.Load() || t.id > f.lastFollower.Load() {
+		if t.usesSentinel.Load() || t.id > lastID {
 			continue
 		}
 		t.mu.Lock()
-		overdue := t.leaving
+		overdue, selected := t.leaving, t.selected
 		t.mu.Unlock()
+		if onlyDatabase0 && (selected != 0 || t.clientType() == "pubsub") { // these clients need no majority
+			continue
+		}
 		if overdue {
 			t.Drop() // a connection that many callers share may never be idle
 		} else {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -109,6 +110,27 @@ func TestWhenConnectionsAreClosed(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestNodeWithoutMajorityDismissesOnlyClientsOfDatabase0(t *testing.T) {
+	withStagedCluster(t, func(t *testing.T, c *stagedCluster, connect func() exchange) {
+		guarded, ordinary, asker := connect(), connect(), connect()
+		asker("SENTINEL", "REPLICAS", "n1")
+		ordinary("SELECT", "100")
+		st := coretest.Status(t, "aaddd")
+		st.Database0.Meaning = decision.Guarded
+		for i := range st.Members {
+			st.Members[i].Addr = fmt.Sprint("host:", i+1)
+			st.Members[i].Redis.Readiness = core.ReadinessNoMajority
+		}
+		c.status.Store(st)
+		time.Sleep(2 * dismissEvery)
+		returned := connect() // it has found no better node
+		time.Sleep(3 * dismissEvery)
+		if got := [3]string{guarded("PING"), ordinary("PING"), returned("PING")}; got != [3]string{"", "+PONG", "+PONG"} {
+			t.Errorf("the replies are %q", got)
+		}
+	})
 }
 
 func TestPlainClientsMayListTheMasters(t *testing.T) {

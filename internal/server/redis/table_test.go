@@ -15,8 +15,8 @@ func TestRefusalsSayWhereCommandsWork(t *testing.T) {
 		if row.Where == commands.Everywhere {
 			continue
 		}
-		if namesSetting := strings.Contains(row.Refusal(), "--redis-database-0"); namesSetting != (row.Where != commands.Nowhere) {
-			t.Errorf("wrong advice about --redis-database-0: %s", row.Refusal())
+		if namesDatabase := strings.Contains(row.Where.Advice(), "a database"); namesDatabase != (row.Where != commands.Nowhere) {
+			t.Errorf("wrong advice about a database: %s", row.Refusal())
 		}
 		if namesSetting := strings.Contains(row.Refusal(), "--redis-conditions"); namesSetting != (row.Where == commands.Conditions) {
 			t.Errorf("wrong advice about --redis-conditions: %s", row.Refusal())

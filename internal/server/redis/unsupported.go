@@ -154,5 +154,5 @@ func (c *call) countIfAtLimit(r onekey.Reply) {
 func (c *call) countRefusal(name string, why refusal.Reason) {
 	s := c.session.server
 	kind := refusal.Kind{Command: s.catalogue.shownName(name), Reason: why}
-	s.refusals.Add(time.Now(), kind, c.database, c.session.conn.RemoteAddr().String())
+	s.refusals.Add(time.Now(), kind, s.reportedNumber(c.database), c.session.conn.RemoteAddr().String())
 }

@@ -148,8 +148,8 @@ func counted(n *dynamo.Node, f func()) string {
 	return strings.Join(all, ", ")
 }
 
-// predict returns what dynamo check-redis says about commands.
-func predict(commands string) []redis.Target {
+// predict returns what dynamo check-redis says about commands, for each of its databases.
+func predict(commands string) map[uint8]string {
 	checker := redis.NewChecker()
 	for command := range strings.SplitSeq(commands, "; ") {
 		var m monitor.Command
@@ -161,31 +161,40 @@ func predict(commands string) []redis.Target {
 		}
 		checker.Add(&m)
 	}
-	return checker.Usages()[0].Targets
+	all := map[uint8]string{}
+	for _, target := range checker.Usages()[0].Targets {
+		var refused []string
+		for _, f := range target.Refused {
+			refused = append(refused, f.Command+" "+f.Reason)
+		}
+		all[target.Database] = strings.Join(refused, ", ")
+	}
+	return all
 }
 
 func TestNodeAndCheckerCountTheSame(t *testing.T) {
 	long.Only(t)
-	largeValues := func(c *dynamo.Config) { c.MaxValueBytes = 2 * clientop.SmallGuardedBytes } // as the checker advises
-	nodes := map[bool]*dynamo.Node{false: startNode(t, largeValues), true: startNode(t, func(c *dynamo.Config) {
-		largeValues(c)
+	asAdvised := func(c *dynamo.Config) { c.MaxValueBytes, c.RedisDatabase0 = 2*clientop.SmallGuardedBytes, 0 }
+	nodes := map[bool]*dynamo.Node{false: startNode(t, asAdvised), true: startNode(t, func(c *dynamo.Config) {
+		asAdvised(c)
 		localConditions(c)
 	})}
 	clients := map[bool]*client{false: connect(t, nodes[false].Addr()), true: connect(t, nodes[true].Addr())}
 	for commands, wanted := range refusalCases() {
-		for i, target := range predict(commands) {
-			sent, _, _ := strings.Cut(fmt.Sprint("SELECT ", target.Database, "; ", commands), "; lua ")
-			got := counted(nodes[target.LocalConditions], func() {
+		predictions := predict(commands)
+		for i, at := range []redis.Target{{Database: 100}, {Database: 100, LocalConditions: true}, {Database: 1}, {Database: 0}} {
+			want := wanted[min(i, len(wanted)-1)]
+			sent, _, _ := strings.Cut(fmt.Sprint("SELECT ", at.Database, "; ", commands), "; lua ")
+			got := counted(nodes[at.LocalConditions], func() {
 				for command := range strings.SplitSeq(sent, "; ") {
-					clients[target.LocalConditions].do(strings.Fields(command)...)
+					clients[at.LocalConditions].do(strings.Fields(command)...)
 				}
 			})
-			var predicted []string
-			for _, f := range target.Refused {
-				predicted = append(predicted, f.Command+" "+f.Reason)
+			if got != want {
+				t.Errorf("%.80s at target %d: the node counts %q; want %q", commands, i, got, want)
 			}
-			if want := wanted[min(i, len(wanted)-1)]; got != want || strings.Join(predicted, ", ") != want {
-				t.Errorf("%.80s at target %d: the node counts %q, and the checker %q; want %q", commands, i, got, predicted, want)
+			if predicted := predictions[at.Database]; predicted != want && !at.LocalConditions {
+				t.Errorf("%.80s at target %d: the checker counts %q; want %q", commands, i, predicted, want)
 			}
 		}
 	}

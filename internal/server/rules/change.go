@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -97,6 +98,15 @@ func ParseFallbacks(text string) (int, error) {
 		return 0, Invalidf("the fallback limit is %q; it must be between 1 and %d, or all", text, ring.MaxFallbacks)
 	}
 	return n, nil
+}
+
+// ParseDatabase0 parses a meaning of Redis database 0.
+func ParseDatabase0(text string) (decision.Meaning, error) {
+	meaning, ok := decision.ParseMeaning(text)
+	if !ok {
+		return meaning, Invalidf("the meaning of Redis database 0 is %q; it must be guarded, ordinary, or a database between 1 and 15", text)
+	}
+	return meaning, nil
 }
 
 // ExplainChange returns a sentence that says why the cluster was not changed.

@@ -105,12 +105,14 @@ func TestGuardedKeysAreListedOnce(t *testing.T) {
 
 func TestCursorBelongsToItsDatabase(t *testing.T) {
 	l := newLister(t, 8).status.Layouts.Live[0]
-	at := place{l.Partition([]byte("key")), mark{after: kvstore.NewKey("key"), database: 15}}
-	cursor := at.cursor(l, &KeysQuery{Database: 2})
-	for database := range uint8(kvstore.MaxDatabase + 1) {
-		got, err := parseCursor(&KeysQuery{Database: database, Cursor: cursor}, l)
-		if (err == nil) != (database == 2) || err == nil && !got.equal(at.mark) {
-			t.Errorf("in database %d the cursor is %v, %v", database, got, err)
+	for _, ofKey := range []uint8{15, kvstore.GuardedZero} {
+		at := place{l.Partition([]byte("key")), mark{after: kvstore.NewKey("key"), database: ofKey}}
+		cursor := at.cursor(l, &KeysQuery{Database: 2})
+		for database := range uint8(kvstore.MaxDatabase + 1) {
+			got, err := parseCursor(&KeysQuery{Database: database, Cursor: cursor}, l)
+			if (err == nil) != (database == 2) || err == nil && !got.equal(at.mark) {
+				t.Errorf("in database %d the cursor is %v, %v", database, got, err)
+			}
 		}
 	}
 }

@@ -20,6 +20,9 @@ func TestFilteredScanSkipsOtherKeys(t *testing.T) {
 		"database": {kvstore.KeyFilter{Database: 15}, func(prefix string, i int) []byte {
 			return kvstore.NewGuardedKey(map[string]uint8{"menu::": 15, "session:": 2}[prefix], kvstore.NewKey(strconv.Itoa(i))).Data()
 		}},
+		"database 16": {kvstore.KeyFilter{Database: 16}, func(prefix string, i int) []byte {
+			return kvstore.NewGuardedKey(map[string]uint8{"menu::": 16, "session:": 2}[prefix], kvstore.NewKey(strconv.Itoa(i))).Data()
+		}},
 	} {
 		o := options(faultfs.NewDisk().FS(), true)
 		o.MemTableBytes = 128 << 10

@@ -250,7 +250,7 @@ func (w *world) options(p *process) node.Options {
 	o := node.Options{
 		Self: p.id, Start: rng.Uint64() | 1, Instance: p.instance, Addr: p.addr,
 		Zone: w.plan.Zones[p.index], Datacentre: w.plan.datacentreOf(p.index), Weight: p.weight, Seed: rng.Uint64(), Shards: w.plan.Shards,
-		Partitions: w.plan.Partitions, N: w.plan.N, Format: p.format,
+		Partitions: w.plan.Partitions, N: w.plan.N, Format: p.format, RedisDatabase0: w.database0Setting(p),
 		MaxHintBytes:     w.plan.HintBytes,
 		RecordCacheBytes: recordCache * w.plan.Shards,
 		PackedCacheBytes: packedCache * w.plan.Shards,

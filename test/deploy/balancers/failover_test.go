@@ -1,7 +1,10 @@
 package balancers
 
 import (
+	"context"
 	"maps"
+	"net"
+	"net/http"
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
@@ -33,4 +36,32 @@ func TestFailoverClosesConnections(t *testing.T) {
 	pooled := b.watch(t, "tcp")
 	local.noQuorum.Store(true)
 	awaitClosed(t, pooled)
+}
+
+// New Redis clients must go to nodes with a majority, if there are any. The other nodes keep their clients of ordinary keys.
+func TestNodesWithMajorityArePreferred(t *testing.T) {
+	t.Parallel()
+	f := startFaulty(t)
+	b := startHAProxy(t, f.addrs)
+	overTCP := func(keepsConnection bool) *balancer {
+		return &balancer{client: &http.Client{Timeout: patience, Transport: &http.Transport{
+			DisableKeepAlives: !keepsConnection,
+			DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return b.dial(ctx, "tcp") },
+		}}}
+	}
+	expect := func(what string, want map[string]bool) {
+		t.Helper()
+		eventually.Reaches(t, what+" to get all new connections", func() map[string]bool { return overTCP(false).servers(t.Context()) },
+			func(names map[string]bool) bool { return maps.Equal(names, want) })
+	}
+	f.minority.Store(2)
+	expect("the node with a majority", map[string]bool{"n3": true})
+	pooled := overTCP(true)
+	defer pooled.client.CloseIdleConnections()
+	before := pooled.servers(t.Context())
+	f.minority.Store(3)
+	expect("the backup servers", map[string]bool{"n1": true, "n2": true, "n3": true})
+	if after := pooled.servers(t.Context()); !maps.Equal(before, after) {
+		t.Errorf("a connection has moved from %v to %v", before, after)
+	}
 }

@@ -18,8 +18,9 @@ type faulty struct {
 	servers []*httptest.Server
 	// received counts the requests for keys. The first one for the key "crash" gets no answer.
 	received  atomic.Int64
-	unhealthy atomic.Bool // the first server answers /health with 503
-	noQuorum  atomic.Bool // all servers do so if the check has the parameter available
+	unhealthy atomic.Bool  // the first server answers /health with 503
+	noQuorum  atomic.Bool  // all servers do so if the check has the parameter available
+	minority  atomic.Int64 // so many servers, from the first on, answer with 404 if the check has the parameter majority
 }
 
 func startFaulty(t *testing.T) *faulty {
@@ -30,6 +31,8 @@ func startFaulty(t *testing.T) *faulty {
 		routes.HandleFunc("/health", func(w http.ResponseWriter, r *http.Request) {
 			if i == 0 && f.unhealthy.Load() || f.noQuorum.Load() && r.URL.Query().Has("available") {
 				w.WriteHeader(http.StatusServiceUnavailable)
+			} else if int64(i) < f.minority.Load() && r.URL.Query().Has("majority") {
+				w.WriteHeader(http.StatusNotFound)
 			}
 		})
 		routes.HandleFunc("/live", func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintf(w, `{"node":"n%d"}`, i+1) })

@@ -14,6 +14,8 @@ func IntendedChanges() map[string]string {
 	return map[string]string{
 		"dynamo serve --transport string = grpc": "each node receives with all transports",
 
+		"dynamo serve --redis-database-0 int": "it still takes the numbers, and also guarded and ordinary",
+
 		"dynamo serve --tombstone-interval duration = 1h0m0s": "a search reads only the keys that are due, and costs less than one an hour did",
 
 		"dynamo serve --admission-bytes-per-second int = 33554432": "the rate begins there, and rises only while requests stay fast",

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
@@ -199,7 +200,11 @@ func ListGuarded(ctx context.Context, addr string, database int) (keys []string,
 
 // RedisCommand executes a Redis command in the database of ordinary keys.
 func RedisCommand(ctx context.Context, addr string, args ...string) error {
-	_, err := inDatabase(ctx, addr, 0, args)
+	database := kvstore.RedisOrdinary
+	if _, err := inDatabase(ctx, addr, database); err != nil { // release 0.9 has these keys only in database 0
+		database = 0
+	}
+	_, err := inDatabase(ctx, addr, database, args)
 	return err
 }
 

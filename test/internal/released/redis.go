@@ -31,13 +31,16 @@ func Redis(ctx context.Context, program, folder string) (Features, error) {
 	return o, errors.Join(o.redisCommands(ctx, n.Addr), redisGaps(ctx, steps, n.Addr))
 }
 
+// ordinaryDatabase0 gives a new cluster the Redis database 0 of release 0.9, as an upgraded cluster has it.
+const ordinaryDatabase0 = "--redis-database-0=0"
+
 // startForRedis starts a node that has an address for clients of Redis only.
 func startForRedis(ctx context.Context, program, folder string) (n *procs.Node, addr string, err error) {
 	for range 10 { // another program may take the address before the node does
 		if addr, err = freeAddr(ctx); err != nil {
 			return nil, "", err
 		}
-		n, err = StartAlone(ctx, program, folder, "--engine", "memory", "--redis-listen", addr)
+		n, err = StartAlone(ctx, program, folder, "--engine", "memory", "--redis-listen", addr, ordinaryDatabase0)
 		if err == nil || !strings.Contains(err.Error(), addr+" is in use") {
 			break
 		}

@@ -17,7 +17,7 @@ const (
 // users.
 func Rights(ctx context.Context, program, folder string) (Features, error) {
 	file := filepath.Join(folder, "users.txt")
-	ann, err := Run(ctx, program, "user", "add", "ann", "read=cart/", "write=cart/", "--users", file)
+	ann, err := Run(ctx, program, "user", "add", "ann", "read=cart/", "write=cart/", "--users", file, ordinaryDatabase0)
 	if err != nil {
 		return nil, err
 	}

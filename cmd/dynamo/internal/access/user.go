@@ -33,8 +33,9 @@ Each line has a name, the hash of the secret and the rights:
 A right covers all keys, or those with certain prefixes, as in read=cart/,user/.
 Write spaces, commas and % in a prefix as %20, %2C and %25. To limit a right to
 databases, list them after @, as in write@2 or read@0,4-6=cart/. Database 0 has
-the ordinary keys and the rows. Every user may see the status, the metrics and
-the node addresses.`,
+the ordinary keys, the rows, and the guarded keys of Redis database 0; 16 has
+only the latter. Every user may see the status, the metrics and the node
+addresses.`,
 		Example: `  dynamo user add ann read=cart/ write=cart/ --users users.txt > ann.secret
   dynamo get cart/17 --credentials-file ann.secret`,
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/ops/bench"
 	"github.com/dynamo-kv/dynamo/internal/ops/bench/keys"
@@ -39,6 +40,7 @@ const (
 type benchmark struct {
 	workload, op, distribution string
 	jobName, values            string
+	database                   int
 	phase, protocol, rate      string
 	progress, plot             string
 	duration, warmup           time.Duration
@@ -131,6 +133,7 @@ func (b *benchmark) register(cmd *cobra.Command) {
 	f.StringVar(&b.workload, "workload", "a", "YCSB workload: a, b, c, d or f")
 	f.StringVar(&b.op, "op", "", "run one operation instead of a workload: put or get")
 	f.StringVar(&b.jobName, "job", "", "run a job from the list above instead of a workload")
+	f.IntVar(&b.database, "db", kvstore.RedisOrdinary, "with --job: the Redis database; 100 has the ordinary keys, and 0 is that of the default URL")
 	f.StringVar(&b.distribution, "distribution", "", "key distribution: uniform, zipfian or latest (default: the workload's; uniform with --op and --job)")
 	f.StringVar(&b.phase, "phase", phaseAll, "load writes the keys, run runs the workload, all does both")
 	f.BoolVar(&b.clean, "clean", false, "delete the keys at the end")
@@ -240,7 +243,7 @@ func (b *benchmark) checkLoad() error {
 // checkJob parses the job, which replaces the workload and the defaults of other flags.
 func (b *benchmark) checkJob(f *pflag.FlagSet) error {
 	if !f.Changed("job") {
-		return nil
+		return cli.Require(!f.Changed("db"), "--db needs --job")
 	}
 	for _, other := range []string{"workload", "op", "protocol"} {
 		if f.Changed(other) {

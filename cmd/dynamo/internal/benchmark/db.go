@@ -46,7 +46,7 @@ func (b *benchmark) connect(ctx context.Context) (load *bench.Load, disconnect f
 	defer cancel()
 	switch b.protocol {
 	case protocolRedis:
-		db := resp.New(b.addrs, b.load.Callers, b.dial, b.secure.User)
+		db := resp.New(b.addrs, b.database, b.load.Callers, b.dial, b.secure.User)
 		if _, err := db.Command(ctx, "PING"); err != nil {
 			db.Close()
 			return nil, nil, err

@@ -25,7 +25,8 @@ func newCheck() *cobra.Command {
 		Long: `Read the MONITOR output of your Redis or Valkey server from a file or from
 standard input. For each of its databases, report which database and settings
 the application needs here, and which of its commands would be refused. The
-command needs no cluster, and shows no keys or values.
+command needs no cluster, and shows no keys or values. It judges database 0 as a
+new cluster has it, with guarded keys.
 
 Record while the application starts, because libraries load their scripts then,
 and include rare work such as clearing the cache. MONITOR slows Redis down, and

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/redis"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/monitor"
@@ -39,20 +40,17 @@ func newReport(usages []*redis.Usage, unreadable monitor.Unreadable) *report {
 	return r
 }
 
-// bestFor returns the target that refuses least, and among equal ones that which keeps the URL. It never chooses local
-// conditions, because the commands do not show whether a condition is a lock. A script that database 0 refuses counts only
-// once there, so that database is chosen only if it refuses nothing that another one executes.
+// bestFor returns the database with the application's own number, unless that refuses more than the others. It never chooses
+// ordinary keys, because the commands do not show whether the application relies on their results being exact.
 func bestFor(u *redis.Usage) redis.Target {
-	flushable := u.Targets[len(u.Targets)-1]
-	worksElsewhere := func(f redis.Finding) bool { return !slices.Contains(flushable.Refused, f) }
-	candidates := slices.DeleteFunc(slices.Clone(u.Targets), func(t redis.Target) bool {
-		return t.LocalConditions || slices.ContainsFunc(t.Refused, worksElsewhere)
-	})
-	own := min(u.Database, flushable.Database)
-	distance := func(t redis.Target) uint8 { return max(own, t.Database) - min(own, t.Database) }
-	return slices.MinFunc(candidates, func(a, b redis.Target) int {
-		return cmp.Or(cmp.Compare(countRefused(a), countRefused(b)), cmp.Compare(distance(a), distance(b)))
-	})
+	flushable, first := u.Targets[0], u.Targets[1]
+	if u.Database == first.Database && countRefused(first) == countRefused(flushable) {
+		return first
+	}
+	if u.Database != 0 {
+		flushable.Database = core.FirstCacheDatabase
+	}
+	return flushable
 }
 
 func countRefused(t redis.Target) (n int) {
@@ -63,10 +61,7 @@ func countRefused(t redis.Target) (n int) {
 }
 
 func nameOf(t redis.Target) string {
-	switch {
-	case t.LocalConditions:
-		return "0 with --redis-conditions local"
-	case t.Database > 1:
+	if t.Database == core.FirstCacheDatabase {
 		return "2 to 15"
 	}
 	return fmt.Sprint(t.Database)
@@ -103,18 +98,16 @@ func (r *report) text() string {
 func (a advice) text() string {
 	var b cli.Page
 	b.Linef("Redis database %d, %s: use database %s.", a.Database, cli.Plural(a.Commands, "command"), nameOf(a.Best))
-	if a.Database == 0 && a.Best.Database != 0 {
-		b.Linef("With --redis-database-0 %d on all nodes, the application keeps its URL.", a.Best.Database)
-	}
 	if a.LargestWrite > id.DefaultMaxValueBytes {
 		b.Linef("Start the nodes with --max-value-bytes %d or more.", min(a.LargestWrite, id.MaxValueBytes))
 	}
 	rows := [][]string{{"DATABASE", "REFUSED", "COMMANDS"}}
 	for _, t := range a.Targets {
-		rows = append(rows, []string{nameOf(t), strconv.Itoa(countRefused(t)), commandsOf(t)})
-		if t.LocalConditions && len(t.Refused) == 0 && len(a.Targets[0].Refused) > 0 {
-			b.Linef("Without locks, database %s works too, even during a network partition.", nameOf(t))
+		name := nameOf(t)
+		if t.Database == 0 {
+			name = "0, 2 to 15"
 		}
+		rows = append(rows, []string{name, strconv.Itoa(countRefused(t)), commandsOf(t)})
 	}
 	if a.UnseenScripts > 0 {
 		b.Linef("The input lacks the source for %s of EVALSHA, so missing Lua libraries would not show.", cli.Plural(a.UnseenScripts, "call"))

@@ -85,10 +85,10 @@ func (o *operation) layout(ctx context.Context, all bool) (l layoutAnswer, a nod
 // newLayoutSet returns the command dynamo layout set.
 func newLayoutSet() *cobra.Command {
 	var o operation
-	var replicas, fallbacks string
+	var replicas, fallbacks, database0 string
 	cmd := &cobra.Command{
-		Use:   "set --replicas N [--r N] [--w N] | --fallbacks N|all",
-		Short: "Change the number of replicas or fallbacks per key",
+		Use:   "set --replicas N|--fallbacks N|--redis-database-0 KEYS",
+		Short: "Change the replicas or fallbacks per key, or Redis database 0",
 		Long: `Change the number of replicas per key, and how many of them a request needs. The
 nodes copy what they lack, without interrupting clients. R and W then apply to
 all nodes, regardless of their own settings. Requests can still choose their own
@@ -96,29 +96,41 @@ R and W.
 
 With a number for each datacentre, every datacentre gets its own copies of all
 keys, and serves its clients from these copies; docs/datacentres.md has more.
+If the guarded Redis database 0 has keys, this needs --force, because their
+commands then wait for the link between the datacentres.
 
 --fallbacks limits the nodes that may store a write for unreachable owners, in
 the datacentre that receives the command. A node that is down then delays the
 removal of deleted and expired keys only in the partitions that it may store. In
 exchange, a write needs W of its key's owners and fallbacks, instead of any W
-nodes. Large clusters should choose 3.`,
+nodes. Large clusters should choose 3.
+
+--redis-database-0 changes which keys Redis clients find in database 0. All
+nodes must be running. It is refused while that database has keys, unless you
+add --force. No key is moved or deleted.`,
 		Example: `  dynamo layout set --replicas 5 --dry-run
   dynamo layout set --replicas 5 --wait
   dynamo layout set --replicas 3 --r 1 --w 3
   dynamo layout set --replicas eu=3,us=3 --wait
-  dynamo layout set --fallbacks 3 --wait`,
+  dynamo layout set --fallbacks 3 --wait
+  dynamo layout set --redis-database-0 ordinary`,
 		Args: cli.Arguments(0, 0),
 	}
 	o.register(cmd, "the layout is stable")
 	f := cmd.Flags()
 	f.StringVar(&replicas, "replicas", "", fmt.Sprintf("replicas per key, between 1 and %d, or per datacentre", ring.MaxReplicas))
 	f.StringVar(&fallbacks, "fallbacks", "", fmt.Sprintf("fallbacks per partition, between 1 and %d, or all", ring.MaxFallbacks))
+	f.StringVar(&database0, "redis-database-0", "", "keys of Redis database 0: guarded, ordinary, or a database between 1 and 15")
+	f.BoolVar(&o.force, "force", false, "change Redis database 0, or divide the cluster, although that database has keys")
 	f.Int("r", 0, "replicas that must answer a read, at least 1 and at most replicas (default: more than half)")
 	f.Int("w", 0, "replicas that must store a write, at least 1 and at most replicas (default: more than half)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		set, text := setReplicas, replicas
 		if f.Changed("fallbacks") {
 			set, text = setFallbacks, fallbacks
+		}
+		if f.Changed("redis-database-0") {
+			set, text = setDatabase0, database0
 		}
 		c, err := set(cmd, text)
 		if err != nil {

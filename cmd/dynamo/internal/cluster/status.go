@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 )
@@ -118,6 +119,9 @@ func (st *status) text(coloured bool) string {
 	}
 	if g := st.Guarded; g != nil {
 		b.Linef("guarded keys: available in %d of %s", g.Partitions-g.Unavailable, cli.Plural(g.Partitions, "partition"))
+	}
+	if d := st.RedisDatabase0; d.Explicit && (d.Decided || d.Meaning != decision.Ordinary.String()) {
+		b.Linef("Redis database 0: %s", d.Meaning)
 	}
 	for i := range st.Caches {
 		b.Linef("%v", &st.Caches[i])

@@ -115,7 +115,12 @@ func (e *export) run(cmd *cobra.Command, path string) error {
 		return err
 	}
 	defer nodes.Close()
+	var database0 string
+	if st.RedisDatabase0.Decided { // until then the cluster may return to release 0.9, which cannot import the field
+		database0 = st.RedisDatabase0.Meaning
+	}
 	return e.write(cmd, path, p, &jsonl.ExportOptions{
+		Database0: database0,
 		Read: func(each func(*backup.Block) error) (int, error) {
 			return backup.ReadRecords(cmd.Context(), nodes, st, []byte(e.prefix), e.skipGuarded, each)
 		},
@@ -139,6 +144,7 @@ func (e *export) exportAside(cmd *cobra.Command, path string, p *cli.Progress) (
 	}
 	defer func() { err = cmp.Or(err, store.Close()) }()
 	return e.write(cmd, path, p, &jsonl.ExportOptions{
+		Database0: salvage.Database0Of(store),
 		Read: func(each func(*backup.Block) error) (int, error) {
 			return 0, salvage.ReadAside(cmd.Context(), store, since, each)
 		},

@@ -36,8 +36,9 @@ JSON Lines as dynamo export writes them, with one key per line:
   ttl        the time to live, counted from the import: 1800, 30m or 00:30:00
   expires    when the key expires, as a date or in Unix seconds or milliseconds
   timestamp  when it was written, in the same format; by default now
-  db         1 to 15 for a guarded key
+  db         the Redis database, 0 to 15; without it, the key is an ordinary one
   version    of a guarded key; the imported key gets a higher one
+  redis_db0  what Redis database 0 was in the exported cluster
 
 Bytes that are not UTF-8 go into key_base64, row_base64, value_base64,
 members_base64, scores_base64 and fields_base64, which has names and values in
@@ -58,6 +59,12 @@ A date begins with the year, as in 2030-01-31T10:00:00Z or 2030-01-31 10:00+01.
 If it has no time zone, you must give --timezone. A ttl or expiry of -1 means
 that the key does not expire.
 
+The import stops at an exported key that Redis clients had in database 0, and
+would not find there in this cluster. Exports of release 0.9 do not record this,
+so they stop in a new cluster whose database 0 has never been set. --db 0 moves
+such keys, and the ordinary ones, into this cluster's Redis database 0. Of
+several siblings, a guarded key gets the newest.
+
 Keys that are missing, deleted or expired are written. Other keys stay as they
 are, and the command counts those that differ from their lines. --replace gives
 them the content of their lines: it neither adds to counters nor merges sets or
@@ -76,9 +83,10 @@ key.`
 // importation has the flags of dynamo import.
 type importation struct {
 	remote.Node
-	prefix  string
-	zone    string
-	options jsonl.ImportOptions
+	prefix   string
+	zone     string
+	database int
+	options  jsonl.ImportOptions
 }
 
 // newImport returns the command dynamo import.
@@ -100,10 +108,18 @@ func newImport() *cobra.Command {
 	cmd.Flags().BoolVar(&m.options.Replace, "replace", false, "also replace the values of keys that differ from their lines")
 	cmd.Flags().BoolVar(&m.options.DryRun, "dry-run", false, "only check the lines and count the keys, and change nothing")
 	cmd.Flags().BoolVar(&m.options.SkipGuarded, "skip-guarded", false, "omit guarded keys")
+	cmd.Flags().IntVar(&m.database, "db", 0, "move the ordinary keys and those of the file's Redis database 0 into this Redis database (default: move none)")
+	registerDatabase0(cmd, &m.options.Database0)
 	m.registerMapping(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := errors.Join(m.checkMapping(cmd), m.loadZone()); err != nil {
 			return cli.Usagef(cmd, "%v", err)
+		}
+		if err := checkDatabases(cmd, m.database, m.options.Database0); err != nil {
+			return err
+		}
+		if cmd.Flags().Changed("db") {
+			m.options.MoveTo = new(uint8(m.database))
 		}
 		path, err := fileOf(cmd, args)
 		switch {

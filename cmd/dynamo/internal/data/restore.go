@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -18,6 +19,7 @@ import (
 type restoration struct {
 	remote.Node
 	prefix          string
+	database0       string
 	database        int
 	replace, dryRun bool
 	skipGuarded     bool
@@ -40,6 +42,11 @@ values that have expired since then are skipped. In another cluster, the
 versions of all guarded keys continue far above those of the backup's cluster.
 --replace also replaces locks that clients hold, unless you add --skip-guarded.
 
+The restore is refused if Redis database 0 had other keys in the backup's
+cluster than in this one, because Redis clients would not find them. A backup of
+release 0.9 does not record this, so it is refused by a new cluster whose
+database 0 has never been set. The error says what to do.
+
 If the command is interrupted, run it again to continue.`,
 		Example: `  dynamo restore full.bak --addr 10.0.0.1:7171
   dynamo restore full.bak monday.bak --prefix cart/ --dry-run
@@ -49,7 +56,8 @@ If the command is interrupted, run it again to continue.`,
 	}
 	r.Register(cmd, "print the result as JSON")
 	cmd.Flags().StringVar(&r.prefix, "prefix", "", "restore only keys that begin with this text")
-	cmd.Flags().IntVar(&r.database, "db", 0, "restore only this database; 0 has the ordinary keys and the rows (default: all)")
+	cmd.Flags().IntVar(&r.database, "db", 0, "restore only this database; 100 has the ordinary keys and the rows, and so has 0 unless it was guarded (default: all)")
+	registerDatabase0(cmd, &r.database0)
 	cmd.Flags().BoolVar(&r.replace, "replace", false, "also replace the values of keys that differ from the backup")
 	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "only count the keys, and change nothing")
 	cmd.Flags().BoolVar(&r.skipGuarded, "skip-guarded", false, "omit guarded keys")
@@ -57,12 +65,10 @@ If the command is interrupted, run it again to continue.`,
 		switch {
 		case slices.Contains(args, ""):
 			return cli.Usagef(cmd, "a file name is empty")
-		case r.database < 0 || r.database > kvstore.MaxDatabase:
-			return cli.Usagef(cmd, "db is %d; it must be between 0 and %d", r.database, kvstore.MaxDatabase)
-		case r.database != 0 && r.skipGuarded:
+		case r.database != 0 && r.database != kvstore.RedisOrdinary && r.skipGuarded:
 			return cli.Usagef(cmd, "database %d has only guarded keys; omit --skip-guarded", r.database)
 		}
-		if err := checkStdin(cmd, args); err != nil {
+		if err := cmp.Or(checkDatabases(cmd, r.database, r.database0), checkStdin(cmd, args)); err != nil {
 			return err
 		}
 		return r.run(cmd, args)
@@ -81,7 +87,7 @@ func (r *restoration) run(cmd *cobra.Command, paths []string) error {
 	defer nodes.Close()
 	o := &backup.RestoreOptions{
 		Nodes: nodes, Paths: paths, Prefix: []byte(r.prefix), Replace: r.replace, DryRun: r.dryRun, SkipGuarded: r.skipGuarded,
-		Progress: ofWriting(p, "restoring", r.dryRun),
+		Database0: r.database0, Progress: ofWriting(p, "restoring", r.dryRun),
 	}
 	if cmd.Flags().Changed("db") {
 		o.Database = new(uint8(r.database))

@@ -519,6 +519,7 @@ func samples(tb testing.TB) []core.Message {
 		Number: 5, Voters: []decision.Disk{disk}, Leaving: []decision.Leaving{{Disk: disk, Replacement: "n2"}},
 		Removed: []decision.Removal{{Disk: disk, Forced: true, Until: math.MaxUint64}}, Replicas: 3, Quorums: ring.Quorums{R: 2, W: 2},
 		Moved: name, Cancelled: name, Stop: decision.Stop{Node: "n1", Start: 6, Until: 7}, Format: 8, Home: "eu", Drain: 9,
+		Database0:          decision.Database0{Number: 2, Meaning: decision.Guarded, Explicit: true},
 		Datacentres:        []decision.Datacentre{{Name: "us", Replicas: 3, Quorums: ring.Quorums{R: 2, W: 2}, Founders: []decision.Disk{disk}, Layout: name}},
 		RemovedDatacentres: []decision.RemovedDatacentre{{ID: "0123", Name: "us"}},
 		Guard:              sampleGuard(tb, []decision.Disk{disk}),

@@ -147,7 +147,7 @@ func breakGuarded() map[string]breaks {
 	return map[string]breaks{
 		"the database is 0":                breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Database = 0 }),
 		"the database is 257":              breaking(func(m *dynamov1.Envelope_Erase) { m.Erase.Database = 257 }),
-		"the database of a scan is 16":     breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.Database = 16 }),
+		"the database of a scan is 17":     breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.Database = 17 }),
 		"a list is limited to 0 keys":      breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.Keys = 0 }),
 		"the key of a scan: the key has 0": breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.After = nil }),
 		"a hold names no last key":         breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Step.Last = nil }),

@@ -24,17 +24,18 @@ type Dial func(ctx context.Context, addr string) (net.Conn, error)
 // DB is a cluster. It has a connection for each caller, and spreads them over the nodes. It does not repeat a command whose
 // connection is lost, because an increment could count twice.
 type DB struct {
-	addrs []string
-	dial  Dial
-	user  credentials.Credentials
-	next  atomic.Uint64 // selects the node of the next connection
-	idle  chan *connection
+	addrs    []string
+	database int
+	dial     Dial
+	user     credentials.Credentials
+	next     atomic.Uint64 // selects the node of the next connection
+	idle     chan *connection
 }
 
-// New returns the cluster with nodes at addrs, at least one. callers is the number of concurrent callers. user is empty if the
-// cluster has no users.
-func New(addrs []string, callers int, dial Dial, user credentials.Credentials) *DB {
-	return &DB{addrs: addrs, dial: dial, user: user, idle: make(chan *connection, callers)}
+// New returns the cluster with nodes at addrs, at least one. database is the Redis database to use, and callers the number of
+// concurrent callers. user is empty if the cluster has no users.
+func New(addrs []string, database, callers int, dial Dial, user credentials.Credentials) *DB {
+	return &DB{addrs: addrs, database: database, dial: dial, user: user, idle: make(chan *connection, callers)}
 }
 
 // Close closes the connections. No command may run.
@@ -79,10 +80,13 @@ func (d *DB) connect(ctx context.Context) (*connection, error) {
 		return nil, &bench.Failure{Kind: bench.KindUnreachable, Err: err}
 	}
 	c := &connection{conn: conn, in: bufio.NewReader(conn)}
-	if d.user.Name == "" {
-		return c, nil
+	if d.user.Name != "" {
+		_, err = c.exchange(ctx, "AUTH", d.user.Name, d.user.Secret)
 	}
-	if _, err := c.exchange(ctx, "AUTH", d.user.Name, d.user.Secret); err != nil {
+	if err == nil && d.database != 0 {
+		_, err = c.exchange(ctx, "SELECT", d.database)
+	}
+	if err != nil {
 		c.close()
 		return nil, err
 	}

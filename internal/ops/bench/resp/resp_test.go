@@ -57,7 +57,7 @@ func TestReplies(t *testing.T) {
 	} {
 		bubble.Test(t, func(t *testing.T) {
 			dialed := 0
-			db := New([]string{"n1", "gone"}, 1, node(t, &dialed, ping, reply, ping, reply), credentials.Credentials{})
+			db := New([]string{"n1", "gone"}, 0, 1, node(t, &dialed, ping, reply, ping, reply), credentials.Credentials{})
 			defer db.Close()
 			var got any
 			var err error
@@ -77,7 +77,7 @@ func TestUserAndArguments(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		lines := func(text string) string { return strings.ReplaceAll(text+" ", " ", "\r\n") }
 		dial := node(t, new(int), lines("*3 $4 AUTH $3 ann $6 secret"), "+OK\r\n", lines("*3 $5 SETEX $2 60 $1 v"), "+OK\r\n")
-		db := New([]string{"n1"}, 1, dial, credentials.Credentials{Name: "ann", Secret: "secret"})
+		db := New([]string{"n1"}, 0, 1, dial, credentials.Credentials{Name: "ann", Secret: "secret"})
 		defer db.Close()
 		if reply, err := db.Command(t.Context(), "SETEX", 60, []byte("v")); reply != "OK" || err != nil {
 			t.Errorf("%v, %v", reply, err)
@@ -86,7 +86,7 @@ func TestUserAndArguments(t *testing.T) {
 }
 
 func TestNoNodeIsReachable(t *testing.T) {
-	_, err := New([]string{"gone"}, 1, node(t, nil), credentials.Credentials{}).Command(t.Context(), "PING")
+	_, err := New([]string{"gone"}, 0, 1, node(t, nil), credentials.Credentials{}).Command(t.Context(), "PING")
 	if f, ok := errors.AsType[*bench.Failure](err); !ok || f.Kind != bench.KindUnreachable {
 		t.Errorf("the error is %v", err)
 	}

@@ -86,7 +86,8 @@ const (
 	rankReady rank = iota
 	rankUnknown
 	rankLastChoice
-	rankRemote // in another datacentre
+	rankRemote     // in another datacentre
+	rankNoMajority // it still serves the clients of ordinary keys, who may be unable to reach any other node
 	rankBehindCut
 	rankNoQuorum // it may still answer reads, and it passes messages
 	rankNever
@@ -104,6 +105,8 @@ func rankOf(readiness core.Readiness, r reach, isLocal bool) rank {
 		return rankNoQuorum
 	case r == behindCut:
 		return rankBehindCut
+	case readiness == core.ReadinessNoMajority:
+		return rankNoMajority
 	case readiness == core.ReadinessLastChoice:
 		return rankLastChoice
 	case readiness == core.ReadinessFull:

@@ -206,6 +206,8 @@ func (t *Tracker) ownReadiness(st *telemetry.ClusterStatus, local Local) core.Re
 		// A failure of only some partitions does not count. It usually affects all nodes, and if all of them sent their
 		// clients away, the other keys would be unavailable too.
 		return core.ReadinessNoQuorum
+	case nodestatus.LacksMajority(st, func(m *telemetry.MemberStatus) bool { return t.isReachable(st.Mono, m) }):
+		return core.ReadinessNoMajority
 	case leaves || refusesTTLs:
 		return core.ReadinessLastChoice
 	}

@@ -53,6 +53,8 @@ func TestWhichNodesAreNamed(t *testing.T) {
 	}
 	drained := func(st *telemetry.ClusterStatus) { st.Serving = false }
 	writesToAll := func(st *telemetry.ClusterStatus) { st.Quorums.W = 3 }
+	guarded := func(st *telemetry.ClusterStatus) { st.Database0.Meaning = decision.Guarded }
+	noMajority := peersSay(core.ReadinessNoMajority)
 	type changes = []func(*telemetry.ClusterStatus)
 	for name, test := range map[string]struct {
 		members string // see coretest.Status; the first one is asked
@@ -77,6 +79,10 @@ func TestWhichNodesAreNamed(t *testing.T) {
 		"majority without a quorum":    {members: "aad", changes: changes{writesToAll, func(st *telemetry.ClusterStatus) { st.Members[1].Redis.Readiness = core.ReadinessNoQuorum }}, want: "n1 n2"},
 		"datacentre without quorum":    {members: "add dad", want: "n5"},
 		"drained":                      {members: "aaa dda", changes: changes{drained, peersSay(core.ReadinessNotServing)}, want: "n6"},
+		"peer has a majority":          {members: "aaddd", changes: changes{guarded}, want: "n2"},
+		"peers lack a majority":        {members: "aaaaa", changes: changes{guarded, noMajority}, want: "n1 n4 n5"},
+		"smaller side":                 {members: "aaddd", changes: changes{guarded, noMajority}, want: "n1 n2"},
+		"no majority is needed":        {members: "aaddd", want: "n1 n2"},
 		"nobody serves":                {members: "add", local: Local{Refuses: true}, want: ""},
 	} {
 		st := status(t, strings.Fields(test.members)...)
