@@ -144,7 +144,7 @@ func TestRefusedOptionsOfGuardedKeys(t *testing.T) {
 		"two conditions":                    errOf(g.Put(ctx, nil, store.IfExists(), store.IfVersion(2))),
 		"only in a Put, Delete or Add":      errOf(g.Get(ctx, store.IfMissing())),
 		"only allowed for puts":             errOf(g.Delete(ctx, store.WithTTL(time.Second))),
-		"the database is 0":                 errOf(g.Get(ctx, store.WithDatabase(0))),
+		"the database is -1":                errOf(g.Get(ctx, store.WithDatabase(-1))),
 		"the database is 257":               errOf(g.Get(ctx, store.WithDatabase(257))),
 		"KeepExpiry is only allowed":        errOf(g.Put(ctx, nil, store.KeepExpiry())),
 		"WithCursor is only allowed":        errOf(g.Get(ctx, store.WithCursor(new(string)))),

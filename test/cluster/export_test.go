@@ -163,5 +163,5 @@ func lineOfKind(i int) string {
 	case 11:
 		rest = fmt.Sprintf(`"db":%d,%s`, 1+i/60%15, []string{`"value":"` + text + `",` + expires, set, hash}[i/20%3])
 	}
-	return "{" + key + "," + rest + "}\n"
+	return "{" + key + "," + rest + `,"redis_db0":"guarded"}` + "\n"
 }

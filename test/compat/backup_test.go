@@ -29,7 +29,7 @@ func testBackup(t *testing.T, release, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := released.NewCluster(program(t), t.TempDir(), "--engine", "memory")
+	c := released.NewCluster(program(t), t.TempDir(), "--engine", "memory", "--redis-database-0", "ordinary") // as in the backups' clusters
 	defer c.Close()
 	if err := released.Start(t.Context(), c, procs.AnyPort); err != nil {
 		t.Fatal(err)

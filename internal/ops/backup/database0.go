@@ -50,7 +50,8 @@ func CheckDatabase0(source string, cluster nodestatus.RedisDatabase0) error {
 }
 
 // prepareDatabase0 resolves the number in RestoreOptions.Database, and checks that the restore hides no keys from Redis clients.
-func (r *restoring) prepareDatabase0(head *Head) error {
+// hasGuardedZero is false if the backup is known to have no key of kvstore.GuardedZero.
+func (r *restoring) prepareDatabase0(head *Head, hasGuardedZero bool) error {
 	source := head.RedisDatabase0
 	if source == "" && head.Cluster == r.Nodes.cluster { // an older program has made the backup
 		source = r.Nodes.Database0.Meaning
@@ -60,7 +61,8 @@ func (r *restoring) prepareDatabase0(head *Head) error {
 	case r.Database == nil:
 	case *r.Database == kvstore.RedisOrdinary:
 		r.only = new(uint8(0))
-	case *r.Database == 0 && meaning == decision.Guarded:
+	case *r.Database == 0 && meaning == decision.Guarded && hasGuardedZero:
+		// Without such keys the number can only mean the ordinary ones, as it does for operators who have no Redis clients.
 		r.only = new(uint8(kvstore.GuardedZero))
 	default:
 		r.only = r.Database
@@ -71,7 +73,8 @@ func (r *restoring) prepareDatabase0(head *Head) error {
 	if r.Database0 != "" {
 		return CheckDatabase0(r.Database0, r.Nodes.Database0)
 	}
-	if isKnown && !r.selectsDatabase(uint8(meaning)) {
+	isEmpty := meaning == decision.Guarded && !hasGuardedZero
+	if isKnown && (isEmpty || !r.selectsDatabase(uint8(meaning))) {
 		return nil
 	}
 	return CheckDatabase0(source, r.Nodes.Database0)

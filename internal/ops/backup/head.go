@@ -74,6 +74,8 @@ type Totals struct {
 	Keys    uint64    `json:"keys"`             // with values
 	Gone    uint64    `json:"gone"`             // that the earlier backups have, and that do not exist any more
 	Guarded uint64    `json:"guarded,omitzero"` // guarded keys among Keys
+	// GuardedZero counts the keys of kvstore.GuardedZero among Guarded.
+	GuardedZero uint64 `json:"guarded_database_0,omitzero"`
 	// Partial counts the partitions that were read from too few filled owners, so that they may lack keys or have old values.
 	Partial int `json:"partial_partitions,omitzero"`
 }

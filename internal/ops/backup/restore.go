@@ -42,7 +42,7 @@ type RestoreOptions struct {
 	// Prefix is that of the keys to restore.
 	Prefix []byte
 	// Database, if not nil, is the only database to restore. kvstore.RedisOrdinary has the ordinary keys and the rows. So has 0,
-	// unless the backup has a guarded Redis database 0.
+	// unless the backup has keys in a guarded Redis database 0.
 	Database *uint8
 	// Database0, if not empty, counts in place of Head.RedisDatabase0.
 	Database0 string
@@ -118,7 +118,8 @@ func Restore(ctx context.Context, o *RestoreOptions) (*Restoration, error) {
 	if err != nil {
 		return &r.result, invalid(err)
 	}
-	if err := r.prepareDatabase0(&files[len(files)-1].Head); err != nil {
+	hasGuardedZero := slices.ContainsFunc(files, func(f *file) bool { return f.GuardedZero > 0 })
+	if err := r.prepareDatabase0(&files[len(files)-1].Head, hasGuardedZero); err != nil {
 		return &r.result, errors.Join(err, files.close())
 	}
 	for _, f := range files {
@@ -143,7 +144,7 @@ func (r *restoring) restoreStream(ctx context.Context) error {
 	if err != nil {
 		return invalid(fmt.Errorf("standard input: %w", err))
 	}
-	if err := r.prepareDatabase0(&head); err != nil {
+	if err := r.prepareDatabase0(&head, true); err != nil {
 		return err
 	}
 	r.addRead(int64(size))

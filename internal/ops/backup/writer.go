@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // newID returns a random ID of a backup.
@@ -122,6 +123,9 @@ func (w *writer) note(f *frame, b *Block, counts []int, p ring.Partition) error 
 		w.totals.Keys++
 		if b.Records[i].Database != 0 {
 			w.totals.Guarded++
+		}
+		if b.Records[i].Database == kvstore.GuardedZero {
+			w.totals.GuardedZero++
 		}
 	}
 	w.places = append(w.places, place{offset: w.offset, partition: p, size: uint32(f.size())})

@@ -51,7 +51,7 @@ func TestDamageOfGuardedKeys(t *testing.T) {
 	for want, change := range map[string]func(s store){
 		`the guarded key "lock" in database 1: `:                         func(s store) { s[lock] = s[lock][:3] },
 		`the guarded key "lock" in database 1: it has accepted`:          func(s store) { s[lock] = guardedRecord(10, types.Value) },
-		`the guarded key "lock" in database 16: its database`:            func(s store) { s[lockIn(16)] = s[lock] },
+		`the guarded key "lock" in database 17: its database`:            func(s store) { s[lockIn(17)] = s[lock] },
 		`the guarded key "locks" in database 1: its position`:            func(s store) { s[lock+"s"] = s[lock] },
 		`the record of the guarded keys of partition 5: `:                func(s store) { s[string(kvstore.TenureKey(5))] = []byte{1, 0} },
 		`the control record "guard": it is missing, although the node h`: func(s store) { delete(s, string(kvstore.ControlKey("guard"))) },

@@ -141,7 +141,7 @@ func TestLimitsOfOrdinaryTransactions(t *testing.T) {
 	for commands, want := range map[string]string{
 		"SREM k 1|SADD k a b": "-ERR set_too_large: …",
 		removals:              "-ERR the number of writes, multiplied by …",
-		strings.Repeat("DEL k|", 1001) + "SCARD k": "-ERR a transaction or script in database 0 can have at most 1000 writes…",
+		strings.Repeat("DEL k|", 1001) + "SCARD k": "-ERR a transaction or script for ordinary keys can have at most 1000 writes…",
 	} {
 		if got := c.exec(strings.Split(commands, "|")...); !matches(want, got) {
 			t.Errorf("%.30s: got %.200s, want %s", commands, got, want)

@@ -56,7 +56,7 @@ If the command is interrupted, run it again to continue.`,
 	}
 	r.Register(cmd, "print the result as JSON")
 	cmd.Flags().StringVar(&r.prefix, "prefix", "", "restore only keys that begin with this text")
-	cmd.Flags().IntVar(&r.database, "db", 0, "restore only this database; 100 has the ordinary keys and the rows, and so has 0 unless it was guarded (default: all)")
+	cmd.Flags().IntVar(&r.database, "db", 0, "restore only this database; 100 has the ordinary keys and the rows, and so has 0 if the backup has no guarded keys there (default: all)")
 	registerDatabase0(cmd, &r.database0)
 	cmd.Flags().BoolVar(&r.replace, "replace", false, "also replace the values of keys that differ from the backup")
 	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "only count the keys, and change nothing")

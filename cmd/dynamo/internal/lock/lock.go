@@ -73,7 +73,7 @@ func (l *locker) run(cmd *cobra.Command, name string, command []string) error {
 		cli.Require(name != "" && len(name) <= id.MaxKeyBytes, "the name has %d bytes; it must have 1 to %d", len(name), id.MaxKeyBytes),
 		cli.Between("ttl", l.ttl, store.MinLockTTL, contract.MaxTTL),
 		cli.Require(l.wait >= 0, "wait is %v; it must not be negative", l.wait),
-		cli.Between("db", l.database, 0, kvstore.MaxDatabase),
+		checkDatabase(l.database),
 	); err != nil {
 		return cli.Usage(cmd, err)
 	}
@@ -178,4 +178,9 @@ func detailOf(err error) string {
 		return cmp.Or(e.Detail, e.Kind.Error())
 	}
 	return err.Error()
+}
+
+func checkDatabase(number int) error {
+	_, err := kvstore.GuardedDatabase(number)
+	return err
 }
