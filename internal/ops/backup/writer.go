@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // newID returns a random ID of a backup.
