@@ -3,7 +3,6 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -20,8 +19,9 @@ import (
 // defaultURLClient writes new keys to Redis database 0 at one node, and reads the keys that all such clients have written.
 type defaultURLClient struct {
 	redisAPI
-	keys   *acknowledgedKeys
-	rounds atomic.Int64 // in which a write and a read have succeeded
+	keys    *acknowledgedKeys
+	rounds  atomic.Int64 // in which a write and a read have succeeded
+	stopped *atomic.Bool
 }
 
 // acknowledgedKeys has the keys whose writes were acknowledged. Each has its name as its value.
@@ -38,13 +38,13 @@ func (k *acknowledgedKeys) add(name string) []string {
 	return k.names
 }
 
-// run works until ctx ends. Requests may fail while nodes restart, but no read may miss a key.
-func (c *defaultURLClient) run(ctx context.Context, t *testing.T, prefix string) {
+// run works until the client is stopped. Requests may fail while nodes restart, but no read may miss a key.
+func (c *defaultURLClient) run(t *testing.T, prefix string) {
 	defer c.close()
-	for i := 0; ctx.Err() == nil; i++ {
+	for i := 0; !c.stopped.Load(); i++ {
 		name := fmt.Sprint(prefix, i)
 		write := func() error { _, err := c.do("SET", name, name); return err }
-		if eventually.Within(ctx, patience, eventually.Pause, write) != nil {
+		if eventually.Within(t.Context(), patience, eventually.Pause, write) != nil {
 			continue
 		}
 		all := c.keys.add(name)
@@ -96,15 +96,15 @@ func TestUpgradeKeepsRedisDatabase0(t *testing.T) {
 
 // startDefaultURLClients starts a client at each node. awaitRounds waits until each of them has done further work.
 func (u *upgrade) startDefaultURLClients(keys *acknowledgedKeys) (awaitRounds, stop func()) {
-	ctx, cancel := context.WithCancel(u.t.Context())
+	stopped := new(atomic.Bool)
 	var running sync.WaitGroup
 	var clients []*defaultURLClient
 	for _, p := range u.all {
 		at := new(process) // a restart writes the fields of p
 		at.Addr = p.Addr
-		c := &defaultURLClient{redisAPI: redisAPI{pick: func() *process { return at }}, keys: keys}
+		c := &defaultURLClient{redisAPI: redisAPI{pick: func() *process { return at }}, keys: keys, stopped: stopped}
 		clients = append(clients, c)
-		running.Go(func() { c.run(ctx, u.t, p.ID+"-") })
+		running.Go(func() { c.run(u.t, p.ID+"-") })
 	}
 	awaitRounds = func() {
 		for _, c := range clients {
@@ -112,7 +112,10 @@ func (u *upgrade) startDefaultURLClients(keys *acknowledgedKeys) (awaitRounds, s
 			u.until("Redis clients to work", func() error { return unless(c.rounds.Load() >= enough || u.t.Failed(), "they have not") })
 		}
 	}
-	return awaitRounds, func() { cancel(); running.Wait() }
+	return awaitRounds, func() {
+		stopped.Store(true)
+		running.Wait()
+	}
 }
 
 // checkFirstUpgradedNode checks that the node has database 100 at once, but stores nothing that the other nodes cannot read.

@@ -17,7 +17,7 @@ const (
 // users.
 func Rights(ctx context.Context, program, folder string) (Features, error) {
 	file := filepath.Join(folder, "users.txt")
-	ann, err := Run(ctx, program, "user", "add", "ann", "read=cart/", "write=cart/", "--users", file, ordinaryDatabase0)
+	ann, err := Run(ctx, program, "user", "add", "ann", "read=cart/", "write=cart/", "--users", file)
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +32,7 @@ func Rights(ctx context.Context, program, folder string) (Features, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := StartAlone(ctx, program, folder, "--engine", "memory", "--users", file)
+	n, err := StartAlone(ctx, program, folder, "--engine", "memory", "--users", file, ordinaryDatabase0)
 	if err != nil {
 		return nil, err
 	}
