@@ -98,7 +98,7 @@ func TestValidateFindsEachFault(t *testing.T) {
 		{"RedisConditions", func(c *dynamo.Config) { c.RedisConditions = "on" }, []string{"local"}},
 		{"RedisDatabase0", func(c *dynamo.Config) { c.RedisDatabase0 = 17 }, []string{"RedisDatabase0 is 17", "between 1 and 15"}},
 		{"RedisUnordered", func(c *dynamo.Config) { c.RedisUnordered = "0-17" }, []string{"between 0 and 15"}},
-		{"CacheLimit", func(c *dynamo.Config) { c.CacheLimit = "1=1GiB" }, []string{"between 2 and 15"}},
+		{"CacheLimit", func(c *dynamo.Config) { c.CacheLimit = "1=1GiB" }, []string{"0 and 2 to 15"}},
 		{"MoveFrom", func(c *dynamo.Config) { c.MoveFrom = strings.Repeat("d", 65) }, []string{"64 bytes"}},
 		{"Datacentre", func(c *dynamo.Config) { c.Datacentre = strings.Repeat("d", 65) }, []string{"64 bytes"}},
 		{"Datacentre", func(c *dynamo.Config) { c.Datacentre = "\xff" }, []string{"UTF-8"}},

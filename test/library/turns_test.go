@@ -24,6 +24,7 @@ func withSlowDisks(t *testing.T, test func(t *testing.T, l *lab)) {
 	oneShard := func(c *dynamo.Config) {
 		c.StorageEngine = "pebble"
 		c.Shards = 1
+		c.RedisDatabase0 = dynamo.RedisDatabase0Ordinary
 	}
 	inLab(t, 3, 1, oneShard, func(t *testing.T, l *lab) {
 		for _, h := range l.hosts {

@@ -169,6 +169,12 @@ func TestChangesOfDatabase0AmidFaults(t *testing.T) {
 		w, eu, _ := stretch(t)
 		eu[0].divide(t, clientop.Copies{Datacentre: "eu", Replicas: 3}, clientop.Copies{Datacentre: "us", Replicas: 3})
 		w.run(time.Minute)
+		for i, n := range w.nodes { // ballots contain the number of the process, which is random outside of this harness
+			n.crash()
+			n.start += 1000 * i
+			n.restart(t)
+			w.run(5 * time.Second)
+		}
 		latest := w.followDatabase0()
 		for range 60 {
 			w.disturbDatabase0(t, rng)

@@ -113,6 +113,7 @@ func (s *Server) serveAt(sentinelPort bool, conn net.Conn, ended func()) {
 	t.access = s.Users.Session(users.Client{Certificate: users.NameOf(conn), Addr: conn.RemoteAddr().String()})
 	t.in = reader{from: t.conn.Source(), before: t.beforeRead, memory: s.arriving, maxValue: s.Limits.MaxValueBytes}
 	t.in.stranger = t.isStranger()
+	t.followDatabase0() // the first command may be refused for its size, before execute sees it
 	if s.Connections != nil {
 		t.from = conn.RemoteAddr()
 		s.Connections.EndRequest(t.from) // the listener has counted a request
