@@ -19,8 +19,6 @@ ignoreExtraClaims: false
 settings:
   # Services must notice in this time that a pod stops.
   stop-delay: 5s
-  # Lets Redis applications use locks and scripts with their default URL; see docs/guide/redis.md.
-  # redis-database-0: 2
   # Admits applications without TLS. They still need the password.
   # plain-clients: true
   # Leaves the cluster open to all who reach it, and creates no secret.

@@ -17,3 +17,6 @@ const FormatLargeCollections Format = 22
 // FormatOmittedValues is the format from which reads have allowances, and messages leave out values that their receiver has or does
 // not need.
 const FormatOmittedValues Format = 22
+
+// FormatDatabase0 is the format from which there are keys in kvstore.GuardedZero, and a decision.Database0.
+const FormatDatabase0 Format = 22

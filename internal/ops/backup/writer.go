@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -104,6 +105,9 @@ func (w *writer) note(f *frame, b *Block, counts []int, p ring.Partition) error 
 	if streamedRows := w.stream && f.kind == kindRows; !streamedRows { // see formatRows
 		w.format = max(w.format, f.kind.format())
 	}
+	if !w.stream && b.HasGuardedZero() {
+		w.format = formatGuardedZero
+	}
 	if f.isPartial() && !w.parts[p].partial {
 		w.parts[p].partial = true
 		w.totals.Partial++
@@ -119,6 +123,9 @@ func (w *writer) note(f *frame, b *Block, counts []int, p ring.Partition) error 
 		w.totals.Keys++
 		if b.Records[i].Database != 0 {
 			w.totals.Guarded++
+		}
+		if b.Records[i].Database == kvstore.GuardedZero {
+			w.totals.GuardedZero++
 		}
 	}
 	w.places = append(w.places, place{offset: w.offset, partition: p, size: uint32(f.size())})

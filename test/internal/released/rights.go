@@ -32,7 +32,7 @@ func Rights(ctx context.Context, program, folder string) (Features, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := StartAlone(ctx, program, folder, "--engine", "memory", "--users", file)
+	n, err := StartAlone(ctx, program, folder, "--engine", "memory", "--users", file, ordinaryDatabase0)
 	if err != nil {
 		return nil, err
 	}
