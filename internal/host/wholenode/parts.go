@@ -169,6 +169,12 @@ func (s *Service) open(p *Parts, seeds []string) (err error) {
 	return nil
 }
 
+// storedBytes returns the bytes that count for the limit of the memory engine.
+func (p *Parts) storedBytes() int64 {
+	stats := p.Runtime.StorageStats()
+	return stats.MemoryBytes + stats.Headroom
+}
+
 // storageOptions returns the options of the storage with its hooks: the runtime admits the
 // engine's background work and repairs damaged records, and a failure stops the node.
 func (s *Service) storageOptions(p *Parts, r *runtime.Options) storage.Options {
@@ -245,7 +251,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
 		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions, Unordered: o.RedisUnordered,
 		Database0: o.Runtime.Node.RedisDatabase0, MaxClients: connections.Clients, Sentinel: s.sentinelOptions(p), ScriptPeers: p.Runtime,
-		Budget: budget,
+		Budget: budget, StoredBytes: p.storedBytes,
 	})
 	p.http = httpapi.New(httpapi.Options{
 		Backend: p.backend, Top: p.Top, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,

@@ -58,20 +58,20 @@ func (t *trial) run(c *seenCommand, spec *onekey.Spec) refusal.Reason {
 	case c.isAlone() && spec != nil && spec.Step() > 0 && !spec.Has(commands.Atomic):
 		// MSET and its like then use each key on its own, so the limits of a transaction do not apply.
 		if writes {
-			return t.runForEachKey(spec, c.Args)
+			return t.runForEachKey(spec, c.Database, c.Args)
 		}
 	case writes:
-		return t.runTogether(spec, c.Args)
+		return t.runTogether(spec, c.Database, c.Args)
 	case !t.addKeys(c.keys):
 		return refusal.Limit
 	}
 	return refusal.None
 }
 
-func (t *trial) runForEachKey(spec *onekey.Spec, args [][]byte) refusal.Reason {
+func (t *trial) runForEachKey(spec *onekey.Spec, database uint8, args [][]byte) refusal.Reason {
 	for part := range slices.Chunk(args[1:], spec.Step()) {
 		undo := t.env.Recording.Mark()
-		if why := t.runTogether(spec, slices.Concat(args[:1], part)); why != refusal.None {
+		if why := t.runTogether(spec, database, slices.Concat(args[:1], part)); why != refusal.None {
 			return why
 		}
 		undo()
@@ -82,8 +82,8 @@ func (t *trial) runForEachKey(spec *onekey.Spec, args [][]byte) refusal.Reason {
 }
 
 // runTogether executes a command on the values that the earlier ones have left.
-func (t *trial) runTogether(spec *onekey.Spec, args [][]byte) refusal.Reason {
-	cmd, line := spec.Parse(args)
+func (t *trial) runTogether(spec *onekey.Spec, database uint8, args [][]byte) refusal.Reason {
+	cmd, line := spec.ParseIn(database, args)
 	if line != "" || len(cmd.Key) == 0 { // Redis refuses wrong arguments too, and exceedsLimit finds an empty key
 		return refusal.None
 	}

@@ -16,6 +16,7 @@
 //	call.go        a command that runs, and its requests to the runtime
 //	recent.go      the latest writes of a connection, which its requests must see
 //	table.go       joins the rows of package commands with their handlers, for each kind of database
+//	describe.go    COMMAND, which describes these tables
 //	reading.go     fetches keys for the commands that only read; package onekey has their replies, for all databases
 //	writing.go     starts the writes that package syntax has parsed
 //	strings.go …   the requests of these writes, one file for each group

@@ -105,7 +105,7 @@ func (t *session) check(c *call, args [][]byte) string {
 		if err != nil { // Redis takes empty and long keys
 			c.countRefusal(cmd.Name, refusal.Limit)
 		} else if t.access != nil {
-			err = t.mayUse(cmd, c.database, key)
+			err = t.mayUse(cmd.AccessTo(c.keys), c.database, key)
 		}
 		if err != nil {
 			return refusalOf(err)
@@ -123,25 +123,7 @@ func (t *session) check(c *call, args [][]byte) string {
 }
 
 // keysIn returns the keys in the arguments of a command.
-func (cmd *command) keysIn(args [][]byte) iter.Seq[[]byte] {
-	return func(yield func([]byte) bool) {
-		first, last, step := cmd.Keys.Positions()
-		switch {
-		case cmd.IsScript():
-			n, _ := countKeys(args)
-			first, last, step = 3, 2+n, 1
-		case first == 0, first >= len(args): // MEMORY has a key only in some forms
-			return
-		case last < 0:
-			last += len(args)
-		}
-		for i := first; i <= last; i += step {
-			if !yield(args[i]) {
-				return
-			}
-		}
-	}
-}
+func (cmd *command) keysIn(args [][]byte) iter.Seq[[]byte] { return cmd.Keys.In(args) }
 
 // needs has what clients must be allowed to do. The rights are those of the same requests over gRPC.
 type needs struct{ user, read, write, list, admin users.Need }
@@ -184,14 +166,14 @@ func (c *call) allows(need users.Need, keys string) bool {
 	return err == nil
 }
 
-// mayUse returns a *rules.Refused if the client may not use a command with a key.
-func (t *session) mayUse(cmd *command, database uint8, key kvstore.Key) error {
-	if cmd.Has(commands.Reads) {
+// mayUse returns a *rules.Refused if the client may not use a key as Command.AccessTo says.
+func (t *session) mayUse(access commands.Flags, database uint8, key kvstore.Key) error {
+	if access&commands.Reads != 0 {
 		if err := t.allows(t.server.needs.read.In(database), key.String()); err != nil {
 			return err
 		}
 	}
-	if cmd.Has(commands.Writes) {
+	if access&commands.Writes != 0 {
 		return t.allows(t.server.needs.write.In(database), key.String())
 	}
 	return nil

@@ -86,6 +86,7 @@ func (c *call) getAndExpire(e syntax.Expiry, line string) {
 	}
 	c.get(c.key, func(r *request) {
 		before = r.value()
+		c.countLookup(before != nil)
 		switch {
 		case before == nil && line == "" && e.IsPast(now()):
 			r.ifExpiredValue(func(r *request) { r.removeAt(e, false) })

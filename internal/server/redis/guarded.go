@@ -21,7 +21,7 @@ func runAsJob(spec *onekey.Spec) handler {
 			c.runForEachKey(spec, args)
 			return
 		}
-		cmd, line := spec.Parse(cloneAll(args))
+		cmd, line := spec.ParseIn(c.session.nextSelected(), cloneAll(args))
 		switch {
 		case line != "":
 			c.refuse(line)
@@ -152,7 +152,7 @@ func (c *call) startJobWith(cmd onekey.Command, unread [][]byte, size int64, the
 // isQuick returns batch.Job.Quick for a job of the call that needs size bytes.
 func (c *call) isQuick(size int64) bool {
 	switch c.command.Name {
-	case "srandmember", "zrandmember": // a negative count may repeat the members very often
+	case "srandmember", "zrandmember", "hrandfield": // a negative count may repeat the members very often
 		return false
 	}
 	isPlain := c.effects == nil // scripts and transactions may take long, and publish messages when they end
@@ -163,7 +163,10 @@ func (c *call) isQuick(size int64) bool {
 func (c *call) addJob(j *batch.Job, done func(batch.Result)) {
 	j.Database, j.Patient = c.database, c.pipelined || c.keys > 1
 	j.Connection = c.connection()
+	var lookups onekey.Lookups
+	j.Apply = lookups.Count(j.Apply)
 	j.Done = func(r batch.Result) {
+		c.session.server.lookups.addJob(lookups, r.Code)
 		c.countJob(j)
 		done(r)
 		c.endKey()

@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"runtime/metrics"
@@ -9,11 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
@@ -75,7 +72,8 @@ func info(c *call, args [][]byte) {
 		{"Clients", fmt.Sprintf("connected_clients:%d\nmaxclients:%d\n", len(s.open.List()), s.MaxClients)},
 		{"Memory", s.describeMemory(evictionPolicy(st.Caches, c.database)) + c.session.describeCaches(st.Caches)},
 		{"Persistence", fmt.Sprintf("loading:%d\n", loading)},
-		{"Stats", fmt.Sprintf("total_commands_processed:%d\nevicted_keys:%d\n", s.commands.Load(), countEvictions(st.Caches))},
+		{"Stats", fmt.Sprintf("total_commands_processed:%d\nevicted_keys:%d\nkeyspace_hits:%d\nkeyspace_misses:%d\n",
+			s.commands.Load(), countEvictions(st.Caches), s.lookups.hits.Load(), s.lookups.misses.Load())},
 		{"Replication", "role:master\nconnected_slaves:0\n"},
 		{"Cluster", "cluster_enabled:0\n"},
 		{"Keyspace", keyspace},
@@ -96,11 +94,19 @@ func info(c *call, args [][]byte) {
 	c.reply = func(_ *call, w *writer) { w.verbatim(text.String()) }
 }
 
-// describeMemory returns the lines about memory. used_memory is the heap of the process.
-func (s *Server) describeMemory(policy string) string {
+// usedMemory returns the bytes that MaxMemory limits, because alerts divide one by the other. Without a limit, it returns the heap.
+func (s *Server) usedMemory() int64 {
+	if s.MaxMemory > 0 {
+		return s.StoredBytes()
+	}
 	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(heap)
-	used := heap[0].Value.Uint64()
+	return int64(heap[0].Value.Uint64())
+}
+
+// describeMemory returns the lines about memory.
+func (s *Server) describeMemory(policy string) string {
+	used := s.usedMemory()
 	return fmt.Sprintf("used_memory:%d\nused_memory_human:%.2fM\nmaxmemory:%d\nmaxmemory_policy:%s\n", used, float64(used)/(1<<20), s.MaxMemory, policy)
 }
 
@@ -175,113 +181,5 @@ func config(c *call, args [][]byte) {
 			w.text(setting[0])
 			w.text(setting[1])
 		}
-	}
-}
-
-// describeCommands implements COMMAND.
-func describeCommands(c *call, args [][]byte) {
-	table := c.session.table()
-	named := func(names [][]byte) (out []*command) {
-		for _, name := range names {
-			var memory [32]byte
-			out = append(out, table[string(syntax.Lower(name, &memory))])
-		}
-		return out
-	}
-	switch {
-	case len(args) == 1, len(args) == 2 && syntax.Is(args[1], "info"):
-		c.replyInfos(supported(table))
-	case syntax.Is(args[1], "info"):
-		c.replyInfos(named(args[2:]))
-	case syntax.Is(args[1], "count") && len(args) == 2:
-		n := len(supported(table))
-		c.reply = func(_ *call, w *writer) { w.integer(int64(n)) }
-	case syntax.Is(args[1], "list") && len(args) == 2:
-		all := supported(table)
-		c.reply = func(_ *call, w *writer) {
-			w.array(len(all))
-			for _, cmd := range all {
-				w.text(cmd.Name)
-			}
-		}
-	case syntax.Is(args[1], "docs"):
-		all := supported(table)
-		if len(args) > 2 {
-			all = slices.DeleteFunc(named(args[2:]), func(cmd *command) bool { return cmd == nil })
-		}
-		c.reply = func(_ *call, w *writer) { writeDocs(w, all) }
-	case syntax.Is(args[1], "getkeys") && len(args) > 2:
-		c.replyKeys(named(args[2:3])[0], args[2:])
-	default:
-		c.fail(unknownSubcommand("command", args[1]))
-	}
-}
-
-// supported returns the commands that are not refused, sorted by name.
-func supported(table map[string]*command) []*command {
-	var all []*command
-	for _, cmd := range table {
-		if !cmd.refused {
-			all = append(all, cmd)
-		}
-	}
-	slices.SortFunc(all, func(a, b *command) int { return strings.Compare(a.Name, b.Name) })
-	return all
-}
-
-func (c *call) replyInfos(all []*command) {
-	c.reply = func(_ *call, w *writer) {
-		w.array(len(all))
-		for _, cmd := range all {
-			if cmd == nil {
-				w.null()
-				continue
-			}
-			w.array(10)
-			w.text(cmd.Name)
-			w.integer(int64(cmd.Arity))
-			w.set(1)
-			if cmd.Has(commands.Writes) {
-				w.status("write")
-			} else {
-				w.status("readonly")
-			}
-			first, last, step := cmd.Keys.Positions()
-			w.integer(int64(first))
-			w.integer(int64(last))
-			w.integer(int64(step))
-			for range 4 { // categories of rights, tips, further positions of keys, subcommands
-				w.array(0)
-			}
-		}
-	}
-}
-
-func writeDocs(w *writer, all []*command) {
-	w.mapping(len(all))
-	for _, cmd := range all {
-		w.text(cmd.Name)
-		w.mapping(1)
-		w.text("summary")
-		w.text(cmp.Or(cmd.About, cmd.WhyNot))
-	}
-}
-
-// replyKeys replies with the keys in the arguments of another command.
-func (c *call) replyKeys(cmd *command, args [][]byte) {
-	switch {
-	case cmd == nil:
-		c.fail("ERR Invalid command specified")
-		return
-	case !syntax.HasArity(args, cmd.Arity):
-		c.fail("ERR Invalid number of arguments specified for command")
-		return
-	case cmd.Keys == commands.NoKey:
-		c.fail("ERR The command has no key arguments")
-		return
-	}
-	keys := cloneAll(slices.Collect(cmd.keysIn(args)))
-	if c.reserve(clientop.OpGet, bytesOf(keys)) {
-		c.reply = func(_ *call, w *writer) { writeKeys(w, keys) }
 	}
 }

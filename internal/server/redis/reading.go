@@ -32,7 +32,11 @@ func readingHandlers() map[string]handler {
 // readKey returns the handler of a command that needs a string, or the type and TTL of any key.
 func readKey(reader *onekey.Reader) handler {
 	replyTo := func(q onekey.Query) func(*call, *writer) {
-		return func(c *call, w *writer) { reader.Answer(output{w}, c.first.view(reader), q) }
+		return func(c *call, w *writer) {
+			v := c.first.view(reader)
+			c.countLookup(v.Type != types.None)
+			reader.Answer(output{w}, v, q)
+		}
 	}
 	withoutArgs := replyTo(onekey.Query{}) // saves GET an allocation
 	return func(c *call, args [][]byte) {
@@ -86,6 +90,7 @@ func readFields(reader *onekey.Reader) handler {
 func (c *call) answerFromFields(reader *onekey.Reader, q onekey.Query) {
 	c.add(c.key).readOnly(types.NamesOf(q.Names...), func(r *request) {
 		typ, fields := r.fields(q.Names)
+		c.countLookup(typ != types.None)
 		if len(q.Names) > 1 { // a name may be repeated, and then its value is too
 			c.reserve(clientop.OpGet, replySize(fields, q.Names))
 		}
@@ -132,7 +137,9 @@ func readValues(reader *onekey.Reader) handler {
 				return
 			}
 			r.read(func(r *request) {
-				if v := r.shown(); v != nil {
+				v := r.shown()
+				c.countLookup(v != nil)
+				if v != nil {
 					values[i] = notNil(v.Data)
 					r.keep()
 				}
@@ -149,6 +156,9 @@ func countExisting(c *call, args [][]byte) {
 		if r == nil {
 			return
 		}
-		r.readOnly(types.NoNames(), found)
+		r.readOnly(types.NoNames(), func(r *request) {
+			c.countLookup(r.typ() != types.None)
+			found(r)
+		})
 	}
 }

@@ -40,6 +40,7 @@ type Options struct {
 	Version     string            // of the program
 	InMemory    bool              // the node keeps no data on its disk
 	MaxMemory   int64             // for the data of such a node, in bytes; 0: no limit
+	StoredBytes func() int64      // how much of MaxMemory is taken
 	StoredKeys  func() []uint64   // estimates the keys that this node stores, by database; nil: they are not known
 	Logger      *slog.Logger
 	MaxClients  int // the connections that the node accepts, for INFO
@@ -69,6 +70,7 @@ type Server struct {
 	open      rules.Sessions[*session]
 	lastID    atomic.Int64 // of a session
 	commands  atomic.Uint64
+	lookups   lookups
 	memory    *rules.Memory // of running commands and unsent replies
 	arriving  *rules.Memory // of large commands that are being read, and of large transactions before EXEC
 	lists     *semaphore.Weighted
@@ -85,6 +87,9 @@ type Server struct {
 
 // New returns a Server.
 func New(o Options) *Server {
+	if !o.InMemory { // other engines ignore the setting, so tools must not see a limit
+		o.MaxMemory = 0
+	}
 	s := &Server{Options: o, began: time.Now(), lists: semaphore.NewWeighted(maxLists), needs: newNeeds()}
 	s.memory = o.Budget.NewMemory(rules.MaxHeldBytes)
 	s.arriving = o.Budget.NewMemory(rules.MaxHeldBytes)

@@ -42,7 +42,10 @@ func (c *call) store(value []byte, o syntax.SetOptions, e syntax.Expiry) {
 	}
 	if o.Get { // only this option needs a string
 		c.reply = replyPrevious
-		c.get(c.key, write)
+		c.get(c.key, func(r *request) {
+			c.countLookup(r.value() != nil)
+			write(r)
+		})
 	} else {
 		c.read(write)
 	}
@@ -69,6 +72,7 @@ func (c *call) delete() {
 
 func (c *call) getAndDelete() {
 	c.get(c.key, func(r *request) {
+		c.countLookup(r.value() != nil)
 		if r.value() != nil {
 			r.remove(true)
 		} else {

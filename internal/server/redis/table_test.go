@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -35,5 +36,21 @@ func TestEachHandlerHasARow(t *testing.T) {
 		if spec.Name != name || spec.Where == commands.Nowhere {
 			t.Errorf("no database has the command %s of package onekey", name)
 		}
+	}
+}
+
+func TestUsagesMatchTheArity(t *testing.T) {
+	usages, optional := commands.Usages(), regexp.MustCompile(`\[.*?\]`)
+	for _, group := range commands.Groups() {
+		for _, row := range group.Commands {
+			required := strings.Fields(optional.ReplaceAllString(usages[row.Name], ""))
+			if 1+len(required) != max(row.Arity, -row.Arity) {
+				t.Errorf("%s has the arity %d, and the usage %q", row.Name, row.Arity, usages[row.Name])
+			}
+			delete(usages, row.Name)
+		}
+	}
+	if len(usages) > 0 {
+		t.Errorf("usages without a command: %q", usages)
 	}
 }

@@ -33,10 +33,10 @@ type transaction struct {
 	aborted  bool         // a command was refused
 }
 
-// use is a command with one of its keys.
+// use is a key with what a command does to it.
 type use struct {
-	command *command
-	key     string
+	access commands.Flags
+	key    string
 }
 
 // watch is what WATCH has read.
@@ -58,7 +58,7 @@ func (t *session) checkInTransaction(c *call) string {
 	case name == "exec" && len(t.transaction.keys) > 0:
 		c.keys, c.key, c.database = len(t.transaction.keys), kvstore.NewKey(t.transaction.keys[0]), t.transaction.database
 		for u := range t.transaction.uses {
-			if err := t.mayUse(u.command, c.database, kvstore.NewKey(u.key)); err != nil {
+			if err := t.mayUse(u.access, c.database, kvstore.NewKey(u.key)); err != nil {
 				return refusalOf(err)
 			}
 		}
@@ -125,8 +125,8 @@ func (t *transaction) add(c *call, cmd onekey.Command, size int64) {
 		c.refuse(errNoMemory.Error())
 	default:
 		t.keys = append(t.keys, added...)
-		for _, key := range cmd.Keys() {
-			t.uses[use{c.command, string(key)}] = true
+		for i, key := range cmd.Keys() {
+			t.uses[use{c.command.AccessTo(i), string(key)}] = true
 		}
 		t.commands, c.text = append(t.commands, cmd), "QUEUED"
 	}

@@ -6,7 +6,9 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
@@ -263,12 +265,19 @@ func (r *redisRun) drawCommand(k *redisKey) redisCommand {
 	r.serial++
 	value := strconv.Itoa(1000 * r.serial)
 	if k.kind == redisSet && r.rng.IntN(2) == 0 {
-		return redisCommand{words: []string{pick(r.rng, "sunion", "sinter", "sdiff") + pick(r.rng, "", "store")}, on: on, other: other}
+		combine := []string{pick(r.rng, "sunion", "sinter", "sdiff") + pick(r.rng, "", "store")}
+		move := []string{"smove", strconv.Itoa(r.rng.IntN(redisFields))}
+		return redisCommand{words: pick(r.rng, combine, combine, move, []string{"sintercard"}), on: on, other: other}
+	}
+	if k.kind == redisSorted && r.rng.IntN(2) == 0 {
+		combine := pick(r.rng, "zunion", "zinter", "zdiff") + pick(r.rng, "", "store")
+		return redisCommand{words: []string{pick(r.rng, combine, combine, "zintercard", "zrangestore", "zmpop")}, on: on, other: other}
 	}
 	if r.rng.IntN(2) == 0 {
 		return r.drawUndeclared(k, on, value)
 	}
-	return redisCommand{words: pick(r.rng, []string{"rename"}, []string{"msetnx", value}, []string{"unless", value}), on: on, other: other}
+	copyValue := pick(r.rng, []string{"copy"}, []string{"copy", "replace"})
+	return redisCommand{words: pick(r.rng, []string{"rename"}, copyValue, []string{"msetnx", value}, []string{"unless", value}), on: on, other: other}
 }
 
 // drawWords returns a command for one key, without that key.
@@ -285,7 +294,8 @@ func (r *redisRun) drawWords(k *redisKey) []string {
 	case n < 3:
 		return pick(rng, []string{"del"}, []string{"pexpire", ttl}, []string{"persist"}, []string{"pttl"}, []string{"pttl"})
 	case kind == redisHash:
-		return pick(rng, []string{"hset", field, value}, []string{"hincrby", field, "1"}, []string{"hdel", field}, []string{"hgetall"})
+		return pick(rng, []string{"hset", field, value}, []string{"hincrby", field, "1"}, []string{"hdel", field},
+			pick(rng, []string{"hgetall"}, []string{"hrandfield", strconv.Itoa(redisFields), "withvalues"}))
 	case kind == redisSorted:
 		return pick(rng, []string{"zadd", value, field}, []string{"zincrby", "1", field}, []string{"zrem", field}, []string{"zrange", "0", "-1", "withscores"})
 	case kind == redisSet:
@@ -336,15 +346,36 @@ func (r *redisRun) parseCommand(k *redisKey, c redisCommand) onekey.Command {
 		return r.script(k, countScript, [][]byte{key}, args[2:])
 	case "add":
 		return guardedAddition(key, c.words[1:], epoch+r.w.now)
-	case "rename", "sunion", "sinter", "sdiff":
-		args = append(args, other)
-	case "sunionstore", "sinterstore", "sdiffstore":
-		args = append(args, key, other)
-	case "msetnx":
-		args = append(args, other, args[2])
+	}
+	if c.other != c.on {
+		args = args[:1]
+		for _, word := range argumentsWithTwoKeys(c.words, string(key), string(other)) {
+			args = append(args, []byte(word))
+		}
 	}
 	parsed, _ := r.commands[c.words[0]].Parse(args)
 	return parsed
+}
+
+// argumentsWithTwoKeys returns the arguments of a command after its name. The forms that store a result replace key.
+func argumentsWithTwoKeys(words []string, key, other string) []string {
+	switch words[0] {
+	case "sunionstore", "sinterstore", "sdiffstore":
+		return []string{key, key, other}
+	case "zunionstore", "zinterstore", "zdiffstore":
+		return []string{key, "2", key, other}
+	case "zunion", "zinter", "zdiff":
+		return []string{"2", key, other, "withscores"}
+	case "sintercard", "zintercard":
+		return []string{"2", key, other}
+	case "zmpop":
+		return []string{"2", key, other, "min"}
+	case "zrangestore":
+		return []string{key, other, "0", "-1"}
+	case "msetnx":
+		return []string{key, words[1], other, words[1]}
+	}
+	return append([]string{key, other}, words[1:]...)
 }
 
 func (r *redisRun) script(k *redisKey, source string, keys, args [][]byte) onekey.Command {
@@ -409,14 +440,29 @@ func (r *redisRun) finish(k *redisKey, call *redisCall, readOnly bool, result *b
 		r.stats.Unknown++
 	case result.Code != contract.CodeOK, reply.Aborts: // scripts have a limit in real time
 		call.outcome = redisFailed
-	case reply.Kind == onekey.KindNullArray:
+	case reply.Kind == onekey.KindNullArray && call.multi:
 		call.outcome = redisReplied
 		r.stats.Aborted++
 	default:
 		call.outcome, call.replies = redisReplied, showReplies(reply, call.multi)
+		call.simplifyReplies()
 		r.stats.Replies++
 	}
 	r.w.trace.printf(r.w.now, "a client of Redis has %v for %s: %v", result.Code, k.name, call)
+}
+
+// simplifyReplies removes from the replies what the model does not know: the random order of HRANDFIELD, which asks for all fields,
+// and the name of the key that ZMPOP has used.
+func (c *redisCall) simplifyReplies() {
+	for i, command := range c.commands {
+		words := strings.Fields(strings.NewReplacer("[", "", "]", "").Replace(c.replies[i]))
+		switch name := command.words[0]; {
+		case name == "hrandfield" && len(words) == 2*redisFields && words[0] > words[2]:
+			c.replies[i] = fmt.Sprint(slices.Concat(words[2:], words[:2]))
+		case name == "zmpop" && len(words) > 1:
+			c.replies[i] = fmt.Sprint(words[1:])
+		}
+	}
 }
 
 func (r *redisRun) countAcross(job *batch.Job, o redisOutcome) {

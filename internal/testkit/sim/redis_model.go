@@ -244,52 +244,6 @@ func (s *redisStore) follow(c redisCommand) string {
 	return old
 }
 
-// executeWith executes a command that has a second key.
-func (m *redisModel) executeWith(other *redisModel, words []string) string {
-	switch exists := m.kind != redisMissing; {
-	case !slices.Contains([]string{"rename", "msetnx", "unless"}, words[0]):
-		return m.combine(other, words[0])
-	case words[0] == "rename" && !exists:
-		return "ERR"
-	case words[0] == "rename":
-		other.redisValue, other.unchanged = m.redisValue, 0
-		other.reported = 0 // PTTL has said nothing about this key
-		m.remove()
-		return "OK"
-	case other.kind != redisMissing, words[0] == "msetnx" && exists:
-		return "0"
-	case words[0] == "msetnx":
-		other.set(words[1], nil, 0)
-	}
-	m.set(words[1], nil, 0)
-	return "1"
-}
-
-// combine executes SUNION, SINTER or SDIFF. Their STORE forms replace the first set.
-func (m *redisModel) combine(other *redisModel, name string) string {
-	if m.isNot(redisSet) || other.isNot(redisSet) {
-		return redisWrongType
-	}
-	name, stores := strings.CutSuffix(name, "store")
-	result, count := redisModel{redisValue: redisValue{kind: redisSet}}, 0
-	for i := range redisFields {
-		first, second := m.fields[i] != "", other.fields[i] != ""
-		if map[string]bool{"sunion": first || second, "sinter": first && second, "sdiff": first && !second}[name] {
-			result.fields[i] = "member"
-			count++
-		}
-	}
-	switch {
-	case !stores:
-		return result.list()
-	case count == 0:
-		m.remove()
-	default:
-		m.redisValue, m.unchanged = result.redisValue, 0
-	}
-	return strconv.Itoa(count)
-}
-
 // execute executes a command that its client has sent at a time.
 func (m *redisModel) execute(name string, args []string, sent time.Duration) string {
 	exists := m.kind != redisMissing
@@ -327,6 +281,8 @@ func (m *redisModel) execute(name string, args []string, sent time.Duration) str
 		return m.onFields(redisSorted, name, args)
 	case "zrange":
 		return m.onFields(redisSorted, name, nil)
+	case "hrandfield":
+		return m.onFields(redisHash, name, nil)
 	}
 	return m.onFields(redisHash, name, args)
 }
@@ -453,13 +409,13 @@ func showReplies(r onekey.Reply, multi bool) (texts []string) {
 	}
 	text := string(r.Data)
 	switch r.Kind {
-	case onekey.KindNull:
+	case onekey.KindNull, onekey.KindNullArray:
 		text = redisNull
 	case onekey.KindInteger:
 		text = fmt.Sprint(r.Number)
 	case onekey.KindError:
 		text, _, _ = strings.Cut(text, " ")
-	case onekey.KindMap, onekey.KindSet, onekey.KindPairs:
+	case onekey.KindMap, onekey.KindSet, onekey.KindPairs, onekey.KindArray:
 		text = fmt.Sprint(showReplies(r, true))
 	default:
 	}

@@ -21,6 +21,7 @@ type Command struct {
 // Group has commands that the manual lists together.
 type Group struct {
 	Name     string
+	Topic    string // under which the help of redis-cli has them
 	Commands []Command
 }
 
@@ -30,39 +31,6 @@ func All() (all []Command) {
 		all = append(all, g.Commands...)
 	}
 	return append(all, missing()...)
-}
-
-// Keys says which arguments of a command are keys.
-type Keys uint8
-
-// The positions of keys.
-const (
-	NoKey     Keys = iota
-	OneKey         // the first argument
-	TwoKeys        // the first two
-	OnlyKeys       // all
-	Pairs          // all arguments are keys, each followed by a value
-	SecondKey      // the argument after a subcommand, if there is one
-	Counted        // the second argument is the number of keys, which follow it
-)
-
-// Positions returns the first and the last key among the arguments, and the distance of two keys, as COMMAND does. The name is at
-// position 0. last counts from the end if it is negative. All are 0 for NoKey and Counted.
-func (k Keys) Positions() (first, last, step int) {
-	switch k {
-	case OneKey:
-		return 1, 1, 1
-	case TwoKeys:
-		return 1, 2, 1
-	case OnlyKeys:
-		return 1, -1, 1
-	case Pairs:
-		return 1, -1, 2
-	case SecondKey:
-		return 2, 2, 1
-	default:
-		return 0, 0, 0
-	}
 }
 
 // Flags says how the server treats a command.
@@ -79,10 +47,21 @@ const (
 	Queues                     // it can be part of a transaction; the server adds this flag to the commands that scripts can call
 	Quick                      // it has no key, and never takes long
 	Inspects                   // it only asks about the server, so a refusal is not a sign of a broken application
+	// With one of the next two flags, Writes applies only to that key.
+	IntoFirst
+	IntoSecond
 )
 
 // Has reports whether the command has one of some flags.
 func (c *Command) Has(f Flags) bool { return c.Flags&f != 0 }
+
+// AccessTo returns Reads, Writes or both for one of the command's keys, which count from 0.
+func (c *Command) AccessTo(key int) Flags {
+	if isSource := c.Has(IntoFirst) && key != 0 || c.Has(IntoSecond) && key != 1; isSource {
+		return Reads
+	}
+	return c.Flags & (Reads | Writes)
+}
 
 // IsScript reports whether the command runs a script.
 func (c *Command) IsScript() bool { return c.Keys == Counted }

@@ -14,8 +14,6 @@ func missing() (all []Command) {
 		flags  Flags
 		whyNot string
 	}{
-		{"copy smove", 0, "a script in a guarded database can do the same"},
-		{"sintercard", 0, "use SINTER in a guarded database"},
 		{"fcall fcall_ro function", 0, "there are no functions; send a script with EVAL to a guarded database"},
 		{"lpush rpush lpushx rpushx lpop rpop llen lrange lindex linsert lset lrem ltrim lpos lmpop lmove rpoplpush", 0, noType},
 		{"blpop brpop blmpop blmove brpoplpush", 0, noType},
@@ -23,9 +21,7 @@ func missing() (all []Command) {
 		{"xinfo", Inspects, noType},
 		{"setbit getbit bitcount bitfield bitfield_ro bitop bitpos pfadd pfcount pfmerge pfdebug pfselftest", 0, noType},
 		{"geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore", 0, noType},
-		{"zdiff zdiffstore zinter zintercard zinterstore zunion zunionstore zrangestore zmpop", 0, "a command can use only one sorted set; combine several in a script"},
 		{"bzmpop bzpopmax bzpopmin", 0, "no command waits for a key; poll with ZPOPMIN or ZPOPMAX"},
-		{"hrandfield", 0, "fields are not picked at random; read them with HKEYS"},
 		{"hexpire hpexpire hexpireat hpexpireat hpersist httl hpttl hexpiretime hpexpiretime", 0, "only a whole key can expire; use EXPIRE"},
 		{"ssubscribe sunsubscribe spublish", 0, "channels are not sharded; use PUBLISH and SUBSCRIBE"},
 		{"pubsub", 0, "a node knows only its own subscribers, so its answer would be incomplete"},

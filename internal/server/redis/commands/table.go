@@ -14,19 +14,19 @@ const (
 // Groups returns the commands that some database has.
 func Groups() []Group {
 	return []Group{
-		{"strings", forStrings()},
-		{"counters", forCounters()},
-		{"sets", forSets()},
-		{"hashes", forHashes()},
-		{"sorted sets", forSortedSets()},
-		{"keys", forKeys()},
-		{"expiry", forExpiry()},
-		{"transactions", forTransactions()},
-		{"scripts", forScripts()},
-		{"key listings", forListings()},
-		{"messages", forMessages()},
-		{"connection", forConnections()},
-		{"for tools", forTools()},
+		{"strings", "string", forStrings()},
+		{"counters", "string", forCounters()},
+		{"sets", "set", forSets()},
+		{"hashes", "hash", forHashes()},
+		{"sorted sets", "sorted-set", forSortedSets()},
+		{"keys", "generic", forKeys()},
+		{"expiry", "generic", forExpiry()},
+		{"transactions", "transactions", forTransactions()},
+		{"scripts", "scripting", forScripts()},
+		{"key listings", "generic", forListings()},
+		{"messages", "pubsub", forMessages()},
+		{"connection", "connection", forConnections()},
+		{"for tools", "server", forTools()},
 	}
 }
 
@@ -75,9 +75,11 @@ func forSets() []Command {
 		{"sunion", -2, OnlyKeys, Reads | Atomic, Guarded, "the members of any of the sets", noTwoKeys},
 		{"sinter", -2, OnlyKeys, Reads | Atomic, Guarded, "the members that all sets have", noTwoKeys},
 		{"sdiff", -2, OnlyKeys, Reads | Atomic, Guarded, "the members that only the first set has", noTwoKeys},
-		{"sunionstore", -3, OnlyKeys, Reads | Writes | Atomic, Guarded, "stores the result of SUNION in the first key", noTwoKeys},
-		{"sinterstore", -3, OnlyKeys, Reads | Writes | Atomic, Guarded, "stores the result of SINTER in the first key", noTwoKeys},
-		{"sdiffstore", -3, OnlyKeys, Reads | Writes | Atomic, Guarded, "stores the result of SDIFF in the first key", noTwoKeys},
+		{"sunionstore", -3, OnlyKeys, Reads | Writes | IntoFirst | Atomic, Guarded, "stores the result of SUNION in the first key", noTwoKeys},
+		{"sinterstore", -3, OnlyKeys, Reads | Writes | IntoFirst | Atomic, Guarded, "stores the result of SINTER in the first key", noTwoKeys},
+		{"sdiffstore", -3, OnlyKeys, Reads | Writes | IntoFirst | Atomic, Guarded, "stores the result of SDIFF in the first key", noTwoKeys},
+		{"sintercard", -3, CountedFirst, Reads | Atomic, Guarded, "the number of members that all sets have", noTwoKeys},
+		{"smove", 4, TwoKeys, Reads | Writes | Atomic, Guarded, "moves a member to another set", noTwoKeys},
 	}
 }
 
@@ -98,6 +100,7 @@ func forHashes() []Command {
 		{"hscan", -3, OneKey, Reads, Everywhere, "all fields in one reply; with MATCH", ""},
 		{"hsetnx", 4, OneKey, Writes, Conditions, "sets a field unless it exists", noConsensus},
 		{"hincrbyfloat", 4, OneKey, Reads | Writes, Guarded, "adds a fraction to the number in a field", noFractions},
+		{"hrandfield", -2, OneKey, Reads, Guarded, "random fields of a hash", "ordinary keys do not pick fields at random"},
 	}
 }
 
@@ -127,6 +130,15 @@ func forSortedSets() []Command {
 		{"zremrangebyrank", 4, OneKey, Writes, Guarded, "removes the members between two ranks", noSorted},
 		{"zremrangebyscore", 4, OneKey, Writes, Guarded, "removes the members between two scores", noSorted},
 		{"zremrangebylex", 4, OneKey, Writes, Guarded, "removes the members between two names", noSorted},
+		{"zrangestore", -5, TwoKeys, Reads | Writes | IntoFirst | Atomic, Guarded, "stores the result of ZRANGE in the first key", noSorted},
+		{"zmpop", -4, CountedFirst, Reads | Writes | Atomic, Guarded, "ZPOPMIN or ZPOPMAX for the first of the keys that exists", noSorted},
+		{"zunion", -3, CountedFirst, Reads | Atomic, Guarded, "the members of any of the sets or sorted sets, with merged scores", noSorted},
+		{"zinter", -3, CountedFirst, Reads | Atomic, Guarded, "the members that all sets or sorted sets have, with merged scores", noSorted},
+		{"zdiff", -3, CountedFirst, Reads | Atomic, Guarded, "the members that only the first set or sorted set has", noSorted},
+		{"zintercard", -3, CountedFirst, Reads | Atomic, Guarded, "the number of members that ZINTER returns", noSorted},
+		{"zunionstore", -4, KeyAndCounted, Reads | Writes | IntoFirst | Atomic, Guarded, "stores the result of ZUNION in the first key", noSorted},
+		{"zinterstore", -4, KeyAndCounted, Reads | Writes | IntoFirst | Atomic, Guarded, "stores the result of ZINTER in the first key", noSorted},
+		{"zdiffstore", -4, KeyAndCounted, Reads | Writes | IntoFirst | Atomic, Guarded, "stores the result of ZDIFF in the first key", noSorted},
 	}
 }
 
@@ -139,6 +151,7 @@ func forKeys() []Command {
 		{"type", 2, OneKey, Reads, Everywhere, "the type of a value", ""},
 		{"rename", 3, TwoKeys, Reads | Writes | Atomic, Everywhere, "moves a value to another key; in database 0 it copies the value, and then deletes it", ""},
 		{"renamenx", 3, TwoKeys, Reads | Writes | Atomic, Guarded, "RENAME unless the new key exists", noConsensus},
+		{"copy", -3, TwoKeys, Reads | Writes | IntoSecond | Atomic, Guarded, "copies a value and its TTL to another key of the same database", noTwoKeys},
 		{"guard.version", 2, OneKey, Reads, Guarded, "the value of a key and its version, which is a fencing token", "the keys of database 0 have no versions"},
 		{"flushdb", -1, NoKey, Lists | Writes, Caches, "deletes all keys one by one", "databases 0 and 1 have the keys and locks of all interfaces"},
 	}

@@ -1,10 +1,12 @@
 package onekey
 
 import (
+	"cmp"
+	"math"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
 // setOperation combines the members of a set with those of others. It may change first.
@@ -32,14 +34,9 @@ func difference(first fields, others []fields) fields {
 func (op setOperation) apply(vs Values, keys [][]byte) (fields, string) {
 	var sets []fields
 	for _, name := range slices.Concat(keys[:1], Distinct(keys[1:])) { // a repeated key would only cost time
-		k := key{GuardedValue: Visible(vs.use(name).GuardedValue)}
-		set, line := k.open(types.Set)
+		members, line := vs.view(name).members()
 		if line != "" {
 			return nil, line
-		}
-		members, valid := set.stored.decode()
-		if !valid {
-			return nil, errUnreadable
 		}
 		sets = append(sets, members)
 	}
@@ -69,11 +66,48 @@ func storeResult(name string, op setOperation) atomicHandler {
 		if line != "" {
 			return Error(line)
 		}
-		store := Command{Key: keys[0], Apply: func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply) {
-			k := key{Env: env, command: name}
-			reply := collection{key: &k, typ: types.Set}.save(members.encode(), len(members), count(len(members)))
-			return k.result(v, reply)
-		}}
-		return vs.Run(&store, env)
+		return vs.replace(keys[0], name, env, func(k *key) Reply {
+			return collection{key: k, typ: types.Set}.save(members.encode(), len(members), count(len(members)))
+		})
 	}
+}
+
+// members returns all members of a set, or an error line.
+func (k *key) members() (fields, string) {
+	set, line := k.open(types.Set)
+	if line != "" {
+		return nil, line
+	}
+	members, valid := set.stored.decode()
+	if !valid {
+		return nil, errUnreadable
+	}
+	return members, ""
+}
+
+func sintercard(vs Values, args [][]byte, _ Env) Reply {
+	keys, options := splitCounted(args)
+	limit, line := parseLimit(options)
+	if line != "" {
+		return Error(line)
+	}
+	members, line := setOperation(intersection).apply(vs, keys)
+	if line != "" {
+		return Error(line)
+	}
+	return Integer(min(int64(len(members)), limit))
+}
+
+// parseLimit returns the highest reply that the options of SINTERCARD or ZINTERCARD allow, or an error line.
+func parseLimit(options [][]byte) (limit int64, line string) {
+	for option := range slices.Chunk(options, 2) {
+		if len(option) < 2 || !syntax.Is(option[0], "limit") {
+			return 0, syntax.ErrSyntax
+		}
+		var isNumber bool
+		if limit, isNumber = types.Number(option[1]); !isNumber || limit < 0 {
+			return 0, "ERR LIMIT must be a positive integer, or 0 for no limit"
+		}
+	}
+	return cmp.Or(limit, math.MaxInt64), ""
 }

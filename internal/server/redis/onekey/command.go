@@ -25,6 +25,8 @@ type Env struct {
 	onlyRecord bool // commands do not run
 	// Effects gets the messages and refusals of a script or transaction. It may be nil.
 	Effects *Effects
+	// Lookups counts the keys that commands find and miss. It may be nil.
+	Lookups *Lookups
 	// Values has the keys of a command with Others, or of a script within another command.
 	Values Values
 	// Previews says that a discarded run leaves its changes in Values. The caller must not store them.

@@ -9,6 +9,7 @@
 //	unread.go      the keys that a script uses without declaring them
 //	several.go     the commands with several keys
 //	algebra.go     SUNION and its like
+//	copy.go        COPY
 //	table.go       joins the rows of package commands with their handlers
 //	key.go         the value that a handler reads and changes
 //	writes.go      executes the writes that package syntax has parsed
@@ -20,6 +21,7 @@
 //	record.go      collects the writes for database 0
 //	steps.go       what each command writes there
 //	effects.go     collects the published messages and the refusals of a script or transaction
+//	lookups.go     counts the keys that commands find and miss
 //	sorted.go …    sorted sets, which only guarded keys have
 //	strings.go …   the other handlers, one file for each group
 //

@@ -10,6 +10,7 @@ import (
 func hashHandlers() map[string]handler {
 	return map[string]handler{
 		"hincrbyfloat": on(types.Map, hincrbyfloat),
+		"hrandfield":   hrandfield,
 		"hlen":         on(types.Map, countFields),
 	}
 }
@@ -67,4 +68,29 @@ func (c collection) putSum(name, text []byte, sum Reply) Reply {
 		return r
 	}
 	return sum
+}
+
+// hrandfield may repeat fields if its count is negative.
+func hrandfield(k *key, args [][]byte) Reply {
+	n, withValues, line := parseSample(args, "withvalues")
+	if line != "" {
+		return Error(line)
+	}
+	c, line := k.open(types.Map)
+	if line != "" {
+		return Error(line)
+	}
+	if len(args) == 0 {
+		return c.choose(1).first()
+	}
+	all, valid := c.stored.decode()
+	if !valid {
+		return Error(errUnreadable)
+	}
+	chosen := sample(k, all, n)
+	name := func(i int) Reply { return excerpt(chosen[i].Name) }
+	if !withValues {
+		return collect(len(chosen), name)
+	}
+	return collectPairs(len(chosen), name, func(i int) Reply { return excerpt(chosen[i].Value) })
 }

@@ -139,3 +139,17 @@ func collect(n int, item func(i int) Reply) Reply {
 	}
 	return r
 }
+
+// collectPairs is collect for n pairs of a name and a value.
+func collectPairs(n int, name, value func(i int) Reply) Reply {
+	pairs := collect(2*n, func(i int) Reply {
+		if i%2 == 0 {
+			return name(i / 2)
+		}
+		return value(i / 2)
+	})
+	if pairs.Kind == KindArray {
+		pairs.Kind = KindPairs
+	}
+	return pairs
+}

@@ -1,6 +1,7 @@
 package onekey
 
 import (
+	"bytes"
 	"math"
 
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -21,6 +22,33 @@ func sadd(c collection, members [][]byte) Reply {
 		return count(0)
 	}
 	return c.putFields(added)
+}
+
+func (t Table) smove(vs Values, args [][]byte, env Env) Reply {
+	from, to, member := args[0], args[1], args[2]
+	source, line := vs.view(from).open(types.Set)
+	switch {
+	case line != "":
+		return Error(line)
+	case source.length == 0:
+		return truth(false)
+	case vs.view(to).isNot(types.Set):
+		return Error(syntax.ErrWrongType)
+	case len(source.find(named(member))) == 0:
+		return truth(false)
+	case bytes.Equal(from, to):
+		return truth(true)
+	}
+	undo := vs.Mark(env)
+	reply := t.run(vs, env, "srem", from, member)
+	if reply.Kind != KindError {
+		reply = t.run(vs, env, "sadd", to, member)
+	}
+	if reply.Kind == KindError { // the destination may be full
+		undo()
+		return reply
+	}
+	return truth(true)
 }
 
 // parsePopCount returns how many members SPOP, ZPOPMIN or ZPOPMAX takes, or an error line.

@@ -5,17 +5,22 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-// atomicHandler executes a command that needs its keys together. args begin with the first key.
+// atomicHandler executes a command that needs its keys together. args begin after its name.
 type atomicHandler func(vs Values, args [][]byte, env Env) Reply
 
 // atomicHandlers returns the handlers of all such commands.
 func (t Table) atomicHandlers() map[string]atomicHandler {
+	zunion := sortedOperation{combine: (*combination).union, hasWeights: true}
+	zinter := sortedOperation{combine: (*combination).intersection, hasWeights: true}
+	zdiff := sortedOperation{combine: (*combination).difference}
 	return map[string]atomicHandler{
+		"copy":        copyValue,
 		"rename":      func(vs Values, keys [][]byte, _ Env) Reply { return rename(vs.use(keys[0]), vs.use(keys[1]), false) },
 		"renamenx":    func(vs Values, keys [][]byte, _ Env) Reply { return rename(vs.use(keys[0]), vs.use(keys[1]), true) },
 		"msetnx":      t.msetnx,
@@ -25,15 +30,27 @@ func (t Table) atomicHandlers() map[string]atomicHandler {
 		"sunionstore": storeResult("sunionstore", union),
 		"sinterstore": storeResult("sinterstore", intersection),
 		"sdiffstore":  storeResult("sdiffstore", difference),
+		"sintercard":  sintercard,
+		"smove":       t.smove,
+		"zunion":      zunion.reply,
+		"zinter":      zinter.reply,
+		"zdiff":       zdiff.reply,
+		"zunionstore": zunion.store("zunionstore"),
+		"zinterstore": zinter.store("zinterstore"),
+		"zdiffstore":  zdiff.store("zdiffstore"),
+		"zintercard":  zintercard,
+		"zrangestore": zrangestore,
+		"zmpop":       t.zmpop,
 	}
 }
 
-// parseSeveral is Parse for a command with several keys. args begin with the first one.
+// parseSeveral is Parse for a command with several keys.
 func (s *Spec) parseSeveral(args [][]byte) (Command, string) {
-	var keys [][]byte
-	for part := range slices.Chunk(args, s.Step()) {
-		keys = append(keys, part[0])
+	if s.Keys.CountAt() > 0 && s.Keys.Count(args) == 0 {
+		return Command{}, "ERR numkeys must be at least 1, and so many keys must follow it"
 	}
+	keys := slices.Collect(s.Keys.In(args))
+	args = args[1:]
 	if Contains(keys, nil) {
 		return Command{}, "ERR a key cannot be empty"
 	}
@@ -45,10 +62,42 @@ func (s *Spec) parseSeveral(args [][]byte) (Command, string) {
 			env.Effects.Refuse(s.Name, refusal.NeedsGuarded)
 			return Error("ERR " + strings.ToUpper(s.Name) + " is not supported in scripts of database 0; " + refusal.UseGuarded)
 		}
+		for i, key := range keys {
+			if s.AccessTo(i) == commands.Reads {
+				env.Lookups.add(vs.Find(key).isVisible())
+			}
+		}
 		return s.atomic(vs, args, env)
 	})
 	c.ReadOnly = !s.Has(commands.Writes)
 	return c, ""
+}
+
+// splitCounted returns the keys and the options of arguments that begin with the number of keys. parseSeveral has checked it.
+func splitCounted(args [][]byte) (keys, options [][]byte) {
+	n, _ := types.Number(args[0])
+	return args[1 : 1+n], args[1+n:]
+}
+
+// view returns a key for a command that only reads it.
+func (vs Values) view(name []byte) *key {
+	return &key{GuardedValue: Visible(vs.use(name).GuardedValue)}
+}
+
+// replace gives a key the value that write leaves in a missing key, whatever type and TTL it had. After an error, it is unchanged.
+func (vs Values) replace(name []byte, command string, env Env, write func(*key) Reply) Reply {
+	store := Command{Key: name, Apply: func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply) {
+		k := key{Env: env, command: command}
+		reply := write(&k)
+		return k.result(v, reply)
+	}}
+	return vs.Run(&store, env)
+}
+
+// run executes a command for one key as a step of another command. Its number of arguments must be right.
+func (t Table) run(vs Values, env Env, name string, args ...[]byte) Reply {
+	c, _ := t[name].Parse(append([][]byte{[]byte(name)}, args...))
+	return vs.Run(&c, env)
 }
 
 // runForEach executes MGET, MSET, DEL or EXISTS for one key after the other. After an error, no key has changed.
@@ -81,7 +130,7 @@ func (t Table) msetnx(vs Values, args [][]byte, env Env) Reply {
 	return truth(true)
 }
 
-// rename moves a value. Its time left becomes a new TTL, because the owners of the new key do not know its age.
+// rename moves a value.
 func rename(from, to *Value, onlyIfMissing bool) Reply {
 	switch {
 	case !from.isVisible():
@@ -89,16 +138,22 @@ func rename(from, to *Value, onlyIfMissing bool) Reply {
 	case onlyIfMissing && to.isVisible():
 		return truth(false)
 	case from != to:
-		to.GuardedValue, from.GuardedValue = from.GuardedValue, clientop.GuardedValue{}
-		to.Version = 0
-		if to.TTL == 0 && to.Left != 0 { // no earlier command of this run has set a TTL
-			to.TTL = from.LeftWhenRead
-		}
+		to.GuardedValue, from.GuardedValue = from.forOtherKey(), clientop.GuardedValue{}
 	}
 	if onlyIfMissing {
 		return truth(true)
 	}
 	return ok()
+}
+
+// forOtherKey returns the value for a new key. Its time left becomes a new TTL, because the owners of that key do not know its age.
+func (v *Value) forOtherKey() clientop.GuardedValue {
+	moved := v.GuardedValue
+	moved.Version = 0
+	if moved.TTL == 0 && moved.Left != 0 { // no earlier command of this run has set a TTL
+		moved.TTL = v.LeftWhenRead
+	}
+	return moved
 }
 
 func (v *Value) isVisible() bool { return v.Exists() && v.Expires != syntax.Past }

@@ -157,19 +157,11 @@ func (r ranking) turn(d direction) ranking {
 
 // reply returns the names, or pairs of a name and a score.
 func (r ranking) reply(withScores bool) Reply {
+	name := func(i int) Reply { return excerpt(r[i].Name) }
 	if !withScores {
-		return collect(len(r), func(i int) Reply { return excerpt(r[i].Name) })
+		return collect(len(r), name)
 	}
-	pairs := collect(2*len(r), func(i int) Reply {
-		if i%2 == 0 {
-			return excerpt(r[i/2].Name)
-		}
-		return Double(r[i/2].Score)
-	})
-	if pairs.Kind == KindArray {
-		pairs.Kind = KindPairs
-	}
-	return pairs
+	return collectPairs(len(r), name, func(i int) Reply { return Double(r[i].Score) })
 }
 
 func (k *key) tooManyMembers() Reply {
@@ -203,6 +195,50 @@ func zpop(d direction) handler {
 			return reply
 		})
 	}
+}
+
+// zmpop is ZPOPMIN or ZPOPMAX for the first key that exists.
+func (t Table) zmpop(vs Values, args [][]byte, env Env) Reply {
+	keys, options := splitCounted(args)
+	command, n, line := parseMultiPop(options)
+	if line != "" {
+		return Error(line)
+	}
+	first := slices.IndexFunc(keys, func(name []byte) bool { return vs.use(name).isVisible() })
+	if first < 0 {
+		return Reply{Kind: KindNullArray}
+	}
+	popped := t.run(vs, env, command, keys[first], n)
+	if popped.Kind == KindError {
+		return popped
+	}
+	pairs := Array() // they are nested in RESP2 too
+	for pair := range slices.Chunk(popped.Items, 2) {
+		pairs.Items = append(pairs.Items, Array(pair...))
+	}
+	return Array(Bulk(keys[first]), pairs)
+}
+
+// parseMultiPop returns the command and the count for the options of ZMPOP, or an error line.
+func parseMultiPop(options [][]byte) (command string, n []byte, line string) {
+	hasCount := len(options) == 3 && syntax.Is(options[1], "count")
+	switch {
+	case len(options) != 1 && !hasCount:
+		return "", nil, syntax.ErrSyntax
+	case syntax.Is(options[0], "min"):
+		command = "zpopmin"
+	case syntax.Is(options[0], "max"):
+		command = "zpopmax"
+	default:
+		return "", nil, syntax.ErrSyntax
+	}
+	if !hasCount {
+		return command, []byte("1"), ""
+	}
+	if count, isNumber := types.Number(options[2]); !isNumber || count < 1 {
+		return "", nil, "ERR COUNT must be a positive integer"
+	}
+	return command, options[2], ""
 }
 
 func zcard(k *key, _ [][]byte) Reply {
@@ -264,26 +300,38 @@ func zrandmember(k *key, args [][]byte) Reply {
 			return excerpt(between(set, rank, rank+1)[0].Name)
 		})
 	}
-	n, isNumber := types.Number(args[0])
-	withScores := len(args) > 1
-	switch {
-	case !isNumber:
-		return Error(syntax.ErrInteger)
-	case len(args) > 2, withScores && !syntax.Is(args[1], "withscores"):
-		return Error(syntax.ErrSyntax)
-	case n == math.MinInt64, withScores && max(n, -n) > math.MaxInt64/2:
-		return Error("ERR value is out of range")
+	n, withScores, line := parseSample(args, "withscores")
+	if line != "" {
+		return Error(line)
 	}
-	return k.withSet(func(set sortedset.Set) Reply { return k.sample(between(set, 0, set.Len()), n).reply(withScores) })
+	return k.withSet(func(set sortedset.Set) Reply { return sample(k, between(set, 0, set.Len()), n).reply(withScores) })
 }
 
-// sample returns up to n different members at random, or -n members that may repeat. It stops when they are too many for a reply.
-func (k *key) sample(r ranking, n int64) ranking {
+// parseSample returns the count of ZRANDMEMBER or HRANDFIELD and whether it has its option, or an error line.
+func parseSample(args [][]byte, option string) (n int64, hasOption bool, line string) {
+	if len(args) == 0 {
+		return 1, false, ""
+	}
+	n, isNumber := types.Number(args[0])
+	hasOption = len(args) > 1
+	switch {
+	case !isNumber:
+		line = syntax.ErrInteger
+	case len(args) > 2, hasOption && !syntax.Is(args[1], option):
+		line = syntax.ErrSyntax
+	case n == math.MinInt64, hasOption && max(n, -n) > math.MaxInt64/2:
+		line = "ERR value is out of range"
+	}
+	return n, hasOption, line
+}
+
+// sample returns up to n different entries at random, or -n entries that may repeat. It stops when they are too many for a reply.
+func sample[Entries ~[]E, E any](k *key, r Entries, n int64) Entries {
 	if n >= 0 || len(r) == 0 {
 		k.Random.Shuffle(len(r), func(i, j int) { r[i], r[j] = r[j], r[i] })
 		return r[:min(max(n, 0), int64(len(r)))]
 	}
-	chosen := make(ranking, min(-n, MaxReplyBytes/ItemBytes+1))
+	chosen := make(Entries, min(-n, MaxReplyBytes/ItemBytes+1))
 	for i := range chosen {
 		chosen[i] = r[k.Random.IntN(len(r))]
 	}

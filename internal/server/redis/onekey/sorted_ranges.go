@@ -137,15 +137,30 @@ func readRange(by measure, d direction) handler {
 		if line := cmp.Or(o.parse(args[2:], k.command == "zrange"), o.check()); line != "" {
 			return Error(line)
 		}
-		lower, upper := args[0], args[1]
-		if o.direction == descending && o.by != byRank {
-			lower, upper = upper, lower
-		}
-		return k.withRange(o.by, lower, upper, func(set sortedset.Set, from, to int) Reply {
-			from, to = o.choose(set.Len(), from, to)
-			return between(set, from, to).turn(o.direction).reply(o.withScores)
-		})
+		return o.read(k, args[0], args[1], func(r ranking) Reply { return r.turn(o.direction).reply(o.withScores) })
 	}
+}
+
+func zrangestore(vs Values, args [][]byte, env Env) Reply {
+	o := rangeOptions{limit: -1}
+	if line := cmp.Or(o.parse(args[4:], true), o.check()); line != "" {
+		return Error(line)
+	}
+	if o.withScores {
+		return Error(syntax.ErrSyntax)
+	}
+	return o.read(vs.view(args[1]), args[2], args[3], func(r ranking) Reply { return vs.replace(args[0], "zrangestore", env, r.save) })
+}
+
+// read passes the members between two bounds to then, ordered by rank. The bounds have the order of the command's arguments.
+func (o *rangeOptions) read(k *key, lower, upper []byte, then func(ranking) Reply) Reply {
+	if o.direction == descending && o.by != byRank {
+		lower, upper = upper, lower
+	}
+	return k.withRange(o.by, lower, upper, func(set sortedset.Set, from, to int) Reply {
+		from, to = o.choose(set.Len(), from, to)
+		return then(between(set, from, to))
+	})
 }
 
 // parse returns an error line if an option is wrong. mayOrder allows the options that choose the measure and the direction.

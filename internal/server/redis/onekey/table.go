@@ -71,11 +71,11 @@ func (s *Spec) Parse(args [][]byte) (Command, string) {
 		return Command{}, syntax.WrongArity(s.Name)
 	}
 	if s.atomic != nil {
-		return s.parseSeveral(args[1:])
+		return s.parseSeveral(args)
 	}
 	for i := 1 + step; step > 0 && i < len(args); i += step {
 		if !bytes.Equal(args[i], args[1]) {
-			return s.parseSeveral(args[1:])
+			return s.parseSeveral(args)
 		}
 	}
 	if s.writer != nil {
@@ -90,6 +90,9 @@ func (s *Spec) Parse(args [][]byte) (Command, string) {
 			return v, Reply{}
 		}
 		k := key{GuardedValue: Visible(v), Env: env, command: s.Name}
+		if !s.Has(commands.Writes) {
+			env.Lookups.add(k.Exists())
+		}
 		reply := s.run(&k, args[2:])
 		return k.result(v, reply)
 	}

@@ -21,6 +21,9 @@ func commandFor(name []byte, w syntax.Write) Command {
 			return v, Reply{}
 		}
 		k := key{GuardedValue: Visible(v), Env: env, command: w.Name}
+		if w.ShowsString() {
+			env.Lookups.add(k.Exists())
+		}
 		reply := k.write(w, e, line)
 		return k.result(v, reply)
 	}

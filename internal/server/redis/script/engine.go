@@ -3,6 +3,7 @@ package script
 import (
 	"bytes"
 	"container/list"
+	"crypto/fips140"
 	"crypto/sha1"
 	"encoding/hex"
 	"fmt"
@@ -80,8 +81,11 @@ type Script struct {
 	readOnly bool   // its first line has the flag no-writes
 }
 
+// shaOf returns the name of a script, or the result of redis.sha1hex.
 func shaOf(data []byte) string {
-	sum := sha1.Sum(data)
+	var sum [sha1.Size]byte
+	// With GODEBUG=fips140=only, SHA-1 panics. The Redis protocol prescribes it as a name, and no secret or right depends on it.
+	fips140.WithoutEnforcement(func() { sum = sha1.Sum(data) })
 	return hex.EncodeToString(sum[:])
 }
 

@@ -148,7 +148,7 @@ func (r *run) parse(args [][]byte) (c onekey.Command, line string) {
 	case !syntax.HasArity(args, spec.Arity):
 		return c, "ERR Wrong number of args calling Redis command from script"
 	}
-	switch c, line = spec.Parse(args); {
+	switch c, line = spec.ParseIn(r.Selected, args); {
 	case line != "":
 	case r.ReadOnly && !c.ReadOnly:
 		line = errReadOnly

@@ -173,3 +173,6 @@ func parseNumber(sign int64) parser {
 		return Write{Operands: args[:last], Number: sign * n}
 	}
 }
+
+// ShowsString reports whether the reply is the string that the key had.
+func (w *Write) ShowsString() bool { return w.Get || w.Kind == GetAndDelete || w.Kind == GetAndExpire }
