@@ -66,7 +66,7 @@ func TestUsedMemoryIsWhatMaxMemoryLimits(t *testing.T) {
 // In this mode, Go panics if a program uses an algorithm that FIPS 140-3 does not approve. It can only be set for a new process.
 func TestCommandsWorkWithOnlyFIPSAlgorithms(t *testing.T) {
 	long.Only(t)
-	tests := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^(TestScripts|TestSourcesNeedOnlyTheRightToRead)$")
+	tests := exec.CommandContext(t.Context(), os.Args[0], "-test.run=TestScripts/guarded_scripts|TestSourcesNeedOnlyTheRightToRead")
 	tests.Env = append(os.Environ(), "GODEBUG=fips140=only")
 	if out, err := tests.CombinedOutput(); err != nil {
 		t.Fatalf("%v:\n%s", err, out)

@@ -23,6 +23,9 @@ func IntendedChanges() map[string]string {
 		"INCR most: -ERR value is not an integer or out of range":           "the text was wrong: Redis says that the increment would overflow",
 		"HINCRBY hash name 1: -ERR value is not an integer or out of range": "the text was wrong: Redis says that the hash value is not an integer",
 
+		`COMMAND DOCS get over RESP2: ["…" ["…" "…"]]`: "as in Redis, the group and the arguments follow the summary",
+		`COMMAND DOCS get over RESP3: {"…" {"…" "…"}}`: "as in Redis, the group and the arguments follow the summary",
+
 		`CONFIG GET databases (after RESET): ["databases" "1"]`: "the databases 1 to 15 have guarded keys; database 0 is unchanged",
 		`CONFIG GET databases over RESP2: ["databases" "1"]`:    "the databases 1 to 15 have guarded keys; database 0 is unchanged",
 		`CONFIG GET databases over RESP3: {"databases" "1"}`:    "the databases 1 to 15 have guarded keys; database 0 is unchanged",
