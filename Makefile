@@ -200,7 +200,7 @@ redis-load: build ## measure rate limiters and a lock with 150 callers, beside R
 
 .PHONY: applications-check
 applications-check: examples/python/.tools/installed examples/javascript/node_modules
-applications-check: build ## run five applications with their default Redis URL behind HAProxy, and compare them with Redis 7.2: make applications-check BENCH=Dapr
+applications-check: build ## run six applications with their default Redis URL behind HAProxy, and compare them with Redis 7.2: make applications-check BENCH=Dapr
 	@cd test/redis && applications=$$(applications/install) && server=$$(./install-server) && REDIS_SERVER=$$server \
 		$(GO) test -count=1 -v -timeout 30m -run '^TestApplications$$/$(BENCH)' -applications.folder="$$applications" && libraries/lint applications
 

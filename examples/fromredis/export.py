@@ -57,7 +57,7 @@ def export_page(source, db, keys):
         if kind in READ:
             reads.execute_command(READ[kind], key).pttl(key)
             wanted.append((key, kind))
-        elif kind == b"zset" and db != 0:
+        elif kind == b"zset":
             reads.zrange(key, 0, -1, withscores=True).pttl(key)
             wanted.append((key, kind))
         elif kind != b"none":

@@ -9,7 +9,7 @@ import (
 )
 
 func TestDocumentedRedisCommands(t *testing.T) {
-	table := generated.NewTable("group", "all databases", "only guarded databases")
+	table := generated.NewTable("group", "all databases", "not in database 100")
 	for _, group := range commands.Groups() {
 		var everywhere, guarded []string
 		for _, c := range group.Commands {

@@ -45,6 +45,7 @@ func TestApplications(t *testing.T) {
 	}
 	for name, app := range map[string]application{
 		"Dapr":       dapr,
+		"Envoy":      envoy,
 		"Hocuspocus": hocuspocus,
 		"LiteLLM":    liteLLM,
 		"MediaWiki":  mediaWiki,
@@ -64,7 +65,7 @@ func (a application) runWithRedis(t *testing.T) {
 
 // runWithCluster kills each node in turn, so that the application loses each of its connections, and each node its scripts.
 func (a application) runWithCluster(t *testing.T) {
-	nodes := startDefaultCluster(t, "--redis-database-0", "2")
+	nodes := startDefaultCluster(t)
 	awaitGuardedKeys(t, nodes)
 	haproxy, addr := startHAProxy(t, nodes.Addrs())
 	play := a.start(t, addr)
@@ -201,7 +202,7 @@ var dapr = application{
 		"a record of the first round: paid with ETag 1",
 	},
 	// Dapr sends JSON.GET to find out whether the server has RedisJSON.
-	refused: []string{"JSON.* in database 2: the command only inspects a server"},
+	refused: []string{"JSON.* in database 0: the command only inspects a server"},
 }
 
 var hocuspocus = application{

@@ -1,38 +1,76 @@
 package redis
 
 import (
+	"context"
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
-// TestPrograms runs each program in the folder clients against a cluster of its own. A program gets the cluster's URL.
-// It checks the replies, and fails if one is wrong.
-func TestPrograms(t *testing.T) {
-	env, modules := clientEnvironment(t), os.Getenv("REDIS_CLIENTS")
-	for name, command := range map[string][]string{
-		"redis_py.py":        {"python3"},
-		"django_throttle.py": {"python3"},
-		"ioredis.js":         {"node"},
-		"express_session.js": {"node"},
-		"Jedis.java":         {"java", "-cp", modules + "/java/*"},
+// The ends of the refusals that dynamo status shows.
+const (
+	noCommand = " in database 0: the command does not exist here"
+	noFlush   = "FLUSHDB in database 1: ordinary keys and database 1 cannot be flushed"
+)
 
-		// These show the table of frameworks in docs/redis.md, also what does not work.
-		"django_cache.py":      {"python3"},
-		"guarded_keys.py":      {"python3"},
-		"python_frameworks.py": {"python3"},
-		"node_frameworks.js":   {"node"},
-		"JavaFrameworks.java":  {"java", "-XX:TieredStopAtLevel=1", "-cp", modules + "/java/*"},
-		"ruby_frameworks.rb":   {"ruby"},
-		"php_frameworks.php":   {"php"},
+// TestPrograms runs each program in the folder clients. They show the table of frameworks in docs/redis.md.
+func TestPrograms(t *testing.T) {
+	for _, p := range []clientProgram{
+		{path: "clients/redis_py.py"},
+		{path: "clients/ioredis.js"},
+		{path: "clients/Jedis.java"},
+		{path: "clients/locks.py"},
+		{path: "clients/django_cache.py"},
+		{path: "clients/django_throttle.py"},
+		{path: "clients/express_session.js"},
+		{"clients/python_frameworks.py", []string{"LLEN" + noCommand, "RPUSH" + noCommand}},
+		{"clients/node_frameworks.js", []string{"XADD in database 0: a script cannot call this command"}},
+		{"clients/JavaFrameworks.java", []string{"RPUSH" + noCommand}},
+		{"clients/ruby_frameworks.rb", []string{"LPUSH" + noCommand}},
+		{"clients/php_frameworks.php", nil},
 	} {
-		t.Run(name, func(t *testing.T) {
-			args := append(command[1:], "clients/"+name, "redis://"+startCluster(t))
-			run(t, exec.CommandContext(t.Context(), command[0], args...), env...)
-		})
+		t.Run(filepath.Base(p.path), p.compare)
 	}
+}
+
+// clientProgram gets the default URLs of three servers. It checks its results, and fails if one is wrong. It expects the same
+// from Redis and from a cluster, except for what the manual names as refused; the variable WITH_REDIS tells it which it has.
+type clientProgram struct {
+	path    string
+	refused []string // what dynamo status shows afterwards; libraries hide errors
+}
+
+// compare runs the program with a Redis, and with three nodes that have the default settings.
+func (p clientProgram) compare(t *testing.T) {
+	t.Run("Redis", func(t *testing.T) { p.run(t, slices.Repeat(startLoadRedis(t).addrs, 3), "WITH_REDIS=1") })
+	t.Run("cluster", func(t *testing.T) {
+		nodes := startDefaultCluster(t)
+		awaitGuardedKeys(t, nodes)
+		p.run(t, nodes.Addrs(), "WITH_REDIS=")
+		eventually.Reaches(t, "the expected refusals in the status", func() []string { return refusalsAtAnyNode(t, nodes) },
+			func(shown []string) bool { return slices.Equal(shown, p.refused) })
+	})
+}
+
+func (p clientProgram) run(t *testing.T, addrs []string, variable string) {
+	words := map[string][]string{
+		".py": {"python3"}, ".js": {"node"}, ".rb": {"ruby"}, ".php": {"php"},
+		".java": {"java", "-XX:TieredStopAtLevel=1", "-cp", os.Getenv("REDIS_CLIENTS") + "/java/*"},
+	}[filepath.Ext(p.path)]
+	words = append(words, p.path)
+	for _, addr := range addrs {
+		words = append(words, "redis://"+addr)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	run(t, exec.CommandContext(ctx, words[0], words[1:]...), append(clientEnvironment(t), variable)...)
 }
 
 // clientEnvironment returns the variables with which Python and Node.js find the clients.
@@ -58,11 +96,11 @@ func TestRedisCLI(t *testing.T) {
 		{"hset user:1 name Ann", "1"},
 		{"-3 hgetall user:1", "name Ann"},
 		{"--scan --pattern user:*", "user:1"},
-		{"setnx lock mine", "ERR SETNX is not supported: two nodes could execute it at the same time, so it would not work as a lock; " +
-			"use database 1 (SELECT 1, or redis://host:port/1), or let --redis-database-0 replace database 0 with a guarded one; " +
+		{"setnx lock mine", "1"},
+		{"setnx lock yours", "0"},
+		{"-n 100 setnx lock mine", "ERR SETNX is not supported: two nodes could execute it at the same time, so it would not work as a lock; " +
+			"use a database with guarded keys, such as 1 (SELECT 1, or redis://host:port/1); " +
 			"for sessions and rate limits, see also the --redis-conditions setting"},
-		{"-n 1 setnx lock mine", "1"},
-		{"-n 1 setnx lock yours", "0"},
 	} {
 		args := append([]string{"-p", port}, strings.Fields(test.command)...)
 		got := run(t, exec.CommandContext(t.Context(), "redis-cli", args...))
@@ -82,7 +120,7 @@ func TestRedisCLIFindsLargeKeys(t *testing.T) {
 	if strings.Contains(string(help), "--keystats") {
 		modes = append(modes, "--keystats")
 	}
-	for _, database := range []string{"0", "1"} {
+	for _, database := range []string{"0", "100"} {
 		cli := func(args ...string) string {
 			return run(t, exec.CommandContext(t.Context(), "redis-cli", append([]string{"-p", port, "-n", database}, args...)...))
 		}

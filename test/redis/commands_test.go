@@ -34,7 +34,7 @@ func TestGeneratedCommands(t *testing.T) {
 
 // isSameReply compares the bytes of two replies. Some commands explain wrong arguments in their own words.
 func isSameReply(command, got, want string) bool {
-	const ownErrors = "COPY SINTERCARD ZDIFF ZDIFFSTORE ZINTER ZINTERCARD ZINTERSTORE ZMPOP ZUNION ZUNIONSTORE"
+	const ownErrors = "COPY SINTERCARD ZDIFF ZDIFFSTORE ZINTER ZINTERCARD ZINTERSTORE ZMPOP ZRANGESTORE ZUNION ZUNIONSTORE"
 	bothRefuse := strings.HasPrefix(got, "-ERR ") && strings.HasPrefix(want, "-ERR ")
 	return got == want || bothRefuse && slices.Contains(strings.Fields(ownErrors), command)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// defaultClients get only the sentinels, the master name and database 1. Each increments a counter of its own, pauses for 50 ms, and
+// defaultClients get only the sentinels and the master name. Each increments a counter of its own, pauses for 50 ms, and
 // prints "CLIENT = VALUE" or "CLIENT ! ERROR". The busy one hardly pauses, so that a switch meets a command in flight.
 var defaultClients = []string{
 	"redis-py", "django-redis", "ioredis", "node-redis", "go-redis", "go-redis-busy", "rueidis",
@@ -154,12 +154,12 @@ func (c *counters) startGoClients(t *testing.T, running *sync.WaitGroup, sentine
 		})
 	}
 	for name, every := range map[string]time.Duration{"go-redis": 50 * time.Millisecond, "go-redis-busy": time.Millisecond} {
-		db := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: sentinels, DB: 1})
+		db := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: sentinels})
 		t.Cleanup(func() { _ = db.Close() })
 		repeat(name, every, func() (int64, error) { return db.Incr(ctx, name).Result() })
 	}
 	db, err := rueidis.NewClient(rueidis.ClientOption{
-		InitAddress: sentinels, Sentinel: rueidis.SentinelOption{MasterSet: "mymaster"}, SelectDB: 1,
+		InitAddress: sentinels, Sentinel: rueidis.SentinelOption{MasterSet: "mymaster"},
 		DisableCache: true, // the nodes do not have CLIENT TRACKING
 	})
 	must(t, err)

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -66,12 +67,14 @@ func TestDefaultOptions(t *testing.T) {
 	})
 }
 
-// awaitGuardedKeys waits until database 1 works through each node.
+// awaitGuardedKeys waits until database 0 works through each node.
 func awaitGuardedKeys(t *testing.T, nodes procs.Cluster) {
 	t.Helper()
 	for _, n := range nodes {
-		db := connect(t, "tcp", n.Addr, 1)
-		await(t, n.ID+" serves database 1", func() error { return db.Incr(t.Context(), "probe").Err() })
+		db := connect(t, "tcp", n.Addr, 0)
+		await(t, n.ID+" serves database 0", func() error {
+			return cmp.Or(db.Incr(t.Context(), "probe").Err(), db.Del(t.Context(), "probe").Err())
+		})
 	}
 }
 

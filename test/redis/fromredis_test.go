@@ -53,9 +53,7 @@ func checkCopy(t *testing.T, original, copied *redis.Client) {
 			case "set":
 				all[key] = fmt.Sprint(hours, slices.Sorted(slices.Values(c.SMembers(ctx, key).Val())))
 			case "zset":
-				if c.Options().DB != 0 {
-					all[key] = fmt.Sprint(hours, c.ZRangeWithScores(ctx, key, 0, -1).Val())
-				}
+				all[key] = fmt.Sprint(hours, c.ZRangeWithScores(ctx, key, 0, -1).Val())
 			case "hash":
 				all[key] = fmt.Sprint(hours, c.HGetAll(ctx, key).Val())
 			}
@@ -79,7 +77,7 @@ func TestCopyOnce(t *testing.T) {
 		for i := range 600 { // more than a page
 			send(t, c, fmt.Sprint("SET key", i, " ", db))
 		}
-		send(t, c, []string{"SET z 1", "ZADD z 0.1 a -inf \xff"}[db])
+		send(t, c, "ZADD z 0.1 a -inf \xff")
 		send(t, c, "SAVE")
 	}
 	for _, source := range []string{running, startRedis(t, "--dir", dir)} {
@@ -97,10 +95,9 @@ func TestCopyOnce(t *testing.T) {
 
 // What becomes of a command that a client has sent to Redis.
 const (
-	works     = "works"
-	rewritten = "is rewritten"
-	leftOut   = "is left out"
-	ends      = "ends the copy"
+	works   = "works"
+	leftOut = "is left out"
+	ends    = "ends the copy"
 )
 
 // TestFilterOfRedisShake shows the table of the recipe. It does not run RedisShake: it follows a Redis as a replica, and
@@ -121,19 +118,13 @@ func TestFilterOfRedisShake(t *testing.T) {
 		check(works, "SET a nx", "SETEX b 7200 1", "SET c 1 NX EX 3600", "MSET d 1 e 2", "INCR d", "GETSET e 3", "GETDEL e", "EXPIRE a 3600 NX",
 			"PERSIST b", "INCRBYFLOAT d 0.5", "HINCRBYFLOAT h f 0.5", "HINCRBY h n 2", "SADD s 1 2 3 4 5", "SADD popped 1 2 3", "SPOP popped", "SPOP popped 2",
 			"EVAL redis.call('incr','i');return(redis.call('incr','j')) 0", "UNLINK j")
-		check(rewritten, "SET f 1 NX", "SET f 2 xx", "SETNX g 1", "HSETNX h g 1", "MSETNX k 1 m 2", "SMOVE s t 1")
+		check(works, "SET f 1 NX", "SET f 2 xx", "SETNX g 1", "HSETNX h g 1", "MSETNX k 1 m 2", "SMOVE s t 1", "RENAME k n", "RENAMENX m o",
+			"APPEND a x", "SETRANGE a 0 y", "SUNIONSTORE u s t", "COPY a q", "ZADD z 1 a 2 b", "ZUNIONSTORE y 2 z s", "ZMPOP 1 z MIN")
 		check(leftOut, "RPUSH l a b", "LPOP l", "XADD x * a 1", "PUBLISH news a")
-		check([]string{leftOut, works}[db], "ZADD z 1 a", "GEOADD p 1 1 a")
-		check(works, "RENAME k n")
-		check(rewritten, "RENAMENX m o")
-		if db != 0 {
-			check(works, "APPEND a x", "SETRANGE a 0 y", "SUNIONSTORE u s t")
-		}
 		checkCopy(t, source, target)
-		if db == 0 {
-			check(ends, "APPEND a x", "SETRANGE a 0 y", "SUNIONSTORE u s t")
-		}
-		check(ends, "COPY a q", "MOVE a 2", "SETBIT bits 1 1", "PFADD log a", "FLUSHDB")
+		check(leftOut, "GEOADD p 1 1 a")
+		check(ends, "MOVE a 2", "COPY q r DB 2", "SETBIT bits 1 1", "PFADD log a")
+		check([]string{works, ends}[db], "FLUSHDB")
 	}
 }
 
@@ -143,14 +134,8 @@ func replay(t *testing.T, commands [][]string, lua, target *redis.Client) string
 	for _, command := range commands {
 		filtered := filter(t, lua, target.Options().DB, command)
 		t.Logf("Redis sends %q, and the filter %q", command, filtered)
-		switch {
-		case len(filtered) == 0:
+		if len(filtered) == 0 {
 			fate = leftOut
-		case !slices.EqualFunc(filtered, [][]string{command}, slices.Equal):
-			fate = rewritten
-		}
-		if fate != works && command[0] != "PUBLISH" && target.Options().DB == 0 && target.Do(t.Context(), asArguments(command)...).Err() == nil {
-			t.Errorf("%q needs no filter", command)
 		}
 		for _, c := range filtered {
 			if err := target.Do(t.Context(), asArguments(c)...).Err(); err != nil {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -60,10 +59,10 @@ func TestGoRedis(t *testing.T) {
 		t.Errorf("the keys are %v", found)
 	}
 
-	// A condition would be no lock here. The error says why.
-	if err := db.SetNX(ctx, "lock", "mine", time.Minute).Err(); err == nil || !strings.Contains(err.Error(), "it would not work as a lock") {
-		t.Errorf("SETNX: %v", err)
-	}
+	// A lock, and a copy. go-redis always names the database of a copy.
+	check(t, true)(db.SetNX(ctx, "lock", "mine", time.Minute).Result())
+	check(t, false)(db.SetNX(ctx, "lock", "yours", time.Minute).Result())
+	check[int64](t, 1)(db.Copy(ctx, "user:1", "user:4", 0, false).Result())
 }
 
 // check returns a function that checks a reply.

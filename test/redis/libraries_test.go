@@ -1,39 +1,26 @@
 package redis
 
 import (
-	"context"
 	"errors"
-	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/bsm/redislock"
-
-	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
-	"github.com/dynamo-kv/dynamo/test/internal/proxy"
 )
 
-// TestLibraries runs each program in the folder libraries against all nodes of a cluster of its own. Libraries hide errors, so
-// dynamo status must then show exactly the refusals that the manual lists.
+// TestLibraries runs each program in the folder libraries.
 func TestLibraries(t *testing.T) {
-	for name, test := range map[string]struct{ command, refused []string }{
-		"python.py":      {[]string{"python3"}, nil},
-		"node.js":        {[]string{"node"}, []string{"PUBSUB in database 0: the command does not exist here"}},
-		"Libraries.java": {[]string{"java", "-XX:TieredStopAtLevel=1", "-cp", os.Getenv("REDIS_CLIENTS") + "/java/*"}, nil},
-		"php.php":        {[]string{"php"}, []string{"FLUSHDB in database 1: databases 0 and 1 cannot be flushed"}},
+	for _, p := range []clientProgram{
+		{path: "libraries/python.py"},
+		{path: "libraries/Libraries.java"},
+		{"libraries/node.js", []string{"PUBSUB" + noCommand}},
+		{"libraries/php.php", []string{noFlush}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			nodes := startNodes(t, proxy.New(t, nil), "eu")
-			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-			defer cancel()
-			args := slices.Concat(test.command[1:], []string{"libraries/" + name}, nodes.Addrs())
-			run(t, exec.CommandContext(ctx, test.command[0], args...), clientEnvironment(t)...)
-			eventually.Reaches(t, "the status has the refusals of all nodes", func() []string { return refusalsInStatus(t, nodes[0].Addr) },
-				func(shown []string) bool { return slices.Equal(shown, test.refused) })
-		})
+		t.Run(filepath.Base(p.path), p.compare)
 	}
 }
 
@@ -49,7 +36,7 @@ func refusalsInStatus(t *testing.T, addr string) (shown []string) {
 
 // TestLockOfSeveralKeys uses bsm/redislock, which takes all keys of a lock in one script.
 func TestLockOfSeveralKeys(t *testing.T) {
-	ctx, locks := t.Context(), redislock.New(connect(t, "tcp", startCluster(t), 1))
+	ctx, locks := t.Context(), redislock.New(connect(t, "tcp", startCluster(t), 0))
 	mine, err := locks.ObtainMulti(ctx, []string{"a", "b"}, time.Hour, nil)
 	if err != nil {
 		t.Fatal(err)

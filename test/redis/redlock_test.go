@@ -13,7 +13,7 @@ import (
 
 // TestRedlock takes locks with redsync, a client for Redlock. The whole cluster is its only instance.
 func TestRedlock(t *testing.T) {
-	db := redis.NewClient(&redis.Options{Addr: startCluster(t), DB: 1})
+	db := redis.NewClient(&redis.Options{Addr: startCluster(t)})
 	defer func() { _ = db.Close() }()
 	locks := redsync.New(goredis.NewPool(db))
 

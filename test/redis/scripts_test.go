@@ -99,9 +99,7 @@ func dial(t *testing.T, network, addr string) *connection {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	c := &connection{t, conn, bufio.NewReader(conn)}
-	c.do([]string{"SELECT", "1"})
-	return c
+	return &connection{t, conn, bufio.NewReader(conn)}
 }
 
 // outcome has the reply of a script, and the replies that show its key afterwards.

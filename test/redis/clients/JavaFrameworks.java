@@ -1,11 +1,11 @@
-// Keeps sessions with the repositories of Spring Session, and values with the cache of Spring Data Redis. It also tries the
-// rate limiter and the queue of Redisson.
+// Keeps sessions with the repository of Spring Session, and values with the cache of Spring Data Redis. It also tries the
+// queue of Redisson.
 
 import java.net.URI;
 import java.time.Duration;
 import java.util.Objects;
+import java.util.stream.IntStream;
 import org.redisson.Redisson;
-import org.redisson.api.RateType;
 import org.redisson.config.Config;
 import org.springframework.data.redis.cache.RedisCacheConfiguration;
 import org.springframework.data.redis.cache.RedisCacheManager;
@@ -14,7 +14,6 @@ import org.springframework.data.redis.core.RedisTemplate;
 import org.springframework.data.redis.serializer.RedisSerializer;
 import org.springframework.session.Session;
 import org.springframework.session.SessionRepository;
-import org.springframework.session.data.redis.RedisIndexedSessionRepository;
 import org.springframework.session.data.redis.RedisSessionRepository;
 
 public class JavaFrameworks {
@@ -29,8 +28,7 @@ public class JavaFrameworks {
       db.setHashKeySerializer(RedisSerializer.string());
       db.afterPropertiesSet();
 
-      logIn(new RedisSessionRepository(db), db);
-      refused("APPEND is not supported", () -> logIn(new RedisIndexedSessionRepository(db), db));
+      IntStream.range(0, 6).parallel().forEach(i -> logIn(new RedisSessionRepository(db), db));
 
       var settings = RedisCacheConfiguration.defaultCacheConfig().entryTtl(Duration.ofMinutes(1));
       var cache = RedisCacheManager.builder(connections).cacheDefaults(settings).build().getCache("greetings");
@@ -38,7 +36,7 @@ public class JavaFrameworks {
       check("hello", cache.get("ann", String.class));
       cache.clear();
       check(null, cache.get("ann"));
-      refused("NX", () -> cache.putIfAbsent("ann", "hello"));
+      check(1L, IntStream.range(0, 30).parallel().filter(i -> cache.putIfAbsent("ann", "hello") == null).count());
     } finally {
       connections.destroy();
     }
@@ -50,7 +48,6 @@ public class JavaFrameworks {
     config.useSingleServer().setAddress(url).setConnectionMinimumIdleSize(1);
     var redisson = Redisson.create(config);
     try {
-      refused("EVALSHA is not supported", () -> redisson.getRateLimiter("ann").trySetRate(RateType.OVERALL, 3, Duration.ofHours(1)));
       refused("RPUSH is not supported", () -> redisson.getQueue("mail").add("greet"));
     } finally {
       redisson.shutdown();
@@ -84,6 +81,10 @@ public class JavaFrameworks {
   }
 
   static void refused(String text, Runnable action) {
+    if (!System.getenv("WITH_REDIS").isEmpty()) {
+      action.run();
+      return;
+    }
     try {
       action.run();
     } catch (RuntimeException e) {

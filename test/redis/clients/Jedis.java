@@ -2,9 +2,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.stream.IntStream;
 
 import redis.clients.jedis.RedisClient;
-import redis.clients.jedis.exceptions.JedisDataException;
 import redis.clients.jedis.params.ScanParams;
 import redis.clients.jedis.params.SetParams;
 
@@ -47,13 +47,8 @@ class Jedis {
             } while (!cursor.equals(ScanParams.SCAN_POINTER_START));
             check(Set.of("user:1", "user:2", "user:3"), found);
 
-            // A condition would be no lock here. The error says why.
-            try {
-                db.set("lock", "mine", SetParams.setParams().nx());
-                throw new AssertionError("a condition was accepted");
-            } catch (JedisDataException e) {
-                check(true, e.getMessage().contains("it would not work as a lock"));
-            }
+            // Of concurrent callers, only one gets a lock.
+            check(1L, IntStream.range(0, 30).parallel().filter(i -> db.set("lock", "mine", SetParams.setParams().nx()) != null).count());
         }
     }
 

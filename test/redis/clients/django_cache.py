@@ -1,16 +1,19 @@
-"""Keeps Django's sessions and cache in the database with django-redis, and shows what does not work."""
+"""Keeps Django's sessions and cache in the database, with django-redis and with Django's own backend."""
 
 import sys
-from unittest import TestCase, mock
+from concurrent.futures import ThreadPoolExecutor
 
 import django
 from django.conf import settings
 
+URLS, CALLS = sys.argv[1:], 30
+BACKENDS = "django_redis.cache.RedisCache", "django.core.cache.backends.redis.RedisCache"
+
 settings.configure(
     ALLOWED_HOSTS=["*"],
     CACHES={
-        "default": {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": sys.argv[1] + "/0"},
-        "builtin": {"BACKEND": "django.core.cache.backends.redis.RedisCache", "LOCATION": sys.argv[1]},
+        "default": {"BACKEND": BACKENDS[0], "LOCATION": URLS[0]},
+        **{f"{backend}{i}": {"BACKEND": backend, "LOCATION": url} for backend in BACKENDS for i, url in enumerate(URLS)},
     },
     MIDDLEWARE=["django.contrib.sessions.middleware.SessionMiddleware"],
     ROOT_URLCONF=__name__,
@@ -19,63 +22,39 @@ settings.configure(
 )
 django.setup()
 
-from django.contrib.sessions.backends.cache import SessionStore
 from django.core.cache import cache, caches
 from django.http import JsonResponse
-from django.test import Client, override_settings
+from django.test import Client
 from django.urls import path
-from django_redis import get_redis_connection
-from redis.exceptions import ResponseError
 
 
-def refused(text):
-    return TestCase().assertRaisesRegex(ResponseError, text)
+def together(backend, call):
+    """Returns the results of concurrent calls through all nodes, sorted."""
+    with ThreadPoolExecutor(6) as pool:
+        return sorted(pool.map(lambda i: call(caches[f"{backend}{i % len(URLS)}"]), range(CALLS)))
 
+
+for backend in BACKENDS:
+    one = caches[f"{backend}0"]
+    one.set("n", 0)
+    assert together(backend, lambda c: c.incr("n")) == list(range(1, CALLS + 1))
+    assert sum(together(backend, lambda c: bool(c.add("once", 1)))) == 1
+    assert sum(together(backend, lambda c: c.delete("once"))) == 1
+    assert one.get_or_set("c", 3) == 3
+    one.set_many({"a": 1, "b": 2})
+    assert one.get_many(["a", "b", "absent"]) == {"a": 1, "b": 2}
+    one.delete_many(["a", "c"])
+    assert one.get_many(["a", "b", "c"]) == {"b": 2}
+    one.clear()
+    assert one.get("b") is None
 
 cache.set("greeting", {"text": "hello"}, 60)
 assert cache.get("greeting") == {"text": "hello"}
 assert cache.touch("greeting", 600) and 60 < cache.ttl("greeting") <= 600
 assert cache.persist("greeting") and cache.ttl("greeting") is None
-assert cache.get_many(["greeting", "absent"]) == {"greeting": {"text": "hello"}}
-assert cache.delete("greeting") and cache.get("greeting") is None
-
-# incr falls back to GET and SET, and loses an increment that arrives between them.
-db = get_redis_connection()
-cache.set("n", 0)
-write = cache.client.set
-
-
-def count_and_write(*args, **options):
-    db.incr(cache.make_key("n"))
-    return write(*args, **options)
-
-
-with mock.patch.object(cache.client, "set", count_and_write):
-    cache.incr("n")
-assert cache.get("n") == 1
-
-# The connection itself and Django's own backend send INCRBY.
-assert db.incr(cache.make_key("n")) == 2
-assert caches["builtin"].incr("n") == 3
-
-for name in "default", "builtin":
-    with refused("NX and XX are not supported"):
-        caches[name].add("once", 1)
-    with refused("NX and XX are not supported"):
-        caches[name].get_or_set("once", 1)
-    with refused("two keys cannot be used"):
-        caches[name].set_many({"a": 1, "b": 2})
-    with refused("FLUSHDB is not supported"):
-        caches[name].clear()
-with refused("NX and XX are not supported"):
-    cache.lock("lock").acquire()
-cache.set("n2", 0)
-with refused("two keys cannot be used"):
-    cache.delete_pattern("n*")
-
-# Django creates a session with add.
-with refused("NX and XX are not supported"):
-    SessionStore().create()
+cache.set_many({"n1": 1, "n2": 2})
+assert cache.delete_pattern("n*") == 2
+assert sum(together(BACKENDS[0], lambda c: c.lock("lock").acquire(blocking=False))) == 1
 
 
 def visit(request):
@@ -84,9 +63,12 @@ def visit(request):
     return JsonResponse(request.session["visits"], safe=False)
 
 
+def browse(_):
+    browser = Client()
+    return [browser.get("/").json() for _ in range(3)]
+
+
 urlpatterns = [path("", visit)]
 
-with override_settings(SESSION_ENGINE="django_sessions"):
-    browser = Client()
-    assert [browser.get("/").json() for _ in range(3)] == [1, 2, 3]
-assert len(cache.keys("django.contrib.sessions.*")) == 1
+assert together(BACKENDS[0], browse) == [[1, 2, 3]] * CALLS
+assert len(cache.keys("django.contrib.sessions.*")) == CALLS

@@ -1,6 +1,7 @@
 """Limits the rate of requests with Django REST framework, and counts them in Django's cache for Redis."""
 
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import django
 from django.conf import settings
@@ -29,7 +30,13 @@ def greet(request):
 
 urlpatterns = [path("", greet)]
 
-codes = [Client(REMOTE_ADDR="192.0.2.1").get("/").status_code for _ in range(4)]
-assert codes == [200, 200, 200, 429], codes
-assert Client(REMOTE_ADDR="192.0.2.2").get("/").status_code == 200
+
+def browse(user):
+    return [Client(REMOTE_ADDR=f"192.0.2.{user}").get("/").status_code for _ in range(4)]
+
+
+# The throttle reads and writes in two steps, so concurrent requests of one user could exceed the limit with any server.
+with ThreadPoolExecutor(6) as pool:
+    codes = list(pool.map(browse, range(12)))
+assert codes == [[200, 200, 200, 429]] * 12, codes
 assert len(cache.get("throttle_anon_192.0.2.1")) == 3

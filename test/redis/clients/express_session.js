@@ -21,17 +21,20 @@ async function main() {
   const server = app.listen(0, "127.0.0.1");
   await once(server, "listening");
 
-  let cookie;
-  const visit = async (path) => {
-    const response = await fetch(`http://127.0.0.1:${server.address().port}${path}`, { headers: cookie ? { cookie } : {} });
-    cookie ??= response.headers.get("set-cookie").split(";")[0];
-    return response.json();
+  const newBrowser = () => {
+    let cookie;
+    return async (path) => {
+      const response = await fetch(`http://127.0.0.1:${server.address().port}${path}`, { headers: cookie ? { cookie } : {} });
+      cookie ??= response.headers.get("set-cookie").split(";")[0];
+      return response.json();
+    };
   };
-  assert.equal(await visit("/"), 1);
-  assert.equal(await visit("/"), 2);
-  const [saved] = await store.all();
-  assert.equal(saved.visits, 2);
-  assert.equal(await visit("/leave"), "bye");
+  const browsers = Array.from({ length: 10 }, newBrowser);
+  const visitAll = async (path) => new Set(await Promise.all(browsers.map((visit) => visit(path))));
+  assert.deepEqual(await visitAll("/"), new Set([1]));
+  assert.deepEqual(await visitAll("/"), new Set([2]));
+  assert.deepEqual((await store.all()).map((saved) => saved.visits), browsers.map(() => 2));
+  assert.deepEqual(await visitAll("/leave"), new Set(["bye"]));
   assert.equal(await store.length(), 0);
 
   server.close();

@@ -33,10 +33,12 @@ async function main() {
   for await (const keys of db.scanStream({ match: "user:*" })) found.push(...keys);
   assert.deepEqual(found.sort(), ["user:1", "user:2", "user:3"]);
 
-  // A condition would be no lock here. The error says why.
-  await assert.rejects(db.set("lock", "mine", "NX"), /it would not work as a lock/);
+  // Of concurrent clients of all nodes, only one gets a lock.
+  const nodes = process.argv.slice(2).map((url) => new Redis(url));
+  const locks = await Promise.all([...nodes, ...nodes].map((node) => node.set("lock", "mine", "NX")));
+  assert.deepEqual(locks.filter(Boolean), ["OK"]);
 
-  await db.quit();
+  await Promise.all([db, ...nodes].map((node) => node.quit()));
 }
 
 main();

@@ -1,31 +1,16 @@
-"""Uses database 1 for redis-py's locks, Django's sessions and cache, and the rate limiter limits."""
+"""Uses the locks and transactions of redis-py from several threads."""
 
+import os
 import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from unittest import TestCase
 
-import django
-import limits
 import redis
-from django.conf import settings
 
-URL = sys.argv[1] + "/1"
 CALLERS, CALLS = 8, 40
 
-settings.configure(
-    CACHES={
-        "default": {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": URL},
-        "builtin": {"BACKEND": "django.core.cache.backends.redis.RedisCache", "LOCATION": URL},
-    },
-    SECRET_KEY="only for tests",
-)
-django.setup()
-
-from django.contrib.sessions.backends.cache import SessionStore
-from django.core.cache import cache, caches
-
-db = redis.Redis.from_url(URL, decode_responses=True)
+db = redis.Redis.from_url(sys.argv[1], decode_responses=True)
 raises = TestCase().assertRaisesRegex
 
 
@@ -56,9 +41,10 @@ tokens: list[int] = []
 
 def count_with_lock() -> int:
     with db.lock("job", timeout=600, sleep=0.005) as lock:
-        holder, token = db.execute_command("GUARD.VERSION", "job")
-        assert holder == lock.local.token.decode()
-        tokens.append(int(token))
+        if not os.environ["WITH_REDIS"]:
+            holder, token = db.execute_command("GUARD.VERSION", "job")
+            assert holder == lock.local.token.decode()
+            tokens.append(int(token))
         n = int(db.get("count") or 0) + 1
         db.set("count", n)
         return n
@@ -77,29 +63,3 @@ def count_with_watch(pipe: redis.client.Pipeline) -> int:
 
 
 assert together(lambda: db.transaction(count_with_watch, "watched", value_from_callable=True)) == list(range(1, CALLS + 1))
-
-# Django's own session engine creates a session with add.
-session = SessionStore()
-session["user"] = "ann"
-session.create()
-session.cycle_key()  # as at a login
-assert SessionStore(session.session_key)["user"] == "ann"
-session.flush()
-assert cache.keys("django.contrib.sessions.*") == []
-
-# django-redis counts with a script.
-cache.set("n", 0)
-assert together(lambda: cache.incr("n")) == list(range(1, CALLS + 1))
-with cache.lock("lock"):
-    assert not cache.lock("lock").acquire(blocking=False)
-
-for backend in caches["default"], caches["builtin"]:
-    assert backend.add("a", 1) and not backend.add("a", 2)
-    assert backend.get_or_set("b", 2) == 2
-    assert backend.get_many(["a", "b", "absent"]) == {"a": 1, "b": 2}
-    backend.delete_many(["a", "b"])
-    assert backend.get_many(["a", "b"]) == {}
-
-# The fixed window of limits is a script with one key.
-limiter = limits.strategies.FixedWindowRateLimiter(limits.storage.storage_from_string(URL))
-assert sum(together(lambda: limiter.hit(limits.parse("7/hour"), "ann"))) == 7

@@ -14,31 +14,22 @@ async function main() {
   await cache.set("greeting", { text: "hello" }, 60_000);
   assert.deepEqual(await cache.get("greeting"), { text: "hello" });
   assert.equal(await cache.delete("greeting"), true);
-  // setMany sends a transaction with two keys, and does not throw its error.
   await cache.setMany([{ key: "a", value: 1 }, { key: "b", value: 2 }]);
-  assert.equal(await cache.get("a"), undefined);
+  assert.equal(await cache.get("a"), 1);
   await cache.disconnect();
 
-  const db = new Redis(url, { maxRetriesPerRequest: null });
-  const limiter = new RedisStore({ sendCommand: (...args) => db.call(...args) });
-  await assert.rejects(async () => {
-    await limiter.init({ windowMs: 60_000 });
-    await limiter.increment("ann");
-  }, /SCRIPT is not supported/);
+  const nodes = process.argv.slice(2).map((node) => new Redis(node, { maxRetriesPerRequest: null }));
+  const limiters = nodes.map((db) => new RedisStore({ sendCommand: (...args) => db.call(...args) }));
+  await Promise.all(limiters.map((limiter) => limiter.init({ windowMs: 600_000 })));
+  const hits = await Promise.all([...limiters, ...limiters].map((limiter) => limiter.increment("ann")));
+  assert.deepEqual(hits.map((hit) => hit.totalHits).sort(), [1, 2, 3, 4, 5, 6]);
 
-  // Database 1 runs its scripts.
-  const guarded = new Redis(`${url}/1`);
-  const working = new RedisStore({ sendCommand: (...args) => guarded.call(...args) });
-  await working.init({ windowMs: 600_000 });
-  const hits = await Promise.all([1, 2, 3].map(() => working.increment("ann")));
-  assert.deepEqual(hits.map((hit) => hit.totalHits).sort(), [1, 2, 3]);
-  guarded.disconnect();
-
-  const queue = new Queue("mail", { connection: db });
+  const queue = new Queue("mail", { connection: nodes[0] });
   queue.on("error", () => {}); // add gets the same error
-  await assert.rejects(queue.add("greet", {}), /EVAL(SHA)? is not supported/);
+  const adding = queue.add("greet", {});
+  await (process.env.WITH_REDIS ? adding : assert.rejects(adding, /Unknown Redis command called from script/));
   await queue.close();
-  db.disconnect();
+  for (const db of nodes) db.disconnect();
 }
 
 main();

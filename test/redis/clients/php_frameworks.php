@@ -1,6 +1,6 @@
 <?php
-// Tries PHP's own sessions with phpredis, the cache, sessions, rate limiter and job queue of Laravel, and the cache and
-// rate limiter of Symfony. phpredis returns false for most errors, so much fails without an exception.
+// Tries PHP's own sessions with phpredis, the cache, sessions and job queue of Laravel, and the cache and
+// rate limiter of Symfony.
 
 foreach (['Cache', 'Queue', 'Redis', 'Session'] as $part) {
     require "Illuminate/$part/autoload.php";
@@ -29,14 +29,13 @@ session_start();
 check(['user' => 'ann'], $_SESSION);
 session_write_close();
 
-// With locks, the session is read but not written.
 ini_set('redis.session.locking_enabled', '1');
-@session_start();
+session_start();
 $_SESSION['cart'] = 'tea';
-@session_write_close();
+session_write_close();
 ini_set('redis.session.locking_enabled', '0');
 session_start();
-check(['user' => 'ann'], $_SESSION);
+check(['user' => 'ann', 'cart' => 'tea'], $_SESSION);
 
 $app = new Illuminate\Container\Container();
 $redis = new Illuminate\Redis\RedisManager($app, 'phpredis', ['default' => ['host' => $host, 'port' => $port]]);
@@ -45,19 +44,6 @@ check('hello', $cache->remember('greeting', 60, fn () => 'hello'));
 check('hello', $cache->get('greeting'));
 check(1, $cache->increment('n'));
 check(true, $cache->forget('greeting'));
-check(false, $cache->add('once', 1, 60));
-$cache->putMany(['one' => 'key'], 60);
-check('key', $cache->get('one'));
-check(false, $cache->lock('lock', 60)->get());
-
-// After EXECABORT, phpredis still waits for the replies of the commands that were queued.
-$impatient = new Illuminate\Redis\RedisManager($app, 'phpredis', ['default' => ['host' => $host, 'port' => $port, 'read_timeout' => 1]]);
-try {
-    (new Illuminate\Cache\RedisStore($impatient))->putMany(['a' => 1, 'b' => 2], 60);
-    throw new Exception('a transaction with two keys has raised no error');
-} catch (RedisException) {
-    check(null, $cache->get('a'));
-}
 
 $handler = new Illuminate\Session\CacheBasedSessionHandler($cache, 10);
 $session = new Illuminate\Session\Store('app', $handler);
@@ -67,19 +53,11 @@ $again = new Illuminate\Session\Store('app', $handler, $session->getId());
 $again->start();
 check('ann', $again->get('user'));
 
-// The limiter cannot add its timer, and so begins again at the limit.
-$limiter = new Illuminate\Cache\RateLimiter($cache);
-foreach ([1, 2, 3, 1, 2] as $hits) {
-    check(false, $limiter->tooManyAttempts('ann', 3));
-    check($hits, $limiter->hit('ann', 60));
-}
-
-// push returns the ID of a job that is not stored.
+// Without lists, push returns the ID of a job that is not stored.
 $queue = new Illuminate\Queue\RedisQueue($redis, 'default');
 $queue->setContainer($app);
 check(true, is_string($queue->push('Greet')));
-check([], $redis->keys('queues:*'));
-check(null, $queue->pop());
+check((bool) getenv('WITH_REDIS'), $queue->pop() !== null);
 
 $pool = new Symfony\Component\Cache\Adapter\RedisAdapter(Symfony\Component\Cache\Adapter\RedisAdapter::createConnection($argv[1]), 'app');
 check('hello', $pool->get('greeting', fn () => 'hello'));

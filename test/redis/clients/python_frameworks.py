@@ -1,6 +1,9 @@
 """Tries Flask-Session, the rate limiter limits, and the job queues RQ and Celery."""
 
+import contextlib
+import os
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from unittest import TestCase
 
 import celery
@@ -15,7 +18,7 @@ db = redis.Redis.from_url(url)
 
 
 def refused(text):
-    return TestCase().assertRaisesRegex(Exception, text)
+    return contextlib.nullcontext() if os.environ["WITH_REDIS"] else TestCase().assertRaisesRegex(Exception, text)
 
 
 app = flask.Flask(__name__)
@@ -29,12 +32,16 @@ def visit():
     return str(flask.session["visits"])
 
 
-browser = app.test_client()
-assert [browser.get("/").text for _ in range(2)] == ["1", "2"]
-assert db.ttl(db.keys("session:*")[0]) > 0
+def browse(_):
+    browser = app.test_client()
+    return [browser.get("/").text for _ in range(2)]
 
-with refused("EVALSHA is not supported"):
-    limits.strategies.FixedWindowRateLimiter(limits.storage.storage_from_string(url)).hit(limits.parse("3/hour"), "ann")
+
+limiters = [limits.strategies.FixedWindowRateLimiter(limits.storage.storage_from_string(node)) for node in sys.argv[1:]]
+with ThreadPoolExecutor(6) as pool:
+    assert list(pool.map(browse, range(12))) == [["1", "2"]] * 12
+    assert sum(pool.map(lambda limiter: limiter.hit(limits.parse("7/hour"), "ann"), limiters * 10)) == 7
+assert db.ttl(db.keys("session:*")[0]) > 0
 
 with refused("RPUSH is not supported"):
     rq.Queue(connection=db).enqueue(print, "hello")

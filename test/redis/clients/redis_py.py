@@ -1,6 +1,7 @@
 """Uses the database with redis-py, in the plain configuration."""
 
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import redis
 
@@ -30,13 +31,13 @@ assert db.hgetall("user:1") == {"name": "Ann", "logins": "2"}
 db.mset({"user:2": "Bob", "user:3": "Eve"})
 assert set(db.scan_iter("user:*")) == {"user:1", "user:2", "user:3"}
 
-# redis-py sends a pipeline as a transaction unless told otherwise. That works for one key.
-assert db.pipeline().incr("hits").expire("hits", 60).execute() == [1, True]
+# redis-py sends a pipeline as a transaction unless told otherwise.
+assert db.pipeline().incr("visits").incr("hits").expire("hits", 60).execute() == [10, 1, True]
 
-# With several keys, the error says what to do.
-try:
-    db.pipeline().incr("visits").incr("hits").execute()
-    sys.exit("a transaction with two keys was accepted")
-except redis.ResponseError as error:
-    assert "pipeline(transaction=False)" in str(error), error
-assert db.get("visits") == "9"
+# Concurrent clients of all nodes get different numbers, and only one gets a one-time code.
+nodes = [redis.Redis.from_url(url) for url in sys.argv[1:]] * 4
+with ThreadPoolExecutor(len(nodes)) as pool:
+    assert sorted(pool.map(lambda node: node.incr("id"), nodes * 20)) == list(range(1, 20 * len(nodes) + 1))
+    for code in range(20):
+        db.set("code", code)
+        assert sum(pool.map(lambda node: node.getdel("code") is not None, nodes)) == 1

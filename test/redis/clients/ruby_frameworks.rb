@@ -18,7 +18,11 @@ def refused(text)
 rescue Redis::CommandError => e
   raise unless e.message.include?(text)
 else
-  raise "there was no error with #{text}"
+  raise "there was no error with #{text}" if ENV["WITH_REDIS"].empty?
+end
+
+def together(items)
+  items.map { |item| Thread.new { yield item } }.map(&:value)
 end
 
 url = ARGV[0]
@@ -34,20 +38,17 @@ check true, db.ttl("app:requests").between?(1, 60)
 cache.clear
 check nil, cache.read("greeting")
 
-# The store hides errors, so a write with a condition looks as if the key existed.
-check false, cache.write("once", 1, unless_exist: true)
-check nil, cache.read("once")
-
-# Database 2 has conditions, and the FLUSHDB that clear sends without a namespace.
-guarded = ActiveSupport::Cache::RedisCacheStore.new(url: "#{url}/2")
-check [true, false], Array.new(2) { guarded.write("once", 1, unless_exist: true) }
-guarded.clear
-check nil, guarded.read("once")
+# Without a namespace, clear sends FLUSHDB.
+nodes = ARGV.map { |node| ActiveSupport::Cache::RedisCacheStore.new(url: node) }
+check 1, together(nodes * 4) { |node| node.write("once", 1, unless_exist: true) }.count(true)
+check (1..12).to_a, together(nodes * 4) { |node| node.increment("ids", 1, expires_in: 60) }.sort
+nodes[0].clear
+check nil, nodes[1].read("once")
 
 Rack::Attack.cache.store = cache
 Rack::Attack.throttle("by address", limit: 3, period: 2**31, &:ip) # so that no period ends during the test
 limited = Rack::MockRequest.new(Rack::Attack.new(->(_) { [200, {}, []] }))
-check [200, 200, 200, 429], Array.new(4) { limited.get("/", "REMOTE_ADDR" => "192.0.2.1").status }
+check({ 200 => 3, 429 => 9 }, together(1..12) { limited.get("/", "REMOTE_ADDR" => "192.0.2.1").status }.tally)
 
 visit = ->(env) { [200, {}, [(env["rack.session"]["visits"] = env["rack.session"]["visits"].to_i + 1).to_s]] }
 site = Rack::MockRequest.new(Rack::Session::Redis.new(visit, redis_server: url))

@@ -1,4 +1,4 @@
-// Uses rate-limit-redis in database 0 of one datacentre. The arguments are the phase (before, copied, cut or merged), and the
+// Uses rate-limit-redis in database 100 of one datacentre. The arguments are the phase (before, copied, cut or merged), and the
 // addresses of the datacentre's nodes.
 
 const assert = require("node:assert/strict");
@@ -16,7 +16,7 @@ async function visit(stores, user, earlier) {
 
 async function main() {
   const [phase, ...addrs] = process.argv.slice(2);
-  const nodes = addrs.map((addr) => new Redis(`redis://${addr}`));
+  const nodes = addrs.map((addr) => new Redis(`redis://${addr}/100`));
   const stores = nodes.map((db) => new RedisStore({ sendCommand: (...args) => db.call(...args) }));
   await Promise.all(stores.map((store) => store.init({ windowMs: 3_600_000 })));
 

@@ -1,4 +1,4 @@
-"""Uses Django's own sessions, limits and the default pipeline of redis-py in database 0 of one datacentre.
+"""Uses Django's own sessions, limits and the default pipeline of redis-py in database 100 of one datacentre.
 
 The arguments are a folder for cookies, the phase (before, copied, cut or merged), and the addresses of its nodes.
 """
@@ -12,7 +12,7 @@ import limits
 import redis
 from django.conf import settings
 
-COOKIES, PHASE, URLS = Path(sys.argv[1]), sys.argv[2], ["redis://" + addr for addr in sys.argv[3:]]
+COOKIES, PHASE, URLS = Path(sys.argv[1]), sys.argv[2], [f"redis://{addr}/100" for addr in sys.argv[3:]]
 HITS = 30
 
 settings.configure(

@@ -6,7 +6,6 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.ToLongFunction;
 import org.redisson.Redisson;
 import org.redisson.config.Config;
-import redis.clients.jedis.DefaultJedisClientConfig;
 import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.RedisSentinelClient;
 
@@ -14,15 +13,14 @@ import redis.clients.jedis.RedisSentinelClient;
 public class Count {
     public static void main(String[] nodes) {
         var jedis = RedisSentinelClient.builder().masterName("mymaster")
-            .sentinels(new LinkedHashSet<>(Arrays.stream(nodes).map(HostAndPort::from).toList()))
-            .clientConfig(DefaultJedisClientConfig.builder().database(1).build()).build();
+            .sentinels(new LinkedHashSet<>(Arrays.stream(nodes).map(HostAndPort::from).toList())).build();
         repeat("Jedis", jedis::incr);
 
-        var lettuce = RedisClient.create("redis-sentinel://" + String.join(",", nodes) + "/1#mymaster").connect();
+        var lettuce = RedisClient.create("redis-sentinel://" + String.join(",", nodes) + "#mymaster").connect();
         repeat("Lettuce", lettuce.sync()::incr);
 
         var config = new Config();
-        var servers = config.useSentinelServers().setMasterName("mymaster").setDatabase(1);
+        var servers = config.useSentinelServers().setMasterName("mymaster");
         for (var node : nodes) servers.addSentinelAddress("redis://" + node);
         var redisson = Redisson.create(config);
         redisson.getBucket("Redisson").isExists(); // a read prefers a replica

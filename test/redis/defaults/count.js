@@ -21,8 +21,8 @@ async function repeat(db) {
 }
 
 if (client === "ioredis") {
-  repeat(new Redis({ name, sentinels: nodes, db: 1 }).on("error", logError));
+  repeat(new Redis({ name, sentinels: nodes }).on("error", logError));
 } else {
-  const db = createSentinel({ name, sentinelRootNodes: nodes, nodeClientOptions: { database: 1 } }).on("error", logError);
+  const db = createSentinel({ name, sentinelRootNodes: nodes }).on("error", logError);
   db.connect().then(() => repeat(db));
 }

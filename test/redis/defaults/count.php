@@ -7,7 +7,7 @@ Predis\Autoloader::register();
 $nodes = array_map(fn ($addr) => "tcp://$addr", array_slice($argv, 1));
 while (true) {
     // PHP has a new client for each request.
-    $db = new Predis\Client($nodes, ['replication' => 'sentinel', 'service' => 'mymaster', 'parameters' => ['database' => 1]]);
+    $db = new Predis\Client($nodes, ['replication' => 'sentinel', 'service' => 'mymaster']);
     try {
         echo "Predis = {$db->incr('Predis')}\n";
     } catch (Predis\PredisException $error) {

@@ -26,12 +26,12 @@ settings.configure(
     CACHES={
         "default": {
             "BACKEND": "django_redis.cache.RedisCache",
-            "LOCATION": "redis://mymaster/1",
+            "LOCATION": "redis://mymaster",
             "OPTIONS": {"CLIENT_CLASS": "django_redis.client.SentinelClient", "SENTINELS": nodes},
         }
     },
 )
-db = redis.Sentinel(nodes).master_for("mymaster", db=1)
+db = redis.Sentinel(nodes).master_for("mymaster")
 threading.Thread(target=repeat, args=("redis-py", db.incr)).start()
 cache.get("django-redis")  # a read asks for a replica first
 repeat("django-redis", lambda key: cache.incr(key, ignore_key_check=True))

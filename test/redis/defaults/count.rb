@@ -3,7 +3,7 @@ require "redis"
 
 $stdout.sync = true
 nodes = ARGV.map { |addr| addr.split(":") }.map { |host, port| { host: host, port: port.to_i } }
-db = Redis.new(url: "redis://mymaster/1", sentinels: nodes)
+db = Redis.new(url: "redis://mymaster", sentinels: nodes)
 loop do
   begin
     puts "redis-rb = #{db.incr("redis-rb")}"

@@ -1,15 +1,14 @@
 //! Counts through Sentinel with default options until it is killed. See defaults_clients_test.go.
-use redis::sentinel::{SentinelClient, SentinelNodeConnectionInfo, SentinelServerType};
-use redis::{RedisConnectionInfo, RedisResult};
+use redis::RedisResult;
+use redis::sentinel::{SentinelClient, SentinelServerType};
 use std::{env, thread, time::Duration};
 
 fn main() -> RedisResult<()> {
     let nodes = env::args().skip(1).map(|addr| format!("redis://{addr}"));
-    let database = RedisConnectionInfo::default().set_db(1);
     let mut client = SentinelClient::build(
         nodes.collect(),
         String::from("mymaster"),
-        Some(SentinelNodeConnectionInfo::default().set_redis_connection_info(database)),
+        None,
         SentinelServerType::Master,
     )?;
     loop {

@@ -1,4 +1,4 @@
-// Runs the rate limiter of Spring Cloud Gateway, and the locks, rate limiter and topics of Redisson. The arguments are the addresses
+// Runs the rate limiter of Spring Cloud Gateway, and the locks, rate limiter and topics of Redisson. The arguments are the URLs
 // of the nodes.
 
 import java.time.Duration;
@@ -7,7 +7,6 @@ import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
-import java.util.stream.Stream;
 import org.redisson.Redisson;
 import org.redisson.api.RLock;
 import org.redisson.api.RateType;
@@ -27,7 +26,7 @@ public class Libraries {
 
   public static void main(String[] args) {
     try {
-      List<String> urls = Stream.of(args).map(node -> "redis://" + node).toList();
+      List<String> urls = List.of(args);
       useGateway(urls.stream().map(Libraries::gatewayLimiter).toList());
       RedissonClient mine = redisson(urls.get(0));
       RedissonClient yours = redisson(urls.get(1));
@@ -44,7 +43,7 @@ public class Libraries {
 
   // A request costs the tokens of an hour, so the bucket does not refill during the test.
   static RedisRateLimiter gatewayLimiter(String url) {
-    var connections = new LettuceConnectionFactory(LettuceConnectionFactory.createRedisConfiguration(url + "/1"));
+    var connections = new LettuceConnectionFactory(LettuceConnectionFactory.createRedisConfiguration(url));
     connections.start();
     RedisScript<?> source = RedisScript.of(new ClassPathResource("META-INF/scripts/request_rate_limiter.lua"), List.class);
     @SuppressWarnings("unchecked") // Java has no class literal for List<Long>
@@ -61,7 +60,7 @@ public class Libraries {
 
   static RedissonClient redisson(String url) {
     var config = new Config().setLockWatchdogTimeout(WATCHDOG_MILLIS);
-    config.useSingleServer().setAddress(url).setDatabase(1).setConnectionMinimumIdleSize(1).setTimeout(60_000);
+    config.useSingleServer().setAddress(url).setConnectionMinimumIdleSize(1).setTimeout(60_000);
     return Redisson.create(config);
   }
 

@@ -1,4 +1,4 @@
-// Runs rate limiters, semaphores, Keyv and socket.io. The arguments are the addresses of the nodes.
+// Runs rate limiters, semaphores, Keyv and socket.io. The arguments are the URLs of the nodes.
 
 const assert = require("node:assert/strict");
 const { once } = require("node:events");
@@ -19,17 +19,15 @@ const LIMIT = 7;
 const REQUESTS = 30;
 const HOUR = 3_600_000;
 
-/** @param {number} database */
-const connectAll = (database) => NODES.map((node) => new Redis(`redis://${node}/${database}`));
+const connectAll = () => NODES.map((node) => new Redis(node));
 
 /**
  * Sends concurrent requests through all nodes, of which exactly LIMIT must pass.
  * @param {string} name
- * @param {number} database
  * @param {(db: Redis) => Promise<boolean>} allows
  */
-async function checkLimit(name, database, allows) {
-  const nodes = connectAll(database);
+async function checkLimit(name, allows) {
+  const nodes = connectAll();
   const requests = Array.from({ length: REQUESTS }, (_, i) => allows(nodes[i % nodes.length]));
   const passed = (await Promise.all(requests)).filter(Boolean).length;
   assert.equal(passed, LIMIT, `${name} lets ${passed} requests pass`);
@@ -51,13 +49,12 @@ async function askUpstash(db) {
 }
 
 async function useLimiters() {
-  await checkLimit("Upstash in database 0", 0, askUpstash);
-  await checkLimit("Upstash in database 1", 1, askUpstash);
-  await checkLimit("Nest's throttler", 1, async (db) => {
+  await checkLimit("Upstash", askUpstash);
+  await checkLimit("Nest's throttler", async (db) => {
     const storage = new ThrottlerStorageRedisService(db);
     return !(await storage.increment("ann", HOUR, LIMIT, HOUR, "default")).isBlocked;
   });
-  await checkLimit("async-ratelimiter", 1, async (db) => {
+  await checkLimit("async-ratelimiter", async (db) => {
     const limiter = new RateLimiter({ db, max: LIMIT, duration: HOUR });
     return (await limiter.get({ id: "ann" })).remaining > 0;
   });
@@ -65,10 +62,8 @@ async function useLimiters() {
 
 async function useSemaphores() {
   const options = { lockTimeout: HOUR, acquireAttemptsLimit: 1 };
-  await checkLimit("redis-semaphore", 1, (db) =>
-    new Semaphore(db, "s", LIMIT, options).tryAcquire(),
-  );
-  const [mine, yours] = connectAll(1).map((db) => new Mutex(db, "job", options));
+  await checkLimit("redis-semaphore", (db) => new Semaphore(db, "s", LIMIT, options).tryAcquire());
+  const [mine, yours] = connectAll().map((db) => new Mutex(db, "job", options));
   assert.deepEqual([await mine.tryAcquire(), await yours.tryAcquire()], [true, false]);
   await mine.release();
   assert.equal(await yours.tryAcquire(), true);
@@ -76,7 +71,7 @@ async function useSemaphores() {
 
 // Each job reads and writes a counter, which is right only if the jobs of all nodes take turns.
 async function useBottleneck() {
-  const nodes = connectAll(1);
+  const nodes = connectAll();
   const jobs = nodes.flatMap((client) => {
     const connection = new Bottleneck.IORedisConnection({ client });
     const limiter = new Bottleneck({ id: "jobs", maxConcurrent: 1, connection });
@@ -89,7 +84,7 @@ async function useBottleneck() {
 }
 
 async function useKeyv() {
-  const cache = createKeyv(`redis://${NODES[0]}/2`);
+  const cache = createKeyv(NODES[0]);
   await cache.setMany(["a", "b"].map((key) => ({ key, value: key, ttl: HOUR })));
   assert.deepEqual(await cache.getMany(["a", "b"]), ["a", "b"]);
   await cache.clear();
@@ -106,10 +101,11 @@ async function startSocketServer(db) {
 }
 
 async function useSocketIO() {
-  const [here, there] = await Promise.all(connectAll(0).map(startSocketServer));
+  const [here, there] = await Promise.all(connectAll().map(startSocketServer));
   const browser = io(`http://127.0.0.1:${there.port}`);
   browser.on("connect", () => here.server.emit("news", "hello"));
   assert.equal(await new Promise((resolve) => browser.on("news", resolve)), "hello");
+  if (process.env.WITH_REDIS) return;
   await assert.rejects(here.server.fetchSockets(), /PUBSUB is not supported/);
 }
 

@@ -1,5 +1,5 @@
 <?php
-// Runs Symfony's locks and cache tags, and Laravel's cache. The arguments are the addresses of the nodes.
+// Runs Symfony's locks and cache tags, and Laravel's cache. The arguments are the URLs of the nodes.
 
 declare(strict_types=1);
 
@@ -23,12 +23,12 @@ function check(mixed $want, mixed $got): void
 
 function symfonyLock(string $node): LockInterface
 {
-    return (new LockFactory(new RedisStore(RedisAdapter::createConnection("redis://$node/1"))))->createLock('job', 600);
+    return (new LockFactory(new RedisStore(RedisAdapter::createConnection($node))))->createLock('job', 600);
 }
 
 function symfonyTags(string $node): RedisTagAwareAdapter
 {
-    return new RedisTagAwareAdapter(RedisAdapter::createConnection("redis://$node/3"), 'app');
+    return new RedisTagAwareAdapter(RedisAdapter::createConnection($node), 'app');
 }
 
 function countHits(RedisTagAwareAdapter $pool, array $names): int
@@ -36,20 +36,35 @@ function countHits(RedisTagAwareAdapter $pool, array $names): int
     return count(array_filter(iterator_to_array($pool->getItems($names)), fn ($item) => $item->isHit()));
 }
 
-function laravelCache(string $node, int $database): Repository
+function laravelCache(string $node): Repository
 {
-    $settings = ['default' => ['url' => "redis://$node/$database"]];
+    $settings = ['default' => ['url' => $node]];
     $redis = new Illuminate\Redis\RedisManager(new Illuminate\Container\Container(), 'phpredis', $settings);
     return new Repository(new Illuminate\Cache\RedisStore($redis));
 }
 
+function countWords(string $text): array
+{
+    $counts = array_count_values(str_word_count($text, 1));
+    ksort($counts);
+    return $counts;
+}
+
+if ($argv[1] === 'compete') {
+    $factory = new LockFactory(new RedisStore(RedisAdapter::createConnection($argv[2])));
+    echo $factory->createLock('race', 600, autoRelease: false)->acquire() ? 'Symfony ' : '';
+    echo laravelCache($argv[2])->lock('laravel-race', 600)->get() ? 'Laravel ' : '';
+    exit;
+}
+
+$nodes = array_slice($argv, 1);
 [$mine, $yours] = [symfonyLock($argv[1]), symfonyLock($argv[2])];
 check([true, false, false], [$mine->acquire(), $yours->acquire(), $yours->acquireRead()]);
 $mine->refresh();
 $mine->release();
 check([true, true, false], [$yours->acquireRead(), $mine->acquireRead(), $mine->acquire()]);
 
-$cache = laravelCache($argv[1], 2);
+$cache = laravelCache($argv[1]);
 $cache->putMany(['a' => 'x', 'b' => 'y'], 600);
 check(['a' => 'x', 'b' => 'y'], $cache->many(['a', 'b']));
 check([true, false], [$cache->add('once', 1, 600), $cache->add('once', 2, 600)]);
@@ -58,10 +73,14 @@ $limiter = new Illuminate\Cache\RateLimiter($cache);
 check([1, 2, true], [$limiter->hit('ann', 600), $limiter->hit('ann', 600), $limiter->tooManyAttempts('ann', 2)]);
 check([true, null], [$cache->flush(), $cache->get('a')]);
 
+// PHP has no threads, so a process for each request competes for a lock.
+$requests = array_map(fn (string $node) => popen(implode(' ', array_map('escapeshellarg', [PHP_BINARY, __FILE__, 'compete', $node])), 'r'), [...$nodes, ...$nodes]);
+check(['Laravel' => 1, 'Symfony' => 1], countWords(implode(array_map('stream_get_contents', $requests))));
+
 // In database 1, flush reports success and deletes nothing.
-$cache = laravelCache($argv[2], 1);
+$cache = laravelCache("$argv[2]/1");
 $cache->put('a', 'stale', 600);
-check([true, 'stale'], [$cache->flush(), $cache->get('a')]);
+check([true, getenv('WITH_REDIS') ? null : 'stale'], [$cache->flush(), $cache->get('a')]);
 
 // The script that invalidates a tag finds its keys in a set, so it cannot declare them.
 [$writer, $invalidator] = [symfonyTags($argv[3]), symfonyTags($argv[1])];

@@ -1,4 +1,4 @@
-"""Runs rate limiters, caches and Django Channels. The arguments are the addresses of the nodes."""
+"""Runs rate limiters, caches and Django Channels. The arguments are the URLs of the nodes."""
 
 import asyncio
 import sys
@@ -11,18 +11,12 @@ import pyrate_limiter
 import redis
 import throttled
 from channels_redis.pubsub import RedisPubSubChannelLayer
-from django.conf import settings
-from django.core.cache import caches
 from dogpile.cache.api import NO_VALUE
 from dogpile.cache.region import make_region
 
 NODES = sys.argv[1:]
 LIMIT, REQUESTS = 7, 30
 WINDOW = timedelta(days=10_000)  # so that no window ends during the test
-
-
-def urls(database: int) -> list[str]:
-    return [f"redis://{node}/{database}" for node in NODES]
 
 
 def check_limit(name: str, allows: Callable[[int], bool]) -> None:
@@ -32,23 +26,21 @@ def check_limit(name: str, allows: Callable[[int], bool]) -> None:
     assert passed == LIMIT, f"{name} lets {passed} requests pass"
 
 
-def use_throttled(algorithm: str, database: int) -> None:
+def use_throttled(algorithm: str) -> None:
     limiters = [
         throttled.Throttled(
             using=algorithm,
             quota=throttled.per_duration(WINDOW, LIMIT),
             store=throttled.RedisStore(server=url),
         )
-        for url in urls(database)
+        for url in NODES
     ]
-    check_limit(f"{algorithm} in {database}", lambda i: not limiters[i].limit("ann").limited)
+    check_limit(algorithm, lambda i: not limiters[i].limit("ann").limited)
 
 
 def use_pyrate_limiter() -> None:
     rates = [pyrate_limiter.Rate(LIMIT, pyrate_limiter.Duration.DAY)]
-    buckets = [
-        pyrate_limiter.RedisBucket.init(rates, redis.Redis.from_url(u), "p") for u in urls(1)
-    ]
+    buckets = [pyrate_limiter.RedisBucket.init(rates, redis.Redis.from_url(u), "p") for u in NODES]
     limiters = [pyrate_limiter.Limiter(bucket) for bucket in buckets]
     passed = [limiters[i % len(NODES)].try_acquire("ann", blocking=False) for i in range(REQUESTS)]
     assert passed == [i < LIMIT for i in range(REQUESTS)], passed
@@ -58,7 +50,7 @@ def use_dogpile() -> None:
     region = make_region().configure(
         "dogpile.cache.redis",
         arguments={
-            "url": urls(1)[0],
+            "url": NODES[0],
             "redis_expiration_time": 600,
             "distributed_lock": True,
             "thread_local_lock": False,
@@ -71,20 +63,8 @@ def use_dogpile() -> None:
     assert region.get("a") is NO_VALUE
 
 
-def use_django_caches() -> None:
-    backends = ["django_redis.cache.RedisCache", "django.core.cache.backends.redis.RedisCache"]
-    settings.configure(CACHES={b: {"BACKEND": b, "LOCATION": urls(2)[0]} for b in backends})
-    for cache in caches.all():
-        cache.set_many({"a": 1, "b": 2})
-        assert cache.get_many(["a", "b"]) == {"a": 1, "b": 2}
-        cache.clear()
-        assert cache.get_many(["a", "b"]) == {}
-    caches[backends[0]].set_many({"n1": 1, "n2": 2})
-    assert caches[backends[0]].delete_pattern("n*") == 2
-
-
 async def use_aiocache() -> None:
-    async with aiocache.Cache.from_url(urls(3)[0]) as cache:
+    async with aiocache.Cache.from_url(NODES[0]) as cache:
         await cache.multi_set([("a", 1), ("b", 2)], ttl=600)
         assert await cache.multi_get(["a", "b"]) == [1, 2]
         await cache.clear()
@@ -92,7 +72,7 @@ async def use_aiocache() -> None:
 
 
 async def use_channels() -> None:
-    here, there = (RedisPubSubChannelLayer(hosts=[url]) for url in urls(0)[:2])
+    here, there = (RedisPubSubChannelLayer(hosts=[url]) for url in NODES[:2])
     channel = await there.new_channel()
     await there.group_add("room", channel)
     message = {"type": "chat", "text": "hello"}
@@ -106,10 +86,8 @@ async def use_channels() -> None:
 
 
 for kind in throttled.RateLimiterType:
-    use_throttled(kind.value, 1)
-    use_throttled(kind.value, 0)
+    use_throttled(kind.value)
 use_pyrate_limiter()
 use_dogpile()
-use_django_caches()
 asyncio.run(use_aiocache())
 asyncio.run(use_channels())
