@@ -17,6 +17,7 @@ import (
 // The ends of the refusals that dynamo status shows.
 const (
 	noCommand = " in database 0: the command does not exist here"
+	inScript  = " in database 0: a script cannot call this command"
 	noFlush   = "FLUSHDB in database 1: ordinary keys and database 1 cannot be flushed"
 )
 
@@ -31,10 +32,10 @@ func TestPrograms(t *testing.T) {
 		{path: "clients/django_throttle.py"},
 		{path: "clients/express_session.js"},
 		{"clients/python_frameworks.py", []string{"LLEN" + noCommand, "RPUSH" + noCommand}},
-		{"clients/node_frameworks.js", []string{"XADD in database 0: a script cannot call this command"}},
+		{"clients/node_frameworks.js", []string{"XADD" + inScript}},
 		{"clients/JavaFrameworks.java", []string{"RPUSH" + noCommand}},
 		{"clients/ruby_frameworks.rb", []string{"LPUSH" + noCommand}},
-		{"clients/php_frameworks.php", nil},
+		{"clients/php_frameworks.php", []string{"LPOP" + inScript, "RPUSH" + inScript}},
 	} {
 		t.Run(filepath.Base(p.path), p.compare)
 	}
