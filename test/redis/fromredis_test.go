@@ -119,10 +119,10 @@ func TestFilterOfRedisShake(t *testing.T) {
 			"PERSIST b", "INCRBYFLOAT d 0.5", "HINCRBYFLOAT h f 0.5", "HINCRBY h n 2", "SADD s 1 2 3 4 5", "SADD popped 1 2 3", "SPOP popped", "SPOP popped 2",
 			"EVAL redis.call('incr','i');return(redis.call('incr','j')) 0", "UNLINK j")
 		check(works, "SET f 1 NX", "SET f 2 xx", "SETNX g 1", "HSETNX h g 1", "MSETNX k 1 m 2", "SMOVE s t 1", "RENAME k n", "RENAMENX m o",
-			"APPEND a x", "SETRANGE a 0 y", "SUNIONSTORE u s t", "COPY a q", "ZADD z 1 a 2 b", "ZUNIONSTORE y 2 z s", "ZMPOP 1 z MIN")
+			"APPEND a x", "SETRANGE a 0 y", "SUNIONSTORE u s t", "COPY a q", "ZADD z 1 a 2 b", "ZUNIONSTORE y 2 z s", "ZMPOP 1 z MIN",
+			"GEOADD p 1 1 a")
 		check(leftOut, "RPUSH l a b", "LPOP l", "XADD x * a 1", "PUBLISH news a")
 		checkCopy(t, source, target)
-		check(leftOut, "GEOADD p 1 1 a")
 		check(ends, "MOVE a 2", "COPY q r DB 2", "SETBIT bits 1 1", "PFADD log a")
 		check([]string{works, ends}[db], "FLUSHDB")
 	}

@@ -29,7 +29,7 @@ func TestCheckRedis(t *testing.T) {
 		check.Stdin = strings.NewReader(recorded.String())
 		report, _ := check.CombinedOutput()
 		t.Logf("%s:\n%s", format, report)
-		for _, want := range []string{"9 commands: use database 0", "MULTI", "EVAL", "FLUSHDB"} {
+		for _, want := range []string{"8 commands: use database 0", "MULTI", "EVAL", "FLUSHDB"} {
 			if !strings.Contains(string(report), want) || strings.Contains(string(report), "secret") {
 				t.Errorf("the report lacks %q, or shows a key; its input:\n%s", want, &recorded)
 			}

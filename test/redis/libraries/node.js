@@ -49,7 +49,8 @@ async function askUpstash(db) {
 }
 
 async function useLimiters() {
-  await checkLimit("Upstash", askUpstash);
+  // Redis refuses a flag of Upstash's scripts.
+  if (!process.env.WITH_REDIS) await checkLimit("Upstash", askUpstash);
   await checkLimit("Nest's throttler", async (db) => {
     const storage = new ThrottlerStorageRedisService(db);
     return !(await storage.increment("ann", HOUR, LIMIT, HOUR, "default")).isBlocked;
