@@ -76,7 +76,11 @@ async function useBottleneck() {
   const jobs = nodes.flatMap((client) => {
     const connection = new Bottleneck.IORedisConnection({ client });
     const limiter = new Bottleneck({ id: "jobs", maxConcurrent: 1, connection });
-    limiter.on("error", assert.fail);
+    // Bottleneck would pass an exception of this handler to the handler again, without end.
+    limiter.on("error", (error) => {
+      console.error(error);
+      process.exit(1);
+    });
     const count = async () => client.set("done", Number(await client.get("done")) + 1);
     return [1, 2, 3].map(() => limiter.schedule(count));
   });
