@@ -129,7 +129,7 @@ func (v visitor) http(addr, method, path string) (int, string) {
 
 // redis returns the reply to a command on a new connection, or its error.
 func (v visitor) redis(addr string, args ...any) string {
-	db := resp.New([]string{addr}, 1, v.dial, v.user())
+	db := resp.New([]string{addr}, 0, 1, v.dial, v.user())
 	defer db.Close()
 	reply, err := db.Command(v.l.t.Context(), args...)
 	if err != nil {
@@ -373,7 +373,7 @@ func TestRotation(t *testing.T) {
 			t, next := l.t, secret.New()
 			oldNode := must(certs.NewIssuer("n9", nil, must(secret.List{old}.Authorities())(t)))(t)
 			oldPeer := visitor{l, "n9", oldNode.Store(), ""}.greetedAsPeer()
-			oldClient := resp.New([]string{mainPort}, 1, visitor{l, "app", trusting(t, old, next), ""}.dial, visitor{password: old.Password()}.user())
+			oldClient := resp.New([]string{mainPort}, 0, 1, visitor{l, "app", trusting(t, old, next), ""}.dial, visitor{password: old.Password()}.user())
 			defer oldClient.Close()
 			if _, err := oldClient.Command(t.Context(), "PING"); err != nil || oldPeer == nil {
 				t.Fatalf("before the rotation, the client gets %v, and the peer has the connection %v", err, oldPeer)
