@@ -1,17 +1,32 @@
 package commands
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
+
+// usage has the arguments that some commands share.
+type usage struct{ names, arguments string }
 
 // Usages returns the arguments of each command that has any, for COMMAND DOCS. Optional ones are in brackets, which do not nest.
 func Usages() map[string]string {
+	usages := map[string]string{}
+	for _, row := range slices.Concat(usagesForValues(), otherUsages()) {
+		for name := range strings.FieldsSeq(row.names) {
+			usages[name] = row.arguments
+		}
+	}
+	return usages
+}
+
+func usagesForValues() []usage {
 	const (
 		expiry  = "EX seconds|PX ms|EXAT time|PXAT time-ms"
 		limit   = " [LIMIT offset count]"
 		counted = "numkeys key [key ...]"
 		weights = " [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX]"
 	)
-	usages := map[string]string{}
-	for _, row := range []struct{ names, usage string }{
+	return []usage{
 		{"get getdel strlen incr decr smembers scard hgetall hkeys hvals hlen zcard type guard.version", "key"},
 		{"ttl pttl expiretime pexpiretime persist", "key"},
 		{"mget del unlink exists touch watch sunion sinter sdiff", "key [key ...]"},
@@ -57,7 +72,11 @@ func Usages() map[string]string {
 		{"zunionstore zinterstore", "destination " + counted + weights},
 		{"zdiffstore", "destination " + counted},
 		{"zmpop", counted + " MIN|MAX [COUNT count]"},
+	}
+}
 
+func otherUsages() []usage {
+	return []usage{
 		{"rename renamenx", "source destination"},
 		{"copy", "source destination [DB selected] [REPLACE]"},
 		{"flushdb", "[SYNC|ASYNC]"},
@@ -85,10 +104,5 @@ func Usages() map[string]string {
 		{"info", "[section ...]"},
 		{"script client sentinel config acl cluster memory slowlog", "subcommand [argument ...]"},
 		{"command", "[subcommand] [argument ...]"},
-	} {
-		for name := range strings.FieldsSeq(row.names) {
-			usages[name] = row.usage
-		}
 	}
-	return usages
 }
