@@ -20,7 +20,9 @@ func databasesToBeEmpty(st *telemetry.ClusterStatus, c *clientop.Change) (all []
 	divides := c.Kind == clientop.SetReplicas && len(c.Copies) > 1 && st.Decisions.Home == ""
 	switch {
 	case c.Force:
-	case divides && st.Database0.Meaning == decision.Guarded:
+	case divides && st.Database0.Meaning == decision.Guarded && st.Guard != nil:
+		// Without a guard, this node knows of no guarded keys, and a list would make the cluster decide on one. A division hides no
+		// keys, so it may miss those of the last moment.
 		return []decision.Meaning{decision.Guarded}
 	case c.Kind == clientop.SetDatabase0:
 		// Until the cluster has decided, the clients of each member may have other keys.
@@ -96,9 +98,6 @@ func (p *Parts) haveKeys(ctx context.Context, databases []decision.Meaning, time
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, database := range databases {
-		if database != decision.Ordinary && p.Runtime.Status().Guard == nil {
-			continue // the cluster has never had guarded keys, and a list would make it decide on a guard
-		}
 		q := rules.KeysQuery{Database: uint8(database), Limit: 1, Timeout: timeout}
 		for more := true; more; more = q.Cursor != "" {
 			page, result, err := rules.ListKeys(ctx, p.Runtime, q)
