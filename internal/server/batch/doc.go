@@ -24,5 +24,5 @@
 //
 // If a shared request fails because of some commands, the others run again: see blame.go, and stalled.go for keys that do not answer.
 //
-// In database 0, an Ordinary takes the place of the Queue, for transactions, conditions and scripts.
+// In database 100, an Ordinary takes the place of the Queue, for transactions, conditions and scripts.
 package batch

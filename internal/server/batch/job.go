@@ -14,7 +14,7 @@ import (
 type Job struct {
 	onekey.Command
 	Database   uint8
-	Seen       version.Clock       // in database 0: the writes that the job must find
+	Seen       version.Clock       // in database 100: the writes that the job must find
 	Connection clientop.Connection // a request for several jobs runs in the turn of the first one
 	Patient    bool                // it waits while the node is overloaded
 	Quick      bool                // it takes little time with a small value, and Done takes little too, so an event loop may run both

@@ -27,7 +27,7 @@ const (
 // ErrReplyLost is the reply of a job that was written, if its real reply is too large or cannot be computed.
 const ErrReplyLost = "ERR the command was executed, but the node cannot send its reply; do not repeat the command"
 
-// Ordinary is the Queue of a key in database 0. It sends the writes of its jobs as one types.Transaction.
+// Ordinary is the Queue of a key in database 100. It sends the writes of its jobs as one types.Transaction.
 //
 // The steps of most jobs follow from their arguments. They are sent at once, and the replies are computed from the snapshot
 // that the owner returns. Scripts run on what a read has found, and run again if the owner finds anything else.
@@ -50,12 +50,12 @@ type Ordinary struct {
 	fetching bool // the latest request was that transaction
 }
 
-// NewOrdinary returns the queue of a key in database 0.
+// NewOrdinary returns the queue of a key in database 100.
 func NewOrdinary(l Limits, key kvstore.Key, random *rand.Rand) *Ordinary {
 	return &Ordinary{backlog: backlog{limits: l, key: key, random: random}}
 }
 
-// readsFirst reports whether a job of database 0 needs the key before it can run.
+// readsFirst reports whether a job of database 100 needs the key before it can run.
 func (j *Job) readsFirst() bool { return j.Branches || j.ReadOnly }
 
 // mayWrite reports whether one of the jobs is not read-only.
@@ -262,5 +262,5 @@ func (q *Ordinary) computeReplies(found *types.Snapshot) {
 	}
 }
 
-// isQuick implements queue. Database 0 has only transactions, conditions and scripts here.
+// isQuick implements queue. Database 100 has only transactions, conditions and scripts here.
 func (*Ordinary) isQuick() bool { return false }

@@ -50,7 +50,7 @@ func (e *effects) MayUse(database uint8, name []byte, readOnly bool) string {
 	return ""
 }
 
-// Admit implements onekey.Client. A further run gets the same answers about the state of the node, because database 0 runs a
+// Admit implements onekey.Client. A further run gets the same answers about the state of the node, because database 100 runs a
 // transaction once before its write, and again afterwards for the reply.
 func (e *effects) Admit(m core.Publication, totalBytes int) onekey.Reply {
 	receivers, hasSpace := e.call.session.server.broker.Admit(m.Channel)

@@ -14,7 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-// In database 0, transactions, conditions and scripts are jobs of a batch.Ordinary. Other commands ask the runtime directly.
+// In database 100, transactions, conditions and scripts are jobs of a batch.Ordinary. Other commands ask the runtime directly.
 
 const noConditions = "ERR NX and XX are not supported: two nodes could fulfil the condition at the same time, so it would not work as a lock"
 
@@ -59,7 +59,7 @@ func (c *call) startWithOthers(cmd onekey.Command, size int64, then func(onekey.
 	}
 }
 
-// startOrdinary is startJob for database 0.
+// startOrdinary is startJob for database 100.
 func (c *call) startOrdinary(cmd onekey.Command, size int64, then func(onekey.Reply)) {
 	op := clientop.OpUpdate
 	if cmd.ReadOnly {

@@ -10,7 +10,7 @@ import (
 // fewNames is for how many names it is faster not to read all fields.
 const fewNames = 16
 
-// readingHandlers returns the handlers of database 0 for the commands that only read. They fetch the keys, and leave arguments
+// readingHandlers returns the handlers of database 100 for the commands that only read. They fetch the keys, and leave arguments
 // and replies to a onekey.Reader.
 func readingHandlers() map[string]handler {
 	all := map[string]handler{}

@@ -71,7 +71,7 @@ func (k *catalogue) tableOf(database uint8, localConditions bool) map[string]*co
 // find returns a command as the databases with the most commands have it, or nil.
 func (k *catalogue) find(name string) *command { return k.tables[commands.Caches][name] }
 
-// directHandlers returns the handlers of the commands that package onekey lacks, and of those that database 0 runs without a job.
+// directHandlers returns the handlers of the commands that package onekey lacks, and of those that database 100 runs without a job.
 func directHandlers() map[string]handler {
 	all := map[string]handler{
 		"auth": auth, "hello": hello, "ping": ping, "echo": echo, "select": selectDB, "client": client, "reset": reset, "quit": quit,

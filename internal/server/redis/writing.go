@@ -2,7 +2,7 @@ package redis
 
 import "github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 
-// writingHandlers returns the handlers of database 0 for the commands that change keys. Package syntax parses them.
+// writingHandlers returns the handlers of database 100 for the commands that change keys. Package syntax parses them.
 func writingHandlers() map[string]handler {
 	all := map[string]handler{}
 	for _, writer := range syntax.Writers() {
@@ -11,7 +11,7 @@ func writingHandlers() map[string]handler {
 	return all
 }
 
-// startWrite starts the requests of a write in database 0, outside of a transaction. args are those of the whole command.
+// startWrite starts the requests of a write in database 100, outside of a transaction. args are those of the whole command.
 func (c *call) startWrite(w syntax.Write, args [][]byte) {
 	e, line := w.Resolve(now())
 	if line != "" && !w.DefersError() {

@@ -10,7 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// In some runs clients write mixed keys as MULTI, SET NX, SET XX and scripts of Redis do in database 0. The steps of each
+// In some runs clients write mixed keys as MULTI, SET NX, SET XX and scripts of Redis do in database 100. The steps of each
 // transaction together have the effect of one write that package usermodel knows. In between, the key has content that no
 // client may ever read.
 

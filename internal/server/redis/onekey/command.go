@@ -20,7 +20,7 @@ type Env struct {
 	Random *rand.Rand
 	// FirstRun is the Now of the first run of a script or transaction; see Repeatable. 0: this is that run.
 	FirstRun int64
-	// Recording gets the writes of commands in database 0. It is nil for guarded keys.
+	// Recording gets the writes of commands in database 100. It is nil for guarded keys.
 	Recording  *Recording
 	onlyRecord bool // commands do not run
 	// Effects gets the messages and refusals of a script or transaction. It may be nil.
@@ -35,7 +35,7 @@ type Env struct {
 	Work *Work
 	// Spare is memory that nothing refers to, and that the command may use for its new value. It is nil within scripts and transactions.
 	Spare []byte
-	// Clock returns the TIME of scripts in database 0, in Unix nanoseconds. If it is nil, they use FirstRun.
+	// Clock returns the TIME of scripts in database 100, in Unix nanoseconds. If it is nil, they use FirstRun.
 	Clock func() int64
 }
 

@@ -1,7 +1,7 @@
 // Package onekey has the commands of Redis for guarded keys. Each is a pure function of a value and the time, which
 // returns the new value and the reply. So it can run again when another write has come first.
 //
-// The commands that only read serve database 0 too; see Reader. Transactions and scripts of database 0 run all their
+// The commands that only read serve database 100 too; see Reader. Transactions and scripts of database 100 run all their
 // commands here, and record their writes; see Recording.
 //
 //	command.go     what a command is, and transactions
@@ -18,7 +18,7 @@
 //	limits.go      the limits of values, collections and transactions
 //	readers.go     the commands that only read, for all databases
 //	builder.go     runs these commands on a guarded key
-//	record.go      collects the writes for database 0
+//	record.go      collects the writes for database 100
 //	steps.go       what each command writes there
 //	effects.go     collects the published messages and the refusals of a script or transaction
 //	lookups.go     counts the keys that commands find and miss

@@ -91,7 +91,7 @@ func (c collection) find(wanted fields) fields {
 // save stores the encoding of a number of fields, and returns the reply unless they are too many. The key ends with its last field.
 func (c collection) save(data []byte, length int, reply Reply) Reply {
 	switch {
-	case length > max(c.maxEntries(), c.length): // a merged key of database 0 can have more
+	case length > max(c.maxEntries(), c.length): // a merged key of database 100 can have more
 		return refuse(refusal.TooLarge, fmt.Sprintf("ERR a set or hash can have at most %d members or fields%s; remove some, or use several keys",
 			c.maxEntries(), c.untilUpgrade()))
 	case length == 0:

@@ -97,7 +97,7 @@ type Query struct {
 	badOption   string // error line for the options of a scan; Redis checks them after the type of the key
 }
 
-// Output receives the reply of a Reader piece by piece, so that database 0 can write it straight to a connection's buffer.
+// Output receives the reply of a Reader piece by piece, so that database 100 can write it straight to a connection's buffer.
 type Output interface {
 	Null()
 	Status(text string)

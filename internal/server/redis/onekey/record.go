@@ -13,7 +13,7 @@ import (
 // maxRecordedBytes limits the data of all steps. It leaves a message between nodes 64 KiB for the rest of their encoding.
 const maxRecordedBytes = id.MaxValueBytes - 64<<10
 
-// Recording collects the writes of commands for a key of database 0. It has operations and not their results, so that
+// Recording collects the writes of commands for a key of database 100. It has operations and not their results, so that
 // increments merge with those of other nodes.
 type Recording struct {
 	MaxBytes int // of one step
@@ -22,7 +22,7 @@ type Recording struct {
 	Full     bool // a step has exceeded the limits of a transaction, so the others must not be written either
 }
 
-// ValueOf returns a key of database 0 in the form that commands work on.
+// ValueOf returns a key of database 100 in the form that commands work on.
 func ValueOf(s *types.Snapshot) clientop.GuardedValue {
 	v := clientop.GuardedValue{Type: s.Type, Expires: s.Expires}
 	switch s.Type {

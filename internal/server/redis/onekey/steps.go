@@ -5,7 +5,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-// stepOf returns the step that changes a key of database 0 as key.write changes a value, whatever the key has. The write has
+// stepOf returns the step that changes a key of database 100 as key.write changes a value, whatever the key has. The write has
 // valid arguments, and e is its expiry.
 func stepOf(w syntax.Write, e syntax.Expiry, now int64) (s types.Step) {
 	switch w.Kind {

@@ -16,7 +16,7 @@ type Spec struct {
 	commands.Command
 
 	// A command has one of these.
-	writer *syntax.Writer // of a write that database 0 has too
+	writer *syntax.Writer // of a write that database 100 has too
 	run    handler
 	atomic atomicHandler
 }
@@ -82,7 +82,7 @@ func (s *Spec) Parse(args [][]byte) (Command, string) {
 		return commandFor(args[1], s.writer.Parse(args[2:])), ""
 	}
 	apply := func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply) {
-		if why := s.RefusalInDatabase0(); env.Recording != nil && why != refusal.None {
+		if why := s.RefusalForOrdinaryKeys(); env.Recording != nil && why != refusal.None {
 			env.Effects.Refuse(s.Name, why)
 			return v, Error("ERR " + strings.ToUpper(s.Name) + " is not supported for ordinary keys, because its writes would not merge; " + refusal.UseGuarded)
 		}
@@ -102,8 +102,8 @@ func (s *Spec) Parse(args [][]byte) (Command, string) {
 	}, ""
 }
 
-// RefusalInDatabase0 returns why a script of database 0 cannot call the command, or refusal.None.
-func (s *Spec) RefusalInDatabase0() refusal.Reason {
+// RefusalForOrdinaryKeys returns why a script of database 100 cannot call the command, or refusal.None.
+func (s *Spec) RefusalForOrdinaryKeys() refusal.Reason {
 	if s.Has(commands.Atomic) || s.Has(commands.Writes) && s.writer == nil {
 		return refusal.NeedsGuarded
 	}

@@ -18,7 +18,7 @@ type Value struct {
 	clientop.GuardedValue
 	Key      []byte
 	Used     bool // a command has read or written it
-	ReadOnly bool // it is a further key of a script in database 0
+	ReadOnly bool // it is a further key of a script in database 100
 	// LeftWhenRead is the Left that the owners have reported. Left itself is reduced by the time since the read began.
 	LeftWhenRead time.Duration
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
-// commandFor returns the command that executes a write on a key, and in database 0 records its step.
+// commandFor returns the command that executes a write on a key, and in database 100 records its step.
 func commandFor(name []byte, w syntax.Write) Command {
 	apply := func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply) {
 		e, line := w.Resolve(env.Now)

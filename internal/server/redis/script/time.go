@@ -9,7 +9,7 @@ import (
 )
 
 // Scripts for one key run at many nodes, whose clocks differ. If TIME went back and forth with them, a token bucket would refill
-// at each step forward. So a guarded key keeps the highest TIME of its writers, and database 0 uses the clock of the key's owner.
+// at each step forward. So a guarded key keeps the highest TIME of its writers, and database 100 uses the clock of the key's owner.
 
 // loadTime sets the time of the run before any command, which could delete a key with its time.
 func (r *run) loadTime() {
@@ -23,7 +23,7 @@ func (r *run) loadTime() {
 func (r *run) timeReply() onekey.Reply {
 	r.sawTime = true
 	if r.env.Clock != nil {
-		// A key of database 0 stores no time. With the time of its first run, a script that has lost would go back behind the winner.
+		// A key of database 100 stores no time. With the time of its first run, a script that has lost would go back behind the winner.
 		return formatTime(r.env.Clock())
 	}
 	return formatTime(r.time)

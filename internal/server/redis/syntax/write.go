@@ -54,7 +54,7 @@ func (w Write) hasTime() bool { return w.Unit != Unit{} }
 // Value returns the string that the write stores.
 func (w Write) Value() []byte { return w.Operands[0] }
 
-// Update returns what a write of a counter, set or hash does to a key of database 0. Its arguments must be valid.
+// Update returns what a write of a counter, set or hash does to a key of database 100. Its arguments must be valid.
 func (w Write) Update() types.Update {
 	u := types.Update{Type: w.Kind.Type()}
 	switch w.Kind {

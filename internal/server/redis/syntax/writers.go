@@ -2,7 +2,7 @@ package syntax
 
 import "github.com/dynamo-kv/dynamo/internal/model/types"
 
-// Writer parses a command that changes a key, in database 0 and in those with guarded keys.
+// Writer parses a command that changes a key, in database 100 and in those with guarded keys.
 type Writer struct {
 	Name  string // in lower case
 	Kind  Kind
