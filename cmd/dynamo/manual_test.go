@@ -79,7 +79,7 @@ func TestManualCommands(t *testing.T) {
 func accepts(line string, complete bool) error {
 	var args []string
 	for _, m := range regexp.MustCompile(`'([^']*)'|(\S+)`).FindAllStringSubmatch(line, -1) {
-		if strings.HasPrefix(m[2], "#") {
+		if strings.HasPrefix(m[2], "#") || m[2] == ">" {
 			break
 		}
 		args = append(args, m[1]+m[2])

@@ -12,7 +12,6 @@ import (
 // the manual quotes, as in "the node logs `the disk hangs`", needs no entry.
 var describedLogLines = map[string]string{
 	"logs how many it has dropped":            "log lines dropped",
-	"closes the connection, and logs why":     "its client reads no replies",
 	"its log and status say":                  "data may be lost",
 	"and say so in their logs":                "the nodes have formed a new cluster",
 	"A node warns when its free disk space":   "the storage is almost full",
