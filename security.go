@@ -16,7 +16,7 @@ For a new cluster, create one secret, copy the file to all nodes, and add the fl
 A cluster that is already running needs both SecretFile and Insecure at first; see "Move to a secret" in docs/runbook.md`
 
 // usersNeedProof is the error of a node with users whose peers could be anybody.
-const usersNeedProof = "Users is set, but nodes need no certificate, so anyone who reaches this node could act as another node; " +
+const usersNeedProof = "the node has Users, but nodes need no certificate, so anyone who reaches this node could act as another node; " +
 	"set SecretFile, or NodeCertificates without TLSOptional, or set Insecure to accept that." + secretAdvice
 
 // checkSecret checks the settings that go with SecretFile, but does not read the file.

@@ -338,6 +338,12 @@ func (s *Stats) String() string {
 	line("ingests", "%d with %d records; a shard waited for %d, and crashes lost %d", s.Ingests.Begun, s.Ingests.Records, s.Ingests.Awaited, s.Ingests.Lost)
 	line("operators", "%v", &s.Operators)
 	line("datacentres", "%v", &s.Datacentres)
+	s.listRepairsAndMessages(line)
+	return b.String()
+}
+
+// listRepairsAndMessages adds the last lines of String.
+func (s *Stats) listRepairsAndMessages(line func(name, format string, args ...any)) {
 	line("trees", "%d exchanges, %d partitions differed, %d keys repaired; %d trees built, %d saved, %d loaded; %d clusters settled with different owners, which were equal within %v",
 		s.Trees.Exchanges, s.Trees.Differing, s.Trees.Repaired, s.Trees.Built, s.Trees.Saved, s.Trees.Loaded, s.Trees.Diverged, s.Trees.ConvergeTime.Round(time.Second))
 	line("read repair", "%d sets sent, %d own replicas repaired, %d dropped; %d blocking gets, %d of them waited; %d gets after a blocking get",
@@ -345,7 +351,6 @@ func (s *Stats) String() string {
 	line("messages", "%d sent, %d delivered, %d lost, %d cut, %d duplicated, %d delayed, %d refused, %d expired, %d to stopped nodes",
 		s.Network.Sent, s.Network.Delivered, s.Network.Lost, s.Network.Cut, s.Network.Duplicated, s.Network.Delayed,
 		s.Network.Refused, s.Network.Expired, s.Network.ToStopped)
-	return b.String()
 }
 
 // counts lists counts in one line, sorted by name.
