@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// A reservation counts for at most minLease, and leasePerMiB longer for each MiB. Work that takes longer waits for a failed node or a
-// held key, and must not stop all other large work meanwhile. So nobody waits for long on another node, and there is no deadlock.
+// A reservation is overdue after minLease, and leasePerMiB later for each MiB. Its work may wait for a failed node or a held key, and
+// must not stop all other large work meanwhile. So nobody waits for long on another node, and there is no deadlock. But a slow disk
+// makes all work overdue, so that has a limit of the same size. Beyond it, one piece of work begins at a time.
 const (
 	minLease    = 500 * time.Millisecond
 	leasePerMiB = 60 * time.Millisecond
@@ -18,6 +19,7 @@ const (
 type ByteLimiter[T any] struct {
 	limit        int            // bytes
 	held         int            // bytes of running
+	overdue      int            // bytes of the reservations that have left running, and have not ended
 	running      []*Reservation // oldest first; the first one has not ended
 	waiting      []byteWaiter[T]
 	waitingBytes int
@@ -25,8 +27,9 @@ type ByteLimiter[T any] struct {
 
 // Reservation is the memory of one piece of work.
 type Reservation struct {
-	bytes int           // 0: it has ended
-	until time.Duration // Mono
+	bytes   int           // 0: it has ended or is overdue
+	overdue int           // its bytes from until on; 0: it has ended
+	until   time.Duration // Mono
 }
 
 type byteWaiter[T any] struct {
@@ -95,7 +98,8 @@ func (l *ByteLimiter[T]) Release(r *Reservation) {
 		return
 	}
 	l.held -= r.bytes
-	r.bytes = 0
+	l.overdue -= r.overdue
+	r.bytes, r.overdue = 0, 0
 	for len(l.running) > 0 && l.running[0].bytes == 0 {
 		l.running = l.running[1:]
 	}
@@ -104,7 +108,10 @@ func (l *ByteLimiter[T]) Release(r *Reservation) {
 // Waiting returns the number of pieces of work that wait, and their bytes.
 func (l *ByteLimiter[T]) Waiting() (n, bytes int) { return len(l.waiting), l.waitingBytes }
 
-func (l *ByteLimiter[T]) fits(bytes int) bool { return l.held == 0 || l.held+bytes <= l.limit }
+func (l *ByteLimiter[T]) fits(bytes int) bool {
+	excess := max(0, l.overdue-l.limit)
+	return l.held == 0 || excess+l.held+bytes <= l.limit
+}
 
 func (l *ByteLimiter[T]) reserve(now time.Duration, bytes int) *Reservation {
 	r := &Reservation{bytes: bytes, until: now + minLease + time.Duration(bytes>>20)*leasePerMiB}
@@ -115,6 +122,10 @@ func (l *ByteLimiter[T]) reserve(now time.Duration, bytes int) *Reservation {
 
 func (l *ByteLimiter[T]) expire(now time.Duration) {
 	for len(l.running) > 0 && l.running[0].until <= now {
-		l.Release(l.running[0])
+		r := l.running[0]
+		bytes := r.bytes
+		l.Release(r)
+		r.overdue = bytes
+		l.overdue += bytes
 	}
 }

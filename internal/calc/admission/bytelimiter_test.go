@@ -53,3 +53,26 @@ func TestStalledWorkLosesItsReservation(t *testing.T) {
 		t.Error("the end of the stalled work has released its bytes again")
 	}
 }
+
+func TestOverdueWorkIsLimited(t *testing.T) {
+	l := NewByteLimiter[string](100)
+	var all []*Reservation
+	fill := func(now time.Duration) (begun int) {
+		for r := l.TryReserve(now, 10); r != nil; r = l.TryReserve(now, 10) {
+			all = append(all, r)
+			begun++
+		}
+		return begun
+	}
+	for lease, want := range []int{10, 10, 1, 1} {
+		if got := fill(time.Duration(lease) * minLease); got != want {
+			t.Errorf("after %d leases, %d pieces of work begin; want %d", lease, got, want)
+		}
+	}
+	for _, r := range all {
+		l.Release(r)
+	}
+	if got := fill(4 * minLease); got != 10 {
+		t.Errorf("after all work has ended, %d pieces begin; want 10", got)
+	}
+}
