@@ -3,11 +3,17 @@
 package compat
 
 import (
+	"encoding/json"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/machine/handoff"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -53,6 +59,11 @@ func (s *openedStore) testStopped(order []string) {
 		s.t.Fatal("the recorded data has no hints")
 	}
 
+	if s.gainsReplica() {
+		// n1 and n2 both own the keys that were written during the change, so they have only markers for n3. Markers expire, and
+		// anti-entropy is off. The nodes therefore start at a time when the markers are still valid, however old the recording is.
+		s.clockLag = s.hintAge() - handoff.MarkerAge/2
+	}
 	s.open(order...)
 	s.awaitComplete()
 	s.compareAllOwners()
@@ -61,6 +72,7 @@ func (s *openedStore) testStopped(order []string) {
 	s.countGuardedCopies()
 	s.stopAfterFaults()
 
+	s.clockLag = 0
 	slices.Reverse(order)
 	s.open(order...)
 	s.awaitComplete()
@@ -69,6 +81,39 @@ func (s *openedStore) testStopped(order []string) {
 	s.writeNewKinds()
 	s.stop()
 	s.examine(order...)
+}
+
+// hintAge returns the age of the oldest recorded hint.
+func (s *openedStore) hintAge() (age time.Duration) {
+	s.t.Helper()
+	for i := range s.keys {
+		for _, text := range s.keys[i].Hint {
+			var hint struct{ Owners []struct{ Since time.Time } }
+			s.fatal(json.Unmarshal(text, &hint))
+			for _, owner := range hint.Owners {
+				if !owner.Since.IsZero() {
+					age = max(age, time.Since(owner.Since))
+				}
+			}
+		}
+	}
+	return age
+}
+
+// setClockBack gives a node that is not started a wall clock that is behind the real one.
+func setClockBack(n *dynamo.Node, lag time.Duration) error {
+	began := time.Now()
+	elapsed := func() time.Duration { return time.Since(began) }
+	o := testaccess.Options(n)
+	o.Runtime.Clocks = runtime.Clocks{
+		Now: func() (wall, awake time.Duration) {
+			awake = elapsed()
+			return time.Duration(began.UnixNano()) - lag + awake, awake
+		},
+		Awake: elapsed,
+		Boot:  elapsed,
+	}
+	return testaccess.Reconfigure(n, o)
 }
 
 // awaitComplete waits until all nodes see a stable layout, have delivered their hints, and have caught up on guarded keys.

@@ -108,6 +108,9 @@ type openedStore struct {
 	guarded released.Guarded
 	nodes   []*dynamo.Node
 	faults  int
+
+	// clockLag is how far the wall clocks of the nodes that open starts are behind the real one.
+	clockLag time.Duration
 }
 
 // test opens the data directories one after another, compares everything in them, and changes it.
@@ -277,6 +280,9 @@ func (s *openedStore) open(ids ...string) {
 		}
 		n, err := dynamo.NewNode(id, anyPort, cfg)
 		s.fatal(err)
+		if s.clockLag > 0 {
+			s.fatal(setClockBack(n, s.clockLag))
+		}
 		started := make(chan error, 1)
 		go func() { started <- n.Start() }()
 		s.t.Cleanup(func() { _ = n.Stop() })
