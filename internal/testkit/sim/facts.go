@@ -82,7 +82,13 @@ func (w *facts) failWrite(wr *write, checker, format string, args ...any) {
 	})
 }
 
+// isPastTrace reports whether the time at which the plan ends the run has passed.
+func (w *facts) isPastTrace() bool { return w.plan.TraceUntil > 0 && w.now > w.plan.TraceUntil }
+
 func (w *facts) addViolation(v Violation) {
+	if w.isPastTrace() {
+		return // the nodes stand still, so a final check that is under way finds every key unavailable
+	}
 	if w.trial != nil {
 		w.trial.violations = append(w.trial.violations, v)
 		return

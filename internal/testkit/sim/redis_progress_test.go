@@ -83,3 +83,15 @@ func TestDatacentresTakeTurnsAtASharedKey(t *testing.T) {
 		finishCrowd(t, r, c)
 	}
 }
+
+// A replay that ends early must not report the keys that it can no longer read.
+func TestNothingIsJudgedAfterTheEndOfATrace(t *testing.T) {
+	r := newGuardedCluster(t, manualPlan(1, 3))
+	r.w.plan.TraceUntil = r.w.now
+	if r.mustSucceed(r.chooseKey(), 0, [][]string{{"del"}}) {
+		t.Fatal("the run goes on")
+	}
+	if found := r.w.report.Violations; len(found) > 0 {
+		t.Error(found)
+	}
+}

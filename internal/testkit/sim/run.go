@@ -57,7 +57,7 @@ func Run(plan *Plan, trace io.Writer) *Report {
 		r.Stats.WithExpiries = 1
 	}
 	if err := w.trace.flush(); err != nil {
-		w.fail("trace", "the trace cannot be written: %v", err)
+		r.Violations = append(r.Violations, Violation{Checker: "trace", At: w.now, What: "the trace cannot be written: " + err.Error()})
 	}
 	return r
 }
@@ -166,7 +166,7 @@ func (w *world) runUntil(end time.Duration) {
 		e := w.queue.pop()
 		w.now = e.at
 		e.do()
-		w.aborted = w.aborted || w.plan.TraceUntil > 0 && w.now > w.plan.TraceUntil
+		w.aborted = w.aborted || w.isPastTrace()
 	}
 	w.now = max(w.now, end)
 }
