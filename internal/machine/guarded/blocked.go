@@ -21,6 +21,9 @@ const (
 	// abort it again and again. With more, they would miss the default timeout.
 	largePatience = 1500 * time.Millisecond
 
+	// tripsPerTurn is the number of round trips that an attempt may need from its first read to its commit.
+	tripsPerTurn = 10
+
 	// rememberBlocked is for how long a proposer remembers a hold after the latest request that has met it.
 	rememberBlocked = 5 * time.Second
 
@@ -46,6 +49,7 @@ type blockedKey struct {
 
 	reservedBy    *clientop.GuardedStep // nil: there is no reservation
 	reservedUntil time.Duration         // Mono
+	writesFrom    time.Duration         // Mono; from then on plain writes do not wait for the reservation
 	reservers     []uint64              // the attempts that have reserved the key lately, the latest one last
 	list          waitlist
 }
@@ -116,21 +120,27 @@ func (m *Machine) waitsForReservation(now core.Now, p *proposal) bool {
 	if !mayWait {
 		return false
 	}
-	if b := m.blocked[string(p.Key.Data())]; b != nil && b.isReserved(now) && !b.admits(p.Step) {
+	if b := m.blocked[string(p.Key.Data())]; b != nil && b.isReserved(now) && !b.admits(now, p.Step) {
 		b.add(now, p)
 		return true
 	}
 	p.admitted = true
 	if p.Step != nil && p.Step.Losses > 0 {
-		b := m.block(now, p.Key)
-		b.reservedBy = p.Step
-		b.noteReserver(p.Step.ID)
-		b.reservedUntil = now.Mono + b.patience(p.Step.Large)
-		if b.list.leave(p.Step.ID) {
-			b.list.busy = true
-		}
+		m.block(now, p.Key).reserve(now, p.Step)
 	}
 	return false
+}
+
+// reserve gives the reservation to the attempt of a read, or renews it.
+func (b *blockedKey) reserve(now core.Now, read *clientop.GuardedStep) {
+	b.reservedBy = read
+	b.noteReserver(read.ID)
+	b.writesFrom = now.Mono + b.patience(read.Large)
+	// Other attempts wait for the whole turn. If turns overlapped, their holds would make each other lose again and again.
+	b.reservedUntil = b.writesFrom + (tripsPerTurn-tripsPerRequest)*b.m.longestTrip(b.m.partitionOf(b.key))
+	if b.list.leave(read.ID) {
+		b.list.busy = true
+	}
 }
 
 func (b *blockedKey) noteReserver(attempt uint64) {
@@ -154,9 +164,12 @@ func (b *blockedKey) isReserved(now core.Now) bool {
 	return b.reservedBy != nil && now.Mono < b.reservedUntil
 }
 
-// admits reports whether a step, which may be nil, belongs to the attempt with the reservation, or goes before it.
-func (b *blockedKey) admits(s *clientop.GuardedStep) bool {
-	return s != nil && (s.ID == b.reservedBy.ID || comparePriority(s, b.reservedBy) > 0)
+// admits reports whether a step belongs to the attempt with the reservation, or goes before it. nil stands for a plain write.
+func (b *blockedKey) admits(now core.Now, s *clientop.GuardedStep) bool {
+	if s == nil {
+		return now.Mono >= b.writesFrom // its timeout need not allow for a whole turn
+	}
+	return s.ID == b.reservedBy.ID || comparePriority(s, b.reservedBy) > 0
 }
 
 // comparePriority orders the reads of attempts in the same way at all keys, so that no two wait for each other. nil is the highest.

@@ -90,6 +90,7 @@ func scenarios() []coretest.Scenario {
 		{Name: "leave-needed-owner", Bug: "leave-needed-owner", Run: leaveNeededOwner},
 		{Name: "waitlist-keeps-first", Bug: "waitlist-keeps-first", Run: waitlistKeepsFirst},
 		{Name: "commit-breaks-reservation", Bug: "commit-breaks-reservation", Run: commitBreaksReservation},
+		{Name: "turn-ends-early", Bug: "turn-ends-early", Run: turnEndsEarly},
 		{Name: "release-overtakes", Bug: "release-overtakes", Run: releaseOvertakes},
 	}...)
 }

@@ -174,3 +174,46 @@ func TestAttemptCommitsAfterLosingItsReservation(t *testing.T) {
 		t.Errorf("the commit ends with %v", commit.Code)
 	}
 }
+
+// newDistantCluster returns a cluster whose proposer has measured a round trip to the other owners. Attempt 1 has reserved the key in its turn.
+func newDistantCluster(t *testing.T, trip time.Duration) *cluster {
+	t.Helper()
+	c := newCluster(t, "abc")
+	for _, name := range each("abc") {
+		c.setView(name, func(v *core.View) {
+			for i := range v.Peers {
+				v.Peers[i].Trip = trip
+			}
+		})
+	}
+	c.sendStep(clientop.WaitStep, 1, 0)
+	c.sendStep(clientop.ReadStep, 1, 1)
+	return c
+}
+
+// Attempt 1 needs two round trips to read further keys, and three each for its holds and its commit.
+func turnEndsEarly(t *testing.T) string {
+	const trip = 200 * time.Millisecond
+	c := newDistantCluster(t, trip)
+	c.run("abc", 5*trip)
+	next := c.sendStep(clientop.WaitStep, 2, 0)
+	c.run("abc", 3*trip)
+	if next.Code != 0 {
+		return fmt.Sprintf("the next attempt has the code %v before the first one can commit", next.Code)
+	}
+	return ""
+}
+
+func TestPlainWriteDoesNotWaitForAWholeTurn(t *testing.T) {
+	const trip = 50 * time.Millisecond
+	c := newDistantCluster(t, trip)
+	write := c.create("a", "1")
+	c.run("abc", transactionPatience)
+	if write.Code != 0 {
+		t.Fatalf("during the reservation the write ends with %v", write.Code)
+	}
+	c.run("abc", tripsPerRequest*trip+2*maxHold)
+	if !write.won() {
+		t.Errorf("behind an abandoned attempt the write has the code %v", write.Code)
+	}
+}

@@ -353,6 +353,12 @@
     - in: machine/guarded.proposerRole.breaksReservation
       start: return false
 
+- name: turn-ends-early
+  mistake: Between datacentres, a reservation ends before its attempt can commit.
+  edits:
+    - in: machine/guarded.blockedKey.reserve
+      start: defer func() { b.reservedUntil = b.writesFrom }()
+
 - name: release-overtakes
   mistake: The release of an interrupted attempt does not wait for the attempt's hold, which then stays.
   edits:
