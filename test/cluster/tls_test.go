@@ -161,8 +161,9 @@ func (c *certified) wantNodeCertificates() {
 		if a, err := p.do(http.MethodPost, "/rpc/get", []byte(`{"key":"k"}`)); err != nil || a.Status != http.StatusForbidden {
 			c.t.Errorf("%s answers a client at /rpc/get with %d %s, %v", p.ID, a.Status, a.Body, err)
 		}
-		if a, err := testclient.At(p.Addr).Do(c.t.Context(), http.MethodGet, "/health", nil, nil); err != nil || a.Status != http.StatusBadRequest {
-			c.t.Errorf("%s answers a client without TLS with %d %s, %v", p.ID, a.Status, a.Body, err)
+		// Release 0.9 closes the connection, and later ones answer with an error.
+		if a, err := testclient.At(p.Addr).Do(c.t.Context(), http.MethodGet, "/health", nil, nil); err == nil && a.Status != http.StatusBadRequest {
+			c.t.Errorf("%s answers a client without TLS with %d %s", p.ID, a.Status, a.Body)
 		}
 	}
 }

@@ -369,7 +369,10 @@ func TestUpgradeAgreement(t *testing.T) {
 		u.settle()
 
 		u.end(1, false) // not a node with pebble, whose directory could have a newer format too
-		wantMessage(t, u.refusal(1, old), "this release is too old for the cluster")
+		// The decision on Redis database 0 follows soon after the agreement, and has a format that the release cannot read.
+		if message := u.refusal(1, old); !strings.Contains(message, "invalid decisions: format version is 6") {
+			wantMessage(t, message, "this release is too old for the cluster")
+		}
 		u.start(1, present)
 		u.wantRefusedJoiner(old)
 		u.settle()
