@@ -77,7 +77,7 @@ deadcode: ## the part of lint that finds functions which no program and no test 
 		! echo "$$found" | grep -vE '^$$|$(USED_ELSEWHERE)'
 
 # The folders of the other modules with Go code.
-MODULES = $(dir $(shell git ls-files '*/go.mod' ':!tools'))
+MODULES = $(dir $(shell git ls-files '*/go.mod' ':!tools' ':!test/redis/applications/envoy'))
 
 # Large dependencies that only these modules have. The linters need only their types, which compile faster without optimization.
 UNOPTIMIZED := $(foreach path,k8s.io helm.sh go.etcd.io/etcd github.com/nats-io,'-gcflags=$(path)/...=-N -l -dwarf=false')
