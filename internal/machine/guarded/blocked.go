@@ -73,7 +73,8 @@ func (b *blockedKey) add(now core.Now, p *proposal) {
 
 // patience returns for how long requests wait for one hold or reservation.
 func (b *blockedKey) patience(large bool) time.Duration {
-	trips := tripsPerRequest * b.m.longestTrip(b.m.partitionOf(b.key))
+	// An attempt may run on any node, and its other keys may have any owners.
+	trips := tripsPerRequest * b.m.view.LongestTrip()
 	if large {
 		return largePatience + trips
 	}
@@ -137,7 +138,7 @@ func (b *blockedKey) reserve(now core.Now, read *clientop.GuardedStep) {
 	b.noteReserver(read.ID)
 	b.writesFrom = now.Mono + b.patience(read.Large)
 	// Other attempts wait for the whole turn. If turns overlapped, their holds would make each other lose again and again.
-	b.reservedUntil = b.writesFrom + (tripsPerTurn-tripsPerRequest)*b.m.longestTrip(b.m.partitionOf(b.key))
+	b.reservedUntil = b.writesFrom + (tripsPerTurn-tripsPerRequest)*b.m.view.LongestTrip()
 	if b.list.leave(read.ID) {
 		b.list.busy = true
 	}

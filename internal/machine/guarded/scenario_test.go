@@ -91,6 +91,7 @@ func scenarios() []coretest.Scenario {
 		{Name: "waitlist-keeps-first", Bug: "waitlist-keeps-first", Run: waitlistKeepsFirst},
 		{Name: "commit-breaks-reservation", Bug: "commit-breaks-reservation", Run: commitBreaksReservation},
 		{Name: "turn-ends-early", Bug: "turn-ends-early", Run: turnEndsEarly},
+		{Name: "distant-turn-ends-early", Bug: "turn-ends-early", Run: distantTurnEndsEarly},
 		{Name: "release-overtakes", Bug: "release-overtakes", Run: releaseOvertakes},
 	}...)
 }

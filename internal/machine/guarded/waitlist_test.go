@@ -191,10 +191,13 @@ func newDistantCluster(t *testing.T, trip time.Duration) *cluster {
 	return c
 }
 
-// Attempt 1 needs two round trips to read further keys, and three each for its holds and its commit.
 func turnEndsEarly(t *testing.T) string {
 	const trip = 200 * time.Millisecond
-	c := newDistantCluster(t, trip)
+	return checkTurnLasts(newDistantCluster(t, trip), trip)
+}
+
+// checkTurnLasts gives attempt 1 two round trips to read further keys, and three each for its holds and its commit.
+func checkTurnLasts(c *cluster, trip time.Duration) string {
 	c.run("abc", 5*trip)
 	next := c.sendStep(clientop.WaitStep, 2, 0)
 	c.run("abc", 3*trip)
@@ -202,6 +205,16 @@ func turnEndsEarly(t *testing.T) string {
 		return fmt.Sprintf("the next attempt has the code %v before the first one can commit", next.Code)
 	}
 	return ""
+}
+
+// The owners of the key are near each other. But attempt 1 runs on a node in another datacentre, or has further keys there.
+func distantTurnEndsEarly(t *testing.T) string {
+	const trip = 200 * time.Millisecond
+	c := newCluster(t, "abc")
+	c.setView("a", func(v *core.View) { v.Peers[len(v.Peers)-1].Trip = trip })
+	c.sendStep(clientop.WaitStep, 1, 0)
+	c.sendStep(clientop.ReadStep, 1, 1)
+	return checkTurnLasts(c, trip)
 }
 
 func TestPlainWriteDoesNotWaitForAWholeTurn(t *testing.T) {

@@ -79,20 +79,12 @@ func (c *Control) shutdownDue() time.Duration {
 		if latest := s.latestForward(); latest != 0 {
 			// Some shards of a peer may not know of the announcement yet. Their forwards need a refusal, so that they can
 			// go to another owner.
-			return min(max(s.since, latest)+quietTime+c.longestTrip(), s.since+lingerTimeout)
+			return min(max(s.since, latest)+quietTime+c.view.LongestTrip(), s.since+lingerTimeout)
 		}
 	case core.ShutdownNone, core.ShutdownDone:
 		return core.Never
 	}
 	return s.since
-}
-
-// longestTrip returns the longest round trip to a peer.
-func (c *Control) longestTrip() (trip time.Duration) {
-	for i := range c.view.Peers {
-		trip = max(trip, c.view.Peers[i].Trip)
-	}
-	return trip
 }
 
 // advanceShutdown ends the phases that are over. The announcement follows the running requests, because peers hardly wait

@@ -314,6 +314,14 @@ type View struct {
 	Revision uint64
 }
 
+// LongestTrip returns the longest round trip to a peer.
+func (v *View) LongestTrip() (trip time.Duration) {
+	for i := range v.Peers {
+		trip = max(trip, v.Peers[i].Trip)
+	}
+	return trip
+}
+
 // Peer is another member, as the shards need it.
 type Peer struct {
 	ID       id.Node
