@@ -15,6 +15,9 @@ func (r *request) allowance() int {
 	if r.replied || r.wentOn || len(r.forwards.executors) > 0 { // it cannot run again
 		return 0
 	}
+	if r.found.searches > 0 { // it may have too little time left for a second search, whose answers have no allowance either
+		return 0
+	}
 	return r.Allowance
 }
 

@@ -310,3 +310,31 @@ func TestForwardThatIsLateAfterASearchIsStale(t *testing.T) {
 		}
 	}
 }
+
+// repeatCounter is a limiter of reads that counts those which must run again.
+type repeatCounter struct{ repeats int }
+
+func (c *repeatCounter) Repeat(*clientop.Request, int) { c.repeats++ }
+func (*repeatCounter) End(*clientop.Request, int)      {}
+
+// The search has used much of the read's time, so a read that began again would be refused as late.
+func TestReadThatHasSearchedNeedsNoReservation(t *testing.T) {
+	b := newBench(t, "a", 4)
+	limiter := new(repeatCounter)
+	b.shard.Reads = limiter
+	key, x := b.key(true), versionOf("b", 1, version.Clock{}, false)
+	_, fallbacks := b.preference(key)
+	b.believe(core.Dead, fallbacks[0])
+	b.submit(clientop.Request{Op: clientop.OpGet, Key: newKey(key), Context: x.Clock, HasContext: true, Allowance: 1})
+	nothingStored().serve(b)
+	b.pass(searchPause)
+	question := b.read()
+	answer := &core.ReadReply{Set: x}
+	if question.Msg.(*core.Read).Allowance != 0 {
+		answer = &core.ReadReply{Omitted: 100}
+	}
+	if b.answer(question, answer); limiter.repeats != 0 {
+		t.Fatal("the read must begin again")
+	}
+	b.wantSeen(x)
+}
