@@ -14,6 +14,7 @@ import (
 // counterCall is a command of a pipeline, which increments or reads some counters.
 type counterCall struct {
 	connection clientop.Connection
+	partOf     any // see batch.Job.PartOf
 	uses       []counterUse
 	outcome    redisOutcome
 
@@ -123,7 +124,9 @@ func countCalls(calls []*counterCall, counts func(*counterCall) bool) (n int) {
 // removes one call after the other that no remaining call must precede.
 func judgeOrder(calls []*counterCall) error {
 	precedes := func(i, j int) bool {
-		return calls[i].connection == calls[j].connection && i < j || calls[i].ended < calls[j].began || calls[i].isSeenBefore(calls[j])
+		a, b := calls[i], calls[j]
+		areParts := a.partOf != nil && a.partOf == b.partOf // of one command, so they have no order
+		return a.connection == b.connection && i < j && !areParts || a.ended < b.began || a.isSeenBefore(b)
 	}
 	predecessors := make([]int, len(calls)) // -1 for a removed call
 	for i := range calls {

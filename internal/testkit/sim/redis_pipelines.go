@@ -28,6 +28,12 @@ const (
 	// pipelineRounds is the most pipelines that a connection sends, one after the other.
 	pipelineRounds = 4
 
+	// One in dividedShare commands exceeds the limits of a transaction.
+	dividedShare = 40
+
+	// A number below counterKinds chooses a command. Those below oneKeyKinds have one key.
+	counterKinds, oneKeyKinds = 40, 32
+
 	// pipelineEndTime limits the time in which the pipelines must end when the cluster has healed.
 	pipelineEndTime = 5 * time.Minute
 )
@@ -97,7 +103,11 @@ func (r *redisRun) sendPipeline(c *redisConnection) {
 	c.open = parts[0] + parts[1]
 	arrive := func(commands int) {
 		for range commands {
-			c.pipeline.Add(r.newCounterJob(c))
+			if r.rng.IntN(dividedShare) == 0 {
+				c.pipeline.Add(r.newDividedJob(c))
+			} else {
+				c.pipeline.Add(r.newCounterJob(c, r.rng.IntN(counterKinds), nil))
+			}
 		}
 		r.runPipeline(c)
 	}
@@ -119,11 +129,37 @@ func (r *redisRun) runPipeline(c *redisConnection) {
 	}
 }
 
-// newCounterJob returns the job of a command that has just arrived.
-func (r *redisRun) newCounterJob(c *redisConnection) *batch.Job {
-	call := &counterCall{connection: c.id, began: r.w.now, ended: core.Never, finalFrom: core.Never}
+// newDividedJob returns the job of a command that finds its values too large for a transaction, and then runs as one part for each key.
+func (r *redisRun) newDividedJob(c *redisConnection) *batch.Job {
+	whole := &batch.Job{Database: c.keys.database(), Connection: c.id, Patient: true}
+	parts := make([]*batch.Job, pick(r.rng, 2, 10))
+	commands := make([]onekey.Command, len(parts))
+	for i := range parts {
+		parts[i] = r.newCounterJob(c, r.rng.IntN(oneKeyKinds), whole)
+		commands[i] = parts[i].Command
+	}
+	c.open += len(parts) - 1
+	whole.Command = onekey.Transaction(commands, nil)
+	whole.Apply = func(v clientop.GuardedValue, env onekey.Env) (clientop.GuardedValue, onekey.Reply) {
+		return v, env.TooLargeValues()
+	}
+	whole.Divide = func() []*batch.Job {
+		r.stats.Divided++
+		return parts
+	}
+	whole.Done = func(result batch.Result) {
+		for _, part := range parts {
+			part.Done(result)
+		}
+	}
+	return whole
+}
+
+// newCounterJob returns the job of a command that has just arrived, or of one of its parts.
+func (r *redisRun) newCounterJob(c *redisConnection, kind int, partOf any) *batch.Job {
+	call := &counterCall{connection: c.id, partOf: partOf, began: r.w.now, ended: core.Never, finalFrom: core.Never}
 	c.keys.history = append(c.keys.history, call)
-	job := &batch.Job{Command: r.drawCounterCommand(c, call), Database: c.keys.database(), Connection: c.id, Patient: true}
+	job := &batch.Job{Command: r.drawCounterCommand(c, kind, call), Database: c.keys.database(), Connection: c.id, Patient: true, PartOf: partOf}
 	duplicates := r.w.net.stats.Duplicated
 	job.Done = func(result batch.Result) {
 		r.finishCounterCall(call, job.ReadOnly, &result)
@@ -140,8 +176,8 @@ func (r *redisRun) newCounterJob(c *redisConnection) *batch.Job {
 }
 
 // drawCounterCommand returns a command, script or transaction, and notes its keys in call.
-func (r *redisRun) drawCounterCommand(c *redisConnection, call *counterCall) onekey.Command {
-	k, kind := c.keys.redisKey, r.rng.IntN(40)
+func (r *redisRun) drawCounterCommand(c *redisConnection, kind int, call *counterCall) onekey.Command {
+	k := c.keys.redisKey
 	members := r.rng.Perm(k.members)
 	if increments := kind < 13 || kind >= 35; increments && c.keys.oneWriter {
 		members = slices.DeleteFunc(members, func(member int) bool { return member%pipelineConnections != int(c.id)-1 })
@@ -157,7 +193,7 @@ func (r *redisRun) drawCounterCommand(c *redisConnection, call *counterCall) one
 	case kind < 13:
 		call.uses = both[:1]
 		return parse("incr", x)
-	case kind < 32:
+	case kind < oneKeyKinds:
 		call.uses = []counterUse{{member: first}}
 		return parse("get", x)
 	case kind < 35:

@@ -661,10 +661,18 @@
 
 - name: block-passes-discarded
   mistake: The members of a block go on behind a script that must run again.
-  search: {plans: disruptions, seeds: 60, checkers: [pipeline], first: [10]}
+  search: {plans: disruptions, seeds: 60, checkers: [pipeline], first: [11]}
   edits:
     - in: server/batch.Across.runBlock
       skip: if m.reply.Kind
+
+- name: parts-run-last
+  mistake: The members of a block go on behind a command that must be divided.
+  search: {plans: disruptions, seeds: 60, checkers: [pipeline], first: [11]}
+  edits:
+    - in: server/batch.Across.runBlock
+      condition: m.reply.Aborts && m.Divide != nil
+      code: 'false'
 
 - name: preview-stays
   mistake: After previews, the jobs run again on the values that the previews have left.
