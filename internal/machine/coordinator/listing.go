@@ -14,8 +14,8 @@ import (
 // seldom read and send their keys. A node that is busy still lists up to 100,000 keys a second.
 const listedCost = admission.ItemCost / 8
 
-// listing reads a page of a partition from R owners. It is the task of lists, and of ranges of rows. It asks
-// like a get, and shows what gets of the keys would find.
+// listing reads a page of a partition from a quorum; see chooseQuorum. It is the task of lists, and of ranges of rows. It
+// asks like a get, and shows what gets of the keys would find.
 type listing struct {
 	defaults
 	r       *request
@@ -42,15 +42,16 @@ func (l *listing) begin(now core.Now, out *core.Out) outcome {
 	r, c := l.r, l.r.c
 	at := c.view.ReadLayout()
 	r.calls.policy = policy{retries: true}
-	r.countVotesAs(quorum.Read)
-	if r.Options.ForWrite && c.config.MinW == 0 { // fewer than W answers would confirm nothing
-		r.rule.Chosen = max(r.rule.Need(at), r.writeQuorum(at))
-	}
+	l.chooseQuorum(at)
 	l.layout, l.own, l.merged, l.pages, l.root = at.Name(), nil, nil, nil, core.TreeHash{}
 	r.own.State, r.fallbacks = quorum.Idle, fallbacks{}
 	r.calls.release(out)
 	if r.Options.R > at.OwnerCount() {
 		return l.end(now, clientop.Result{Code: contract.CodeQuorum, Required: r.Options.R}, out)
+	}
+	if r.Options.Partial && l.reachable(at) == 0 {
+		l.merged = &clientop.Page{Done: true}
+		return l.end(now, clientop.Result{Code: contract.CodeOK}, out)
 	}
 	r.calls.addOwners(r.partition, at)
 	c.rank(r.calls.peers)
@@ -164,7 +165,7 @@ func (l *listing) merge(p *clientop.Page) bool {
 	return true
 }
 
-// settle answers once R owners have answered, or cannot any more.
+// settle answers once the quorum has answered, or cannot any more.
 func (l *listing) settle(now core.Now, out *core.Out) outcome {
 	r := l.r
 	if r.own.State == quorum.Done && !l.mergeOwn() {
@@ -204,6 +205,7 @@ func (l *listing) relayout(now core.Now, out *core.Out) outcome {
 func (l *listing) end(now core.Now, result clientop.Result, out *core.Out) outcome {
 	if result.Code == contract.CodeOK {
 		result.Page, result.UnconfirmedItems = l.merged, l.unconfirmed()
+		result.Incomplete = !l.isComplete(l.r.c.view.ReadLayout())
 	}
 	if q := l.r.quorumPage; q != nil && result.Page != nil {
 		q.result = result

@@ -113,7 +113,7 @@ func TestListMergesWhatBothAnswersCover(t *testing.T) {
 	}
 }
 
-// A write that only a fallback has is in the list, as a get would find it.
+// A write that only a fallback has is in a sloppy list, as a get would find it.
 func TestListShowsHintsForADeadOwner(t *testing.T) {
 	b := newBench(t, "a", 6)
 	like := b.key(true)
@@ -121,7 +121,7 @@ func TestListShowsHintsForADeadOwner(t *testing.T) {
 	b.believe(core.Dead, owners...)
 	p, k := b.keysOf(like, 2)
 	b.hold(k[0])
-	b.list(p, kvstore.Key{}, clientop.Options{}, clientop.ListOptions{Prefix: []byte("k")})
+	b.list(p, kvstore.Key{}, clientop.Options{Quorum: clientop.QuorumSloppy}, clientop.ListOptions{Prefix: []byte("k")})
 	e := b.take(fallbacks[0])
 	if m := e.Msg.(*core.List); !m.Hints || string(m.Prefix) != "k" {
 		t.Fatalf("the fallback is asked for %+v", m)
@@ -134,7 +134,7 @@ func TestListShowsHintsForADeadOwner(t *testing.T) {
 
 // An owner that is not filled does not make up the quorum of a list, unless it is sloppy and no other owner is left.
 func TestListNeedsFilledOwners(t *testing.T) {
-	for _, quorum := range []clientop.Quorum{clientop.QuorumStrict, clientop.QuorumSloppy} {
+	for _, quorum := range []clientop.Quorum{clientop.QuorumDefault, clientop.QuorumStrict, clientop.QuorumSloppy} {
 		for _, answers := range []bool{true, false} {
 			b := newBench(t, "a", 3)
 			p, k := b.keysOf(b.key(true), 2)
@@ -151,7 +151,7 @@ func TestListNeedsFilledOwners(t *testing.T) {
 			}
 			b.answer(third, &core.Refused{Why: core.RefusedInvalid})
 			r := b.result()
-			if strict := quorum == clientop.QuorumStrict; strict && r.Code != contract.CodeQuorum || !strict && (r.Code != contract.CodeOK || r.Unfilled != 1) {
+			if strict := quorum != clientop.QuorumSloppy; strict && r.Code != contract.CodeQuorum || !strict && (!r.Incomplete || r.Unfilled != 1) {
 				t.Errorf("%v, with one filled owner: %+v", quorum, r)
 			}
 		}
@@ -168,7 +168,7 @@ func TestListShowsOwnHints(t *testing.T) {
 		b.replica.Hint(b.now, &core.Hint{Key: key, Set: value("hinted"), Owner: owners[0]}, false, &b.out)
 	}
 	b.believe(core.Dead, owners[:2]...)
-	b.list(p, kvstore.Key{}, clientop.Options{}, clientop.ListOptions{})
+	b.list(p, kvstore.Key{}, clientop.Options{Quorum: clientop.QuorumSloppy}, clientop.ListOptions{})
 	b.answer(b.take(owners[2]), listed(true, k[2]))
 	b.silent() // the hints are not durable yet
 	b.commit()

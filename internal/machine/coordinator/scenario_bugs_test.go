@@ -64,6 +64,8 @@ func TestCoordinatorScenariosNeedTheirRules(t *testing.T) {
 		{"delete-retried", "trust-unconfirmed", deleteRetried},
 		{"read-unconfirmed", "trust-unconfirmed", readUnconfirmed},
 		{"list-unconfirmed", "trust-unconfirmed", listUnconfirmed},
+		{"list-of-fallbacks", "list-counts-fallbacks", listOfFallbacks},
+		{"list-below-overlap", "list-reads-only-r", listBelowOverlap},
 		{"large-difference", "difference-without-digest", largeDifference},
 	} {
 		t.Run(s.name, func(t *testing.T) {

@@ -25,6 +25,16 @@ func (q *Quorum) surplus(l *ring.Layout, need int) int {
 	return max(0, unfilled-max(0, need-l.Overlap(q.W)))
 }
 
+// FilledAnswers returns how many filled owners in l have answered.
+func (q *Quorum) FilledAnswers(l *ring.Layout) (n int) {
+	for _, node := range l.Owners(q.Partition) {
+		if owner, _ := q.owner(node); owner.State == Done && !owner.Unfilled {
+			n++
+		}
+	}
+	return n
+}
+
 // readSurplus returns the surplus of a read, and 0 for other kinds of votes.
 func (q *Quorum) readSurplus(l *ring.Layout) int {
 	if q.Kind != Read {

@@ -76,6 +76,9 @@ type Options struct {
 	// to store, and the caller sends a Confirmation for each such key that it does not write. Only the coordinator uses it.
 	// The caller of an OpGuardedGet keeps such a value until its write has ended, so a large one needs Request.ExpectedBytes.
 	ForWrite bool
+	// Partial has a list read every owner and fallback that looks alive, and succeed however few they are. Result.Incomplete
+	// says whether they were enough. Only the coordinator uses it.
+	Partial bool
 	// Typed has a get return the versions of a counter, set or map as they are stored, for package types. Otherwise
 	// a counter reads as a value, and sets and maps have contract.CodeWrongType. An OpRestore needs it to write sets and maps.
 	Typed bool

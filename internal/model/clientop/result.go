@@ -33,6 +33,9 @@ type Result struct {
 	Outcome Outcome // of a write
 	// Contended says that a request for a guarded key has timed out while it waited for a transaction or another write.
 	Contended bool
+	// Incomplete says that too few filled owners have answered a list or range, so that its Page may lack keys or have old
+	// values. Only a client that has asked for a sloppy quorum, its own R or Options.Partial gets such a page.
+	Incomplete bool
 	// Acknowledged and Required are the votes that the request got and needed. If two
 	// layouts are live, they are those of the layout that lacked the most votes. A request that has
 	// succeeded with fewer than it needs had a reduced quorum.

@@ -44,7 +44,9 @@ type reach struct {
 func (c availabilityChecker) checkAvailable(p *process, a *attempt, r *clientop.Result) {
 	o, stats := a.operation, &c.report.Stats.Availability
 	stats.Answers++
-	if !withPlans || c.manual || a.view == nil || o.op == clientop.OpList || o.isSliced() { // background work may wait for a slot until its deadline
+	// Background work may wait for a slot until its deadline. But it must not say that it lacks a quorum.
+	mayWait := o.op == clientop.OpList && r.Code != contract.CodeQuorum || o.isSliced()
+	if !withPlans || c.manual || a.view == nil || mayWait {
 		return
 	}
 	at := c.reachOf(p, a)
@@ -122,7 +124,7 @@ func (c availabilityChecker) mustSucceed(a *attempt, at reach) bool {
 	for _, l := range p.view.Layouts.Live {
 		voters := bitsOf(l.Owners(at.partition))
 		need := min(c.votesFor(o), l.OwnerCount())
-		if bits.OnesCount32(voters&at.working) < need && !o.strict && c.plan.HintBytes == unlimitedHints {
+		if bits.OnesCount32(voters&at.working) < need && !o.needsOwners() && c.plan.HintBytes == unlimitedHints {
 			fallbacks := bitsOf(l.AppendPreference(nil, at.partition, -1)) // all members, unless fallbacks are limited
 			failed |= fallbacks &^ at.working
 			voters |= fallbacks &^ c.leaving()
@@ -147,6 +149,12 @@ func (c availabilityChecker) leaving() (set uint32) {
 // votesFor returns the largest quorum that an operation needs.
 func (c availabilityChecker) votesFor(o *operation) int {
 	switch {
+	case o.options.Partial: // it waits for each node that looks alive
+		return c.plan.N
+	case o.mustBeComplete() && o.options.ForWrite:
+		return max(o.r, c.plan.W, enoughOwners(c.plan.N, c.plan.W))
+	case o.mustBeComplete():
+		return max(o.r, enoughOwners(c.plan.N, c.plan.W))
 	case o.write == nil:
 		return o.r
 	case o.op == clientop.OpUpdate, o.write.overwrite, o.attempts > 1, bits.OnesCount32(o.write.forwardedTo) > 1: // these also read
@@ -226,7 +234,7 @@ func (c availabilityChecker) mayFail(a *attempt, at reach, code contract.Code) b
 	}
 	sharedFallback := !o.strict && o.write != nil && len(a.view.Layouts.Live) > 1 && bits.OnesCount32(at.owners&^at.working) > 1
 	lostForward := o.write != nil && o.write.onlyOnce() && o.write.forwardedTo&^at.working&^at.stopped != 0
-	return c.excusedIf(lostForward, incrementUnknown) || c.excusedIf(o.strict && c.lacksFilled(a, at), tooFewFilled) ||
+	return c.excusedIf(lostForward, incrementUnknown) || c.excusedIf(o.needsOwners() && c.lacksFilled(a, at), tooFewFilled) ||
 		c.excusedIf(sharedFallback, twoLayouts) || c.mayRefuseByClock(code, a.began, at.working)
 }
 
@@ -261,7 +269,11 @@ func (c availabilityChecker) lacksFilled(a *attempt, at reach) bool {
 			filled++
 		}
 	}
-	return unfilled > 0 && (a.operation.isEach() || filled < min(a.operation.r, l.OwnerCount()-l.WriteQuorum(c.plan.W)+1))
+	answers := a.operation.r
+	if a.operation.mustBeComplete() {
+		answers = c.votesFor(a.operation)
+	}
+	return unfilled > 0 && (a.operation.isEach() || filled < min(answers, l.OwnerCount()-l.WriteQuorum(c.plan.W)+1))
 }
 
 // checkReduced checks an answer when it leaves the node. A quorum is reduced only if the client has not

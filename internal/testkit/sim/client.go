@@ -352,6 +352,8 @@ func (w *workload) noteEarlier(o *operation) {
 		w.noteBeforeMixedWrite(o)
 	}
 	switch {
+	case o.op == clientop.OpList && !o.strict: // unless the result says that it is incomplete
+		o.mustSee = w.history.mustSee(o, enoughOwners(w.plan.N, w.plan.W))
 	case !o.strict: // quorums with fallbacks may not overlap
 	case o.op == clientop.OpGet, o.op == clientop.OpList:
 		o.mustSee = w.history.mustSee(o, o.r)

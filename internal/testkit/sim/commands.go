@@ -224,6 +224,7 @@ func (d *drawing) list() *operation {
 	if o.options.Quorum == clientop.QuorumEach {
 		o.options.Quorum, o.strict = clientop.QuorumStrict, true
 	}
+	o.options.Partial = !o.strict && d.c.index%4 == 2 // as for a partial backup
 	return o
 }
 

@@ -40,6 +40,7 @@ func newCheckers(w *facts) []checker {
 		expiryChecker{w},
 		availabilityChecker{w},
 		overwriteChecker{w},
+		listChecker{w},
 		resultChecker{w},
 		newHolderChecker(w), // before hintChecker, which notes the new record
 		hintChecker{w},

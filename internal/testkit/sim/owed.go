@@ -74,7 +74,7 @@ func (h *history) mustSurvive(k *keyHistory) (mints audit.Set) {
 
 // stillOwed returns what an operation had to find when it began, if it has got a whole quorum in the same datacentre.
 func (w *facts) stillOwed(o *operation, r *clientop.Result, must owed) owed {
-	if isReduced(r) || o.answeredIn != o.home {
+	if isReduced(r) || r.Incomplete || o.answeredIn != o.home {
 		return owed{}
 	}
 	if o.byOldLayout {

@@ -333,6 +333,19 @@
     - in: machine/coordinator.request.isConfirmed
       start: return true
 
+- name: list-counts-fallbacks
+  mistake: Fallbacks and owners that are not filled make up the quorum of a list.
+  search: {seeds: 40, checkers: [complete list], first: [1]}
+  edits:
+    - in: machine/coordinator.listing.completeQuorum
+      start: l.r.rule.Sloppy = true
+
+- name: list-reads-only-r
+  mistake: A list reads R owners, even if W others may have stored a write.
+  edits:
+    - in: machine/coordinator.listing.enoughOwners
+      start: return 1
+
 - name: difference-without-digest
   mistake: The change of a large key is sent without the digest of the whole set.
   search: {seeds: 60, checkers: [durable], first: [29]}
