@@ -18,6 +18,8 @@ type Env struct {
 	// Agreed is the format that all members read, on which some limits depend. It is 0 for ordinary keys.
 	Agreed core.Format
 	Random *rand.Rand
+	// Seed is that of Random, and of math.random in a script. Repeatable sets it; it is 0 for a single command.
+	Seed uint64
 	// FirstRun is the Now of the first run of a script or transaction; see Repeatable. 0: this is that run.
 	FirstRun int64
 	// Recording gets the writes of commands in database 100. It is nil for guarded keys.

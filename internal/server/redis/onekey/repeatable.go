@@ -23,9 +23,14 @@ func (c Command) Repeatable() Command {
 			first.seed = env.Random.Uint64()
 			first.now = env.Now
 		}
-		env.Random = rand.New(rand.NewPCG(first.seed, first.seed))
+		env.setSeed(first.seed)
 		env.FirstRun = first.now // Now goes on, so that a TTL does not count the time of earlier runs
 		return apply(v, env)
 	}
 	return c
+}
+
+func (e *Env) setSeed(seed uint64) {
+	e.Seed = seed
+	e.Random = rand.New(rand.NewPCG(seed, seed))
 }

@@ -77,6 +77,10 @@ func (vs Values) use(key []byte) *Value {
 
 // Run executes a command whose keys are among vs.
 func (vs Values) Run(c *Command, env Env) Reply {
+	if env.Seed != 0 {
+		// How many numbers a command draws can depend on its value. That must not change the numbers of later commands in the next run.
+		env.setSeed(env.Random.Uint64())
+	}
 	if c.Key == nil || len(c.Others) > 0 || c.Branches { // a script may use any of the keys
 		env.Values = vs
 		_, reply := c.Apply(clientop.GuardedValue{}, env)

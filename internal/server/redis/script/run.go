@@ -49,7 +49,7 @@ type run struct {
 func runOf(l *lua.State) *run { return l.Host.(*run) }
 
 // Seed returns the seed of math.random.
-func (r *run) Seed() uint64 { return r.env.Random.Uint64() }
+func (r *run) Seed() uint64 { return r.env.Seed }
 
 // apply runs the script when it has a turn, and keeps its changes if it succeeds.
 func (r *run) apply() onekey.Reply {

@@ -3,6 +3,7 @@ package script
 import (
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -68,5 +69,26 @@ func TestRunsOfOneCallAreAlike(t *testing.T) {
 	}
 	if other := run(script.Repeatable(), clientop.GuardedValue{}); other[0] == first[0] || other[2] == first[2] {
 		t.Errorf("one call replies %q, and the next one %q", first, other)
+	}
+}
+
+// SRANDMEMBER draws more numbers from a larger set. If it shifted the later ones, a change of the set would let a call choose again.
+func TestRunsDrawAlikeAfterAnotherCommandHasDrawnMore(t *testing.T) {
+	e := NewEngine(onekey.NewTable())
+	const (
+		sample = "redis.call('srandmember', KEYS[1], 5) redis.call('del', KEYS[1]) "
+		draw   = "redis.call('sadd', KEYS[1], 1, 2, 3, 4, 5, 6, 7, 8, 9) return math.random(1e9) .. table.concat(redis.call('spop', KEYS[1], 5))"
+	)
+	env := onekey.Env{MaxBytes: 1 << 20, Random: rand.New(rand.NewPCG(1, 2))}
+	members, _ := commandOf(t, e, draw).Apply(clientop.GuardedValue{}, env)
+	for name, c := range map[string]onekey.Command{
+		"script":      commandOf(t, e, sample+draw),
+		"transaction": onekey.Transaction([]onekey.Command{commandOf(t, e, sample), commandOf(t, e, draw)}, nil),
+	} {
+		call := c.Repeatable()
+		_, first := call.Apply(clientop.GuardedValue{}, env)
+		if _, second := call.Apply(members, env); !reflect.DeepEqual(first, second) {
+			t.Errorf("the first run of the %s replies %+v, and the second one %+v", name, first, second)
+		}
 	}
 }
