@@ -116,7 +116,7 @@ func (n *Node) Start() error {
 	case errors.Is(err, ErrAlreadyStarted):
 		return &Error{Op: "start", Kind: ErrAlreadyStarted}
 	case errors.Is(err, wholenode.ErrHasPeers):
-		return invalidConfig([]error{err, errors.New(usersNeedProof)})
+		return invalidConfig([]error{err, errors.New(unverifiedPeers)})
 	case err != nil:
 		return fmt.Errorf("dynamo: start: %w", err)
 	}
@@ -167,7 +167,7 @@ func (n *Node) Join(seeds []string) error {
 		return &Error{Op: "join", Kind: ErrInvalidRequest, Detail: errors.Join(f...).Error()}
 	}
 	if n.cfg.peerRule().NoPeers {
-		return &Error{Op: "join", Kind: ErrJoinRefused, Detail: usersNeedProof}
+		return &Error{Op: "join", Kind: ErrJoinRefused, Detail: unverifiedPeers}
 	}
 	reply, err := n.service.Join(seeds)
 	if err != nil {

@@ -15,8 +15,8 @@ For a new cluster, create one secret, copy the file to all nodes, and add the fl
   dynamo serve --secret-file dynamo.secret ...
 A cluster that is already running needs both SecretFile and Insecure at first; see "Move to a secret" in docs/runbook.md`
 
-// usersNeedProof is the error of a node with users whose peers could be anybody.
-const usersNeedProof = "the node has Users, but nodes need no certificate, so anyone who reaches this node could act as another node; " +
+// unverifiedPeers is the error of a node with users whose peers could be anybody.
+const unverifiedPeers = "the node has Users, but nodes need no certificate, so anyone who reaches this node could act as another node; " +
 	"set SecretFile, or NodeCertificates without TLSOptional, or set Insecure to accept that." + secretAdvice
 
 // checkSecret checks the settings that go with SecretFile, but does not read the file.
@@ -38,7 +38,7 @@ func (c *Config) checkClosed(f *faults, listenAddr string) {
 	case c.Insecure || c.SecretFile != "":
 	case c.Users != "":
 		// A single node on loopback may start, because it refuses all peers.
-		f.check(c.verifiesPeers() || public == "" && len(c.Seeds) == 0, usersNeedProof)
+		f.check(c.verifiesPeers() || public == "" && len(c.Seeds) == 0, unverifiedPeers)
 	default:
 		f.check(public == "" || c.requiresClientCertificates(),
 			"the node listens on %s, so anyone on the network could read and change all data; "+
