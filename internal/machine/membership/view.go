@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/gossip"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
@@ -52,6 +54,15 @@ func (m *Machine) View() *core.View {
 		}
 	}
 	return v
+}
+
+// Phi returns how much this node suspects a peer at a time. It changes nothing. known is false if n is not a peer.
+func (m *Machine) Phi(mono time.Duration, n id.Node) (phi float64, known bool) {
+	p, known := m.roster.Peer(n)
+	if !known {
+		return 0, false
+	}
+	return m.health.Phi(mono, p.Health), true
 }
 
 // mayServe reports whether the shards may get a view, with which they serve requests.

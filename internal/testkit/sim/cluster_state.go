@@ -72,6 +72,20 @@ func (c *Cluster) Nodes() (all []NodeState) {
 	return all
 }
 
+// Phi returns the phi that each other node computes for a node. It leaves out those that do not serve or are paused.
+func (c *Cluster) Phi(node int) (all []float64) {
+	w := c.w
+	for _, p := range w.nodes {
+		if !p.up || p.view == nil || w.now < p.stalledUntil {
+			continue
+		}
+		if phi, known := p.ctl.control.Phi(w.mono(p), w.nodes[node].id); known {
+			all = append(all, phi)
+		}
+	}
+	return all
+}
+
 // Duplicates returns the delay that SetDuplicates has set.
 func (c *Cluster) Duplicates() time.Duration { return c.w.net.duplicateDelay }
 

@@ -135,6 +135,17 @@ func (d *detector) status(now time.Duration, h *signs) (s core.Status, next time
 	return core.Alive, min(next, suspectAt)
 }
 
+// Phi returns the phi of a peer's silence, plus the share of its recent failures. It is for display: the status comes from
+// the times at which this value reaches the thresholds, which are cheaper to compute.
+func (h *Monitor) Phi(now time.Duration, p *Peer) float64 {
+	mean, deviation := p.signs.gaps.Rhythm(h.detector.prior)
+	value := phi.Phi(now-p.signs.lastSeen, mean, deviation)
+	if now-p.signs.failedAt <= h.detector.intervals(failureWindow) {
+		value += h.cfg.SuspectPhi * float64(p.signs.failures) / failuresToSuspect
+	}
+	return value
+}
+
 // thresholdAt returns when the silence exceeds the mean gap by this number of standard
 // deviations.
 func (h *signs) thresholdAt(mean, deviation time.Duration, deviations float64) time.Duration {

@@ -7,20 +7,15 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/calc/phi"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
 // referenceStatus computes the status directly from the rules in the package
-// documentation: phi of the silence, plus a share of the first threshold for each recent
-// failure.
+// documentation: it compares phi with the thresholds.
 func referenceStatus(d *detector, c *Config, now time.Duration, h *signs) (core.Status, float64) {
-	mean, deviation := h.gaps.Rhythm(d.prior)
-	value := phi.Phi(now-h.lastSeen, mean, deviation)
-	if now-h.failedAt <= failureWindow*c.GossipInterval {
-		value += c.SuspectPhi * float64(h.failures) / failuresToSuspect
-	}
+	monitor := &Monitor{cfg: *c, detector: *d}
+	value := monitor.Phi(now, &Peer{signs: *h})
 	switch {
 	case value >= c.DeadPhi:
 		return core.Dead, value
