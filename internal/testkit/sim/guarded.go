@@ -341,6 +341,11 @@ func (g *guardedRun) submit(p *process, l *loop, now core.Now, q *clientop.Reque
 	before, call := l.shard.GuardedSerial(), g.calls[q.Req]
 	call.finalFrom = g.w.now + max(0, q.Deadline-now.Mono)
 	call.beforeAgreement = l.view == nil || l.view.Agreed < core.FormatNewest
+	if l.view != nil && l.view.Cluster != g.w.cluster {
+		// The node has formed a second cluster, which checkSecondCluster judges. Its keys have histories of their own.
+		l.out.Replies = append(l.out.Replies, clientop.Reply{Request: q, Result: clientop.NotExecuted(contract.CodeNotReady)})
+		return
+	}
 	q.Connection = g.w.connectionOf(q.Req)
 	l.shard.Submit(now, q, &l.out)
 	for serial := before + 1; serial <= l.shard.GuardedSerial(); serial++ {

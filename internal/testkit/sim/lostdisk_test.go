@@ -119,6 +119,25 @@ func TestDiskScenarios(t *testing.T) {
 	}
 }
 
+// The checkers would take a request to a second cluster for one to the first.
+func TestGuardedClientsDoNotUseASecondCluster(t *testing.T) {
+	r := newGuardedCluster(t, manualPlan(1, 3))
+	w, first := r.w, r.w.nodes[0]
+	faults := &places{world: w}
+	faults.inject(Fault{Kind: Wipe, For: time.Second, Nodes: firstNode})
+	faults.inject(Fault{Kind: Isolate, For: time.Minute, Nodes: firstNode})
+	w.runUntil(w.now + 30*time.Second)
+	if s := w.report.Stats.LostDisks; s.SecondClusters != 1 {
+		t.Fatalf("the scenario has not happened: %v", &s)
+	}
+	var code contract.Code
+	read := &clientop.Request{Op: clientop.OpGuardedGet, Key: kvstore.NewKey("k"), Guarded: &clientop.Guarded{Database: 1}}
+	r.send(first, read, defaultRequest, func(result clientop.Result) { code = result.Code })
+	if w.runUntil(w.now + defaultRequest); code != contract.CodeNotReady {
+		t.Errorf("the read ends with %v", code)
+	}
+}
+
 // TestLostWritesAreExact checks that only writes whose disks were all lost may be missing.
 func TestLostWritesAreExact(t *testing.T) {
 	for _, c := range []struct {
