@@ -248,7 +248,16 @@ func TestEmptySelectorsDeleteNothing(t *testing.T) {
 			t.Errorf("%s: status %d", query, answer.StatusCode)
 		}
 	}
-	if left := must(rows.Count(ctx, store.Range{}))(t); left != 1 {
-		t.Errorf("%d rows are left", left)
+	conn := must(grpc.NewClient(n.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials())))(t)
+	defer func() { _ = conn.Close() }()
+	service, empty := dynamov1.NewCollectionsClient(conn), []byte("")
+	for _, r := range []*dynamov1.CollectionRequest{{Prefix: empty}, {From: empty}, {From: []byte("a"), To: empty}} {
+		r.Collection = []byte("c")
+		if _, err := service.Delete(ctx, r); status.Code(err) != codes.InvalidArgument {
+			t.Errorf("%v: %v", r, err)
+		}
+	}
+	if all := must(service.Delete(ctx, &dynamov1.CollectionRequest{Collection: []byte("c")}))(t); all.Rows != 1 {
+		t.Errorf("%d rows were left for a delete without a selector", all.Rows)
 	}
 }

@@ -582,9 +582,10 @@ func (x *CollectionsRequest) GetQuorum() QuorumKind {
 type CollectionRequest struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Collection []byte                 `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
-	From       []byte                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
-	To         []byte                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
-	Prefix     []byte                 `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// A delete refuses from, to and prefix if they are set but empty. To delete all rows, leave them unset.
+	From   []byte `protobuf:"bytes,2,opt,name=from,proto3,oneof" json:"from,omitempty"`
+	To     []byte `protobuf:"bytes,3,opt,name=to,proto3,oneof" json:"to,omitempty"`
+	Prefix []byte `protobuf:"bytes,4,opt,name=prefix,proto3,oneof" json:"prefix,omitempty"`
 	// Limit is the most rows for this call. 0 means no limit.
 	Limit  uint32     `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	Cursor []byte     `protobuf:"bytes,6,opt,name=cursor,proto3" json:"cursor,omitempty"`
@@ -4882,19 +4883,22 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x16\n" +
 	"\x06cursor\x18\x03 \x01(\fR\x06cursor\x12\f\n" +
 	"\x01r\x18\x04 \x01(\rR\x01r\x12-\n" +
-	"\x06quorum\x18\x05 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\"\xe8\x01\n" +
+	"\x06quorum\x18\x05 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\"\x92\x02\n" +
 	"\x11CollectionRequest\x12\x1e\n" +
 	"\n" +
 	"collection\x18\x01 \x01(\fR\n" +
-	"collection\x12\x12\n" +
-	"\x04from\x18\x02 \x01(\fR\x04from\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\fR\x02to\x12\x16\n" +
-	"\x06prefix\x18\x04 \x01(\fR\x06prefix\x12\x14\n" +
+	"collection\x12\x17\n" +
+	"\x04from\x18\x02 \x01(\fH\x00R\x04from\x88\x01\x01\x12\x13\n" +
+	"\x02to\x18\x03 \x01(\fH\x01R\x02to\x88\x01\x01\x12\x1b\n" +
+	"\x06prefix\x18\x04 \x01(\fH\x02R\x06prefix\x88\x01\x01\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x12\x16\n" +
 	"\x06cursor\x18\x06 \x01(\fR\x06cursor\x12\f\n" +
 	"\x01r\x18\a \x01(\rR\x01r\x12-\n" +
 	"\x06quorum\x18\b \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\x12\f\n" +
-	"\x01w\x18\t \x01(\rR\x01w\"=\n" +
+	"\x01w\x18\t \x01(\rR\x01wB\a\n" +
+	"\x05_fromB\x05\n" +
+	"\x03_toB\t\n" +
+	"\a_prefix\"=\n" +
 	"\x0fCollectionReply\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\fR\x06cursor\"\xcb\x03\n" +
@@ -5542,6 +5546,7 @@ func file_dynamo_v1_kv_proto_init() {
 	if File_dynamo_v1_kv_proto != nil {
 		return
 	}
+	file_dynamo_v1_kv_proto_msgTypes[1].OneofWrappers = []any{}
 	file_dynamo_v1_kv_proto_msgTypes[3].OneofWrappers = []any{
 		(*RowRequest_Get)(nil),
 		(*RowRequest_Put)(nil),

@@ -138,21 +138,21 @@ func (m *CollectionRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x28
 	}
-	if len(m.Prefix) > 0 {
+	if m.Prefix != nil {
 		i -= len(m.Prefix)
 		copy(dAtA[i:], m.Prefix)
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Prefix)))
 		i--
 		dAtA[i] = 0x22
 	}
-	if len(m.To) > 0 {
+	if m.To != nil {
 		i -= len(m.To)
 		copy(dAtA[i:], m.To)
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.To)))
 		i--
 		dAtA[i] = 0x1a
 	}
-	if len(m.From) > 0 {
+	if m.From != nil {
 		i -= len(m.From)
 		copy(dAtA[i:], m.From)
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.From)))
@@ -4165,16 +4165,16 @@ func (m *CollectionRequest) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	l = len(m.From)
-	if l > 0 {
+	if m.From != nil {
+		l = len(m.From)
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	l = len(m.To)
-	if l > 0 {
+	if m.To != nil {
+		l = len(m.To)
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	l = len(m.Prefix)
-	if l > 0 {
+	if m.Prefix != nil {
+		l = len(m.Prefix)
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.Limit != 0 {

@@ -1,6 +1,7 @@
 package grpcapi
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -58,6 +59,9 @@ func (s *Service) sweep(ctx context.Context, op clientop.Op, m *dynamov1.Collect
 	run := rules.CountRows
 	if op == clientop.OpDelete {
 		run = rules.DeleteRows
+		if err := cmp.Or(rules.CheckSelector("from", m.From), rules.CheckSelector("to", m.To), rules.CheckSelector("prefix", m.Prefix)); err != nil {
+			return nil, clientop.Result{}, refusal(op, err)
+		}
 	}
 	swept, r, err := run(ctx, s.Backend, s.Limits, rules.RangeQuery{
 		Collection: string(m.Collection), From: m.From, To: m.To, Prefix: m.Prefix, Limit: int(m.Limit), Cursor: string(m.Cursor),

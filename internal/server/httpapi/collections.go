@@ -65,8 +65,8 @@ func (s *Server) deleteRows(w http.ResponseWriter, r *http.Request) {
 	}
 	query := r.URL.Query()
 	for _, name := range []string{"from", "to", "prefix"} {
-		if query.Has(name) && query.Get(name) == "" { // a script's variable may be empty by mistake
-			s.fail(w, r, refusal(clientop.OpDelete, rules.Invalidf("%s is empty; give it a value, or leave it out to delete without this limit", name)))
+		if err := rules.CheckSelector(name, []byte(query.Get(name))); err != nil && query.Has(name) {
+			s.fail(w, r, refusal(clientop.OpDelete, err))
 			return
 		}
 	}

@@ -25,6 +25,15 @@ func CountRows(ctx context.Context, b Backend, l Limits, q RangeQuery) (Swept, c
 	return sweep(ctx, b, l, q, func([]Row) clientop.Result { return clientop.Result{Code: contract.CodeOK} })
 }
 
+// CheckSelector returns a *Refused if a selector of a delete is given but empty, as from a variable that is not set. nil means
+// that it is not given.
+func CheckSelector(name string, value []byte) error {
+	if value != nil && len(value) == 0 {
+		return Invalidf("%s is empty; give it a value, or leave it out to delete without this limit", name)
+	}
+	return nil
+}
+
 // DeleteRows is the Sweeper that deletes the rows of a range. Rows that are written meanwhile may stay.
 func DeleteRows(ctx context.Context, b Backend, l Limits, q RangeQuery) (Swept, clientop.Result, error) {
 	options, outcome := q.Options, clientop.NotWritten
