@@ -52,6 +52,24 @@ func TestFlushDeletesTheKeysOfAllPages(t *testing.T) {
 	})
 }
 
+func TestScanFailsIfATypeCannotBeRead(t *testing.T) {
+	layout, err := ring.Form(1, 1, []ring.Member{{ID: "n1", Weight: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	withStepper(t, func(b *stepper) {
+		b.wantWaiting(0)
+		b.server.Backend = withLayout{b, layout}
+		b.send("SELECT 2")
+		b.wantReply("+OK")
+		b.send("SCAN 0 TYPE string")
+		items := []clientop.GuardedItem{{Key: kvstore.NewGuardedKey(2, kvstore.NewKey("k"))}}
+		b.answer("guarded_list ", clientop.Result{Code: contract.CodeOK, GuardedPage: &clientop.GuardedPage{Items: items, Done: true}})
+		b.answer("guarded_get k", clientop.Result{Code: contract.CodeTimeout})
+		b.wantReply("-ERR timeout: a majority of the owners has not answered in time")
+	})
+}
+
 // A small value may need the space that the delete of a later, larger one frees.
 func TestFlushReturnsToKeysThatLackedSpace(t *testing.T) {
 	layout, err := ring.Form(1, 1, []ring.Member{{ID: "n1", Weight: 1}})

@@ -157,10 +157,8 @@ func (l *listing) scan(begin uint64, count int) {
 		l.call.session.server.bookmarks.add(l.call.database, next, found[len(found)-1])
 	}
 	found = l.filter(found)
-	if l.ofType != "" {
-		found = slices.DeleteFunc(found, func(key []byte) bool { return !l.hasType(key) })
-	}
-	if !l.call.reserve(clientop.OpList, bytesOf(found)) {
+	found, ok := l.filterByType(found)
+	if !ok || !l.call.reserve(clientop.OpList, bytesOf(found)) {
 		return
 	}
 	l.call.reply = func(_ *call, w *writer) {
@@ -170,8 +168,25 @@ func (l *listing) scan(begin uint64, count int) {
 	}
 }
 
-// hasType reports whether a key has the type. Lists of keys do not show it, so the key is read.
-func (l *listing) hasType(key []byte) bool {
+// filterByType returns the keys that have the type. ok is false if that has failed.
+func (l *listing) filterByType(keys [][]byte) (kept [][]byte, ok bool) {
+	if l.ofType == "" {
+		return keys, true
+	}
+	for _, key := range keys {
+		name, ok := l.typeOf(key)
+		if !ok {
+			return nil, false
+		}
+		if name == l.ofType {
+			kept = append(kept, key)
+		}
+	}
+	return kept, true
+}
+
+// typeOf returns the name of a key's type. Lists of keys do not show it, so the key is read. ok is false if that has failed.
+func (l *listing) typeOf(key []byte) (name string, ok bool) {
 	s := l.call.session.server
 	q := &clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey(key), Names: types.NoNames(), Options: clientop.Options{Typed: true}}
 	if l.call.database != 0 {
@@ -181,11 +196,15 @@ func (l *listing) hasType(key []byte) bool {
 	q.Options.Fetch = clientop.FetchHead
 	q.Background = true
 	r := l.backend.Do(l.call.session.ctx, q, s.Limits.DefaultTimeout(q))
-	if r.Guarded != nil {
-		return onekey.TypeName(r.Guarded) == l.ofType
+	switch {
+	case r.Guarded != nil:
+		return onekey.TypeName(r.Guarded), true
+	case r.Code != contract.CodeOK && r.Code != contract.CodeNotFound:
+		l.call.failRequest(q.Op, &r) // otherwise the scan would end without this key, as if it were complete
+		return "", false
 	}
 	typ, _ := types.Read(r.Set, now())
-	return syntax.TypeName(typ) == l.ofType
+	return syntax.TypeName(typ), true
 }
 
 // keyBefore invents a key shortly before a cursor, in about a millisecond. It returns the zero key near the beginning of the ring.
