@@ -90,6 +90,7 @@ func WithTimeout(d time.Duration) Option {
 func Strict() Option { return func(o *options) { o.Quorum = clientop.QuorumStrict } }
 
 // Sloppy lets fallbacks vote in place of owners that cannot be reached, whatever the nodes are configured for.
+// A list, range or count can then miss keys without an error.
 func Sloppy() Option { return func(o *options) { o.Quorum = clientop.QuorumSloppy } }
 
 // LocalQuorum makes the request need a quorum only in the datacentre of the node that gets it, even if the nodes are

@@ -167,7 +167,7 @@ func TestRefillWaitsForDeadOwner(t *testing.T) {
 			return errors.Join(err, unless(a.Status == want && strings.Contains(string(a.Body), `"refill"`), "%s: %d %s", query, a.Status, a.Body))
 		})
 	}
-	if out := n1.run(t.TempDir(), "dynamo backup full.bak 2>&1"); !strings.Contains(out, "warning: the backup may lack keys") {
+	if out := n1.run(t.TempDir(), "dynamo backup full.bak --partial 2>&1"); !strings.Contains(out, "warning: the backup may lack keys") {
 		t.Errorf("the backup does not warn: %s", out)
 	}
 

@@ -75,6 +75,14 @@ class AnswersTest(unittest.TestCase):
         confirmed = [request.headers["Dynamo-Confirm-Deletes"] for request in self.sent]
         self.assertEqual(confirmed, [None, "default", "default"])
 
+    def test_clearing_fails_with_a_later_page(self) -> None:
+        pages = [(200, {"keys": [], "cursor": "x"}), *[(503, failure("quorum"))] * 100]
+        options = {"timeout": 1, "attempt_timeout": 1}
+        self.serve(*pages)
+        self.assertRaises(UnavailableError, DynamoStorage(f"dynamo://{self.address}", **options).reset)
+        self.serve(*pages)
+        self.assertRaises(UnavailableError, DynamoCache(self.address, {"OPTIONS": {**options, "guarded": False}}).clear)
+
     def test_increment_is_retried_only_if_not_written(self) -> None:
         probe = (200, "")
         with self.assertRaises(UnavailableError) as caught:

@@ -47,6 +47,18 @@ test("only lists for deletes confirm them", async () => {
   assert.deepEqual(confirmed, [null, "default", "default"]);
 });
 
+test("clearing a store fails with a later page of its list", async () => {
+  const clearSessions = (db) => promisify(SessionStore.prototype.clear).call(new SessionStore(db));
+  for (const clear of [(db) => new RateLimitStore(db).resetAll(), (db) => new KeyvStore(db).clear(), clearSessions]) {
+    const answers = [[200, { keys: [], cursor: "x" }]];
+    const fetch = async () => {
+      const [status, body] = answers.shift() ?? [503, failure("quorum")];
+      return new Response(`${JSON.stringify(body)}\n`, { status });
+    };
+    await assert.rejects(clear(new Client("db.invalid", { fetch, timeoutMs: 1000 })), { name: "UnavailableError" });
+  }
+});
+
 test("clearing sessions ends each listed one, whatever a read shows", async () => {
   const { db, sent } = serve([200, { keys: [{ key: "express/session/a" }] }], [404, failure("not_found")], [200, {}]);
   const store = new SessionStore(db);

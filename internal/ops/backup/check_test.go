@@ -2,6 +2,7 @@ package backup_test
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,7 +25,7 @@ func contentOf(t *testing.T, path string) []byte {
 func TestFileRecordsThatItMayBeIncomplete(t *testing.T) {
 	c := newCluster(t, 1, 2)
 	c.overwrite("key", "value")
-	c.partial = 1
+	c.partial, c.nodes.Partial = 1, true
 	full := filepath.Join(t.TempDir(), "full")
 	info := c.take(full)
 
@@ -32,8 +33,14 @@ func TestFileRecordsThatItMayBeIncomplete(t *testing.T) {
 	if err := os.Truncate(full, info.Bytes-20); err != nil {
 		t.Fatal(err)
 	}
-	c.partial = 0
-	c.take(full)
+	c.partial, c.nodes.Partial = 0, false
+	if _, err := c.tryTake(t.Context(), &backup.TakeOptions{Path: full, Resume: true}); !errors.Is(err, backup.ErrInvalid) {
+		t.Errorf("without the flag for a partial backup, resuming ends with %v", err)
+	}
+	c.nodes.Partial = true
+	if _, err := c.tryTake(t.Context(), &backup.TakeOptions{Path: full, Resume: true}); err != nil {
+		t.Fatal(err)
+	}
 	if r, err := backup.Check(t.Context(), []string{full}, ignoreProgress); err != nil || !r.MayBeIncomplete() || r.Files[0].Partial != 2 {
 		t.Errorf("the check reports %+v, %v", r, err)
 	}
@@ -54,7 +61,7 @@ func TestFileRecordsThatItMayBeIncomplete(t *testing.T) {
 func TestCheckStream(t *testing.T) {
 	c := newCluster(t, 1, 2)
 	c.overwrite("key", "value")
-	c.partial = 1
+	c.partial, c.nodes.Partial = 1, true
 	info := c.take(filepath.Join(t.TempDir(), "full"))
 	content := contentOf(t, info.File)
 	r, err := backup.CheckStream(t.Context(), bytes.NewReader(content), ignoreProgress)

@@ -154,7 +154,7 @@ func (c *cluster) Do(_ context.Context, q *clientop.Request, _ time.Duration) cl
 	case clientop.OpList:
 		result := clientop.Result{Code: contract.CodeOK, Page: c.list(q)}
 		if c.partial > 0 && c.asked[q.Op] >= c.partial {
-			result.Fallbacks, result.Unfilled = 1, 1
+			result.Incomplete = true // without Options.Partial too, like a node of release 0.9
 		}
 		return result
 	case clientop.OpGuardedGet, clientop.OpGuardedWrite, clientop.OpGuardedList:
@@ -284,12 +284,17 @@ func (c *cluster) fill() {
 // take makes a backup.
 func (c *cluster) take(path string, since ...string) backup.Info {
 	c.t.Helper()
-	st := c.nodestatus()
-	info, err := backup.Take(c.t.Context(), &backup.TakeOptions{Nodes: c.nodes, Status: &st, Path: path, Since: since, Progress: func(backup.Progress) {}})
+	info, err := c.tryTake(c.t.Context(), &backup.TakeOptions{Path: path, Since: since})
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	return info
+}
+
+// tryTake completes the options of a backup, and makes it.
+func (c *cluster) tryTake(ctx context.Context, o *backup.TakeOptions) (backup.Info, error) {
+	o.Nodes, o.Status, o.Progress = c.nodes, new(c.nodestatus()), func(backup.Progress) {}
+	return backup.Take(ctx, o)
 }
 
 // restore restores files, and returns the result without the lists.

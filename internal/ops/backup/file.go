@@ -54,7 +54,7 @@ func openFile(c *Codec, path string) (*file, error) {
 
 // errIncomplete means that a file begins like a backup and has no end.
 var errIncomplete = errors.New("the backup is not complete: it was interrupted, or the copy was cut short; " +
-	"to continue it, run the same 'dynamo backup' again")
+	"run 'dynamo backup' again")
 
 // readIndex reads the start and the end of the file.
 func (f *file) readIndex(from *os.File) error {

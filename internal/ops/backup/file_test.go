@@ -169,7 +169,7 @@ func TestResume(t *testing.T) {
 	for i := start; i < len(whole); i++ {
 		overwrite(t, path, whole[:i])
 		kept := 0
-		w, f, err := openTarget(c, path, testHead(""), func(p Progress) { kept++ })
+		w, f, err := openTarget(c, path, testHead(""), true, func(p Progress) { kept++ })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -190,7 +190,7 @@ func TestResume(t *testing.T) {
 			t.Fatalf("cut at %d: the file differs", i)
 		}
 	}
-	if _, _, err := openTarget(c, path, testHead(""), func(Progress) {}); err == nil || !strings.Contains(err.Error(), "complete backup") {
+	if _, _, err := openTarget(c, path, testHead(""), true, func(Progress) {}); err == nil || !strings.Contains(err.Error(), "complete backup") {
 		t.Errorf("a complete backup is continued: %v", err)
 	}
 }
@@ -202,13 +202,13 @@ func TestResumeRefusesOthers(t *testing.T) {
 	other := testHead("")
 	other.Cluster = "c2"
 	for want, h := range map[string]*Head{"of the cluster c1, and this is the cluster c2": other, "other files for --since": testHead("7")} {
-		if _, _, err := openTarget(c, path, h, func(Progress) {}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := openTarget(c, path, h, true, func(Progress) {}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
 	before := []byte("my diary")
 	overwrite(t, path, before)
-	if _, _, err := openTarget(c, path, testHead(""), func(Progress) {}); err == nil || !bytes.Equal(readAll(t, path), before) {
+	if _, _, err := openTarget(c, path, testHead(""), true, func(Progress) {}); err == nil || !bytes.Equal(readAll(t, path), before) {
 		t.Errorf("another file is used: %v", err)
 	}
 }
@@ -295,7 +295,7 @@ func TestFormats(t *testing.T) {
 		cut := slices.Clone(whole[:len(whole)-1])
 		cut[len(signature)] = formatValues // as if the disk had lost it
 		overwrite(t, path, cut)
-		w, f, err := openTarget(c, path, testHead(""), func(Progress) {})
+		w, f, err := openTarget(c, path, testHead(""), true, func(Progress) {})
 		if err != nil {
 			t.Fatal(err)
 		}

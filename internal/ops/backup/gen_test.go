@@ -110,7 +110,7 @@ func (w *writer) fill(t testing.TB, blocks []Block) {
 func writeFile(t testing.TB, c *Codec, h *Head, blocks []Block) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "backup")
-	w, f, err := openTarget(c, path, h, func(Progress) {})
+	w, f, err := openTarget(c, path, h, true, func(Progress) {})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,6 +38,9 @@ type Nodes struct {
 	highestVersion uint64
 	Database0      nodestatus.RedisDatabase0
 
+	// Partial lets a backup or an export accept partitions of which too few filled owners answer.
+	Partial bool
+
 	mu  sync.Mutex // held while say runs
 	say func(string)
 
@@ -98,6 +101,9 @@ func (e *answerError) Error() string { return e.addr + ": " + e.message }
 // ask sends a request to a node. prefix is that of all its keys. The caller closes the body of the answer.
 func (n *Nodes) ask(ctx context.Context, addr, path string, query url.Values, prefix, body []byte) (*http.Response, error) {
 	header := map[string]string{FormatHeader: strconv.Itoa(formatGuardedZero), PrefixHeader: url.PathEscape(string(prefix))}
+	if n.Partial {
+		header[PartialHeader] = "true"
+	}
 	r := &nodehttp.Request{Addr: addr, Path: path, Query: query.Encode(), Header: header, Body: body}
 	if body != nil {
 		r.Method = http.MethodPost

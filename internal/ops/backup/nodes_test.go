@@ -1,7 +1,8 @@
 package backup
 
 import (
-	"bytes"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -41,8 +42,14 @@ func TestNodesOfOneDatacentre(t *testing.T) {
 func TestBackupResumesInItsDatacentre(t *testing.T) {
 	codec := NewCodec(maxSectionBytes)
 	for began, allowed := range map[string]bool{"eu": true, "us": false, "": true} {
-		file := codec.encodeHead(&Head{ID: "1", Partitions: 1, Datacentre: began}, formatValues)
-		_, err := resume(codec, bytes.NewReader(file), &Head{Partitions: 1, Datacentre: "eu"}, nil)
+		path := filepath.Join(t.TempDir(), "full")
+		if err := os.WriteFile(path, codec.encodeHead(&Head{ID: "1", Partitions: 1, Datacentre: began}, formatValues), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		_, f, err := openTarget(codec, path, &Head{Partitions: 1, Datacentre: "eu"}, true, nil)
+		if err == nil {
+			err = f.Close()
+		}
 		if (err == nil) != allowed {
 			t.Errorf("a backup of %q continues in eu with %v", began, err)
 		}

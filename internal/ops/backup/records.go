@@ -47,7 +47,10 @@ func ReadRecords(
 		}
 	}
 	err = share(ctx, n, n.readers(), pieces, t.take)
-	return int(t.partial.Load()), err
+	if err == nil {
+		t.reportGaps()
+	}
+	return len(t.gaps.partitions), err
 }
 
 // WriteRecords writes records as Restore does, and ignores the files in o. No two records may have the same name. different

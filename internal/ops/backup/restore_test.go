@@ -32,11 +32,11 @@ func wantEqual(t *testing.T, want, got *cluster) {
 	}
 }
 
-// A backup warns once if any list lacks filled owners, also one for a later block of an answer.
+// A partial backup warns once if any list lacks filled owners, also one for a later block of an answer.
 func TestBackupWithoutFilledOwners(t *testing.T) {
 	for list, want := range map[int]int{0: 0, 1: 1, 2: 1} {
 		c := newCluster(t, 1, 1)
-		c.partial, c.page = list, 1
+		c.partial, c.page, c.nodes.Partial = list, 1, true
 		for i := range 3 {
 			c.overwrite(fmt.Sprint("key", i), strings.Repeat("v", 1<<20)) // fills a block
 		}
@@ -287,7 +287,10 @@ func TestInterruptedBackup(t *testing.T) {
 		t.Errorf("the check says %v", err)
 	}
 	before := from.count(clientop.OpList)
-	info := from.take(path)
+	info, err := from.tryTake(t.Context(), &backup.TakeOptions{Path: path, Resume: true})
+	if err != nil {
+		t.Fatal(err)
+	}
 	if lists := from.count(clientop.OpList) - before; int(info.Keys) != len(from.values()) || lists > len(from.values())/from.page+8 {
 		t.Errorf("the backup has %d keys after %d lists", info.Keys, lists)
 	}

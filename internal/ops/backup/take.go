@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -29,6 +28,7 @@ const FormatHeader = "Dynamo-Backup-Format"
 const PrefixHeader = "Dynamo-Backup-Prefix"
 
 // PartialHeader is set in an answer for which too few filled owners were read, so that it may lack keys or have old values.
+// Nodes send such an answer only if the request has the header too, except for those of release 0.9.
 const PartialHeader = "Dynamo-Backup-Partial"
 
 // The limits of a list of known keys in a request. MaxKnownBytes is also enough for the longest key.
@@ -43,10 +43,11 @@ var errNoLayout = errors.New("the cluster has no layout yet; try again when 'dyn
 type TakeOptions struct {
 	Nodes  *Nodes
 	Status *nodestatus.Status // of a node
-	// Path is the file for the backup. If it has an interrupted one, Take continues that. If Path is
-	// empty, the backup goes to Out.
+	// Path is the file for the backup. If it is empty, the backup goes to Out.
 	Path string
 	Out  io.Writer
+	// Resume continues an interrupted backup in the file. Otherwise Take replaces it.
+	Resume bool
 	// Since has a backup and the later ones that are based on it. Take then only writes what has changed.
 	Since       []string
 	SkipGuarded bool           // leave out guarded keys
@@ -56,12 +57,12 @@ type TakeOptions struct {
 // taking is a running backup.
 type taking struct {
 	*TakeOptions
-	prefix  []byte // see PrefixHeader
-	since   chain
-	to      *writer
-	store   func(*frame, *piece) error // takes the next block of a piece, and advances its part
-	name    string                     // of the result, in warnings
-	partial atomic.Int64               // partitions with PartialHeader
+	prefix []byte // see PrefixHeader
+	since  chain
+	to     *writer
+	store  func(*frame, *piece) error // takes the next block of a piece, and advances its part
+	name   string                     // of the result, in warnings
+	gaps   gaps
 }
 
 // piece is the work for a partition.
@@ -112,9 +113,13 @@ func Take(ctx context.Context, o *TakeOptions) (info Info, err error) {
 		}
 		return t.run(ctx)
 	}
-	to, f, err := openTarget(codec, o.Path, &head, o.Progress)
+	to, f, err := openTarget(codec, o.Path, &head, o.Resume, o.Progress)
 	if err != nil {
 		return Info{}, invalid(err)
+	}
+	if to.totals.Partial > 0 && !o.Nodes.Partial {
+		err = fmt.Errorf("%s has a part that may lack keys; start afresh without --resume, or add --partial", o.Path)
+		return Info{}, invalid(errors.Join(err, f.Close()))
 	}
 	t.to = to
 	if info, err = t.run(ctx); err == nil {
@@ -128,7 +133,10 @@ func (t *taking) run(ctx context.Context) (Info, error) {
 	var left []piece
 	for p, reached := range t.to.parts {
 		if !reached.done {
-			left = append(left, piece{partition: ring.Partition(p), part: reached})
+			left = append(left, piece{partition: ring.Partition(p), part: reached, partial: reached.partial})
+		}
+		if reached.partial {
+			t.gaps.add(ring.Partition(p))
 		}
 	}
 	if err := share(ctx, t.Nodes, t.Nodes.readers(), slices.Values(left), t.take); err != nil {
@@ -137,6 +145,7 @@ func (t *taking) run(ctx context.Context) (Info, error) {
 	if err := t.to.finish(time.Now().UTC()); err != nil {
 		return Info{}, err
 	}
+	t.reportGaps()
 	return Info{File: t.Path, Head: t.to.head, Totals: t.to.totals, Bytes: t.to.offset}, nil
 }
 
@@ -197,10 +206,12 @@ func (t *taking) ask(ctx context.Context, addr string, p *piece) error {
 	}
 	answer, err := t.Nodes.ask(ctx, addr, Path, query, t.prefix, p.body)
 	if err != nil {
-		return err
+		return t.advise(err)
 	}
 	if answer.Header.Get(PartialHeader) != "" {
-		t.notePartial(p)
+		if err := t.acceptGap(addr, p); err != nil {
+			return errors.Join(err, answer.Body.Close())
+		}
 	}
 	in := bufio.NewReader(answer.Body)
 	for blocks := 0; err == nil; blocks++ {
@@ -216,16 +227,6 @@ func (t *taking) ask(ctx context.Context, addr string, p *piece) error {
 		err = fmt.Errorf("%s: %w", addr, noEOF(err))
 	}
 	return errors.Join(err, answer.Body.Close())
-}
-
-// notePartial counts a partition that was read from too few filled owners. It warns at the first one, so that a run that is
-// interrupted warns too.
-func (t *taking) notePartial(p *piece) {
-	if !p.partial && t.partial.Add(1) == 1 {
-		t.Nodes.tell("warning: the " + t.name + " may lack keys or have old values, because owners are down or refilling their disks; " +
-			"make another one when 'dynamo status' shows neither")
-	}
-	p.partial = true
 }
 
 // add writes a block.

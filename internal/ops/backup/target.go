@@ -2,7 +2,6 @@ package backup
 
 import (
 	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -12,21 +11,21 @@ import (
 // errComplete means that the file for a backup has a complete one already.
 var errComplete = errors.New("it already contains a complete backup; name another file")
 
-// openTarget opens the file for a backup. If it has an interrupted backup, the writer continues that one.
-// seen is called for each part that the file has.
-func openTarget(c *Codec, path string, h *Head, seen func(Progress)) (w *writer, f *os.File, err error) {
+// openTarget opens the file for a backup. If it has an interrupted backup, the writer continues that one if resumes is set, and
+// replaces it otherwise. seen is called for each part that is kept.
+func openTarget(c *Codec, path string, h *Head, resumes bool, seen func(Progress)) (w *writer, f *os.File, err error) {
 	f, err = os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600) // the values may be secret
 	if err != nil {
 		return nil, nil, err
 	}
-	w, err = prepare(c, f, h, seen)
+	w, err = prepare(c, f, h, resumes, seen)
 	if err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
 	}
 	return w, f, nil
 }
 
-func prepare(c *Codec, f *os.File, h *Head, seen func(Progress)) (*writer, error) {
+func prepare(c *Codec, f *os.File, h *Head, resumes bool, seen func(Progress)) (*writer, error) {
 	stat, err := f.Stat()
 	switch {
 	case err != nil:
@@ -37,14 +36,28 @@ func prepare(c *Codec, f *os.File, h *Head, seen func(Progress)) (*writer, error
 		return nil, errors.New("another process is writing it; wait until it has finished")
 	}
 	if stat.Size() == 0 {
-		w := newWriter(c, h)
-		w.out = f
-		return w, w.writeHead()
+		return startAfresh(c, f, h)
 	}
-	w, err := resume(c, bufio.NewReaderSize(f, firstSectionBytes), h, seen)
-	if err != nil {
+	in := bufio.NewReaderSize(io.NewSectionReader(f, 0, stat.Size()), firstSectionBytes)
+	head, size, err := c.readHead(in)
+	switch {
+	case err != nil:
 		return nil, err
+	case hasEndMark(f, stat.Size()):
+		return nil, errComplete
+	case head.Cluster != h.Cluster || head.Partitions != h.Partitions:
+		return nil, fmt.Errorf("it has an interrupted backup of the cluster %s, and this is the cluster %s; name another file", head.Cluster, h.Cluster)
+	case !resumes:
+		// The file may be days old. Its keys would pass for those of today.
+		return startAfresh(c, f, h)
+	case head.Datacentre != "" && head.Datacentre != h.Datacentre:
+		return nil, fmt.Errorf("it has an interrupted backup of the datacentre %q; continue it at a node there, or name another file", head.Datacentre)
+	case head.Since != h.Since:
+		return nil, errors.New("it has an interrupted backup with other files for --since; use the same ones, or name another file")
 	}
+	w := newWriter(c, &head)
+	w.offset = int64(size)
+	w.keepBlocks(in, seen)
 	w.out = f
 	if err := f.Truncate(w.offset); err != nil {
 		return nil, err
@@ -55,37 +68,34 @@ func prepare(c *Codec, f *os.File, h *Head, seen func(Progress)) (*writer, error
 	return w, w.mark()
 }
 
-// resume reads an interrupted backup up to the first block that is damaged or not complete. The writer
-// continues behind the last good one.
-func resume(c *Codec, in io.Reader, h *Head, seen func(Progress)) (*writer, error) {
-	head, size, err := c.readHead(in)
-	switch {
-	case err != nil:
+// startAfresh empties a file, and writes the start of a backup into it.
+func startAfresh(c *Codec, f *os.File, h *Head) (*writer, error) {
+	if err := f.Truncate(0); err != nil {
 		return nil, err
-	case head.Cluster != h.Cluster || head.Partitions != h.Partitions:
-		return nil, fmt.Errorf("it has an interrupted backup of the cluster %s, and this is the cluster %s; name another file", head.Cluster, h.Cluster)
-	case head.Datacentre != "" && head.Datacentre != h.Datacentre:
-		return nil, fmt.Errorf("it has an interrupted backup of the datacentre %q; continue it at a node there, or name another file", head.Datacentre)
-	case head.Since != h.Since:
-		return nil, errors.New("it has an interrupted backup with other files for --since; use the same ones, or name another file")
 	}
-	w := newWriter(c, &head)
-	w.offset = int64(size)
+	w := newWriter(c, h)
+	w.out = f
+	return w, w.writeHead()
+}
+
+// hasEndMark reports whether a file ends like a complete backup. If that cannot be read, it says so too, to protect the file.
+func hasEndMark(f *os.File, size int64) bool {
+	mark := make([]byte, len(endMark))
+	_, err := f.ReadAt(mark, size-int64(len(mark)))
+	return err != nil || string(mark) == endMark
+}
+
+// keepBlocks reads an interrupted backup up to the first block that is damaged or not complete. The writer
+// continues behind the last good one.
+func (w *writer) keepBlocks(in io.Reader, seen func(Progress)) {
 	for {
 		f, err := readChecked(in)
-		if err != nil {
-			return w, nil //nolint:nilerr // the rest of the file is written again
+		if err != nil || f.kind == kindEnd {
+			return
 		}
-		if f.kind == kindEnd {
-			tail, err := io.ReadAll(io.LimitReader(in, tailBytes+1))
-			if err == nil && int64(len(tail)) == tailBytes && bytes.HasSuffix(tail, []byte(endMark)) {
-				return nil, errComplete
-			}
-			return w, nil
-		}
-		b, counts, err := c.keys(&f.header, f.section(0))
+		b, counts, err := w.codec.keys(&f.header, f.section(0))
 		if err != nil || int(f.partition) >= len(w.parts) || w.note(&f, b, counts, f.partition) != nil {
-			return w, nil //nolint:nilerr // as above
+			return
 		}
 		w.offset += int64(f.size())
 		now := w.progress()

@@ -68,6 +68,8 @@ func (r *Reader) readChanged(ctx context.Context, items []clientop.Item, through
 // readValues reads the records that have values.
 func (r *Reader) readValues(ctx context.Context, records []backup.Record) clientop.Result {
 	results := make([]clientop.Result, len(records))
+	// A smaller quorum than that of the list could miss a listed key, and the backup would record it as deleted.
+	options := clientop.Options{Typed: true, Quorum: clientop.QuorumStrict, R: r.owners}
 	var all sync.WaitGroup
 	for i := range records {
 		if records[i].Digest == 0 {
@@ -75,7 +77,7 @@ func (r *Reader) readValues(ctx context.Context, records []backup.Record) client
 			continue
 		}
 		all.Go(func() {
-			q := &clientop.Request{Op: clientop.OpGet, Key: records[i].Key, Background: true, Options: clientop.Options{Typed: true}}
+			q := &clientop.Request{Op: clientop.OpGet, Key: records[i].Key, Background: true, Options: options}
 			results[i] = r.backend.Do(ctx, q, r.limits.DefaultTimeout(q))
 			records[i] = backup.RecordOf(q.Key, results[i].Set, time.Now().UnixNano())
 		})
@@ -85,7 +87,6 @@ func (r *Reader) readValues(ctx context.Context, records []backup.Record) client
 		if result.Code != contract.CodeOK && result.Code != contract.CodeNotFound {
 			return result
 		}
-		r.partial = r.partial || result.Fallbacks > 0
 	}
 	return clientop.Result{Code: contract.CodeOK}
 }

@@ -30,6 +30,9 @@ type Query struct {
 	// Known has the keys of an earlier backup. Those that have not changed since are left out. If it is nil, all
 	// keys are read.
 	Known *backup.Block
+	// Partial accepts the keys that can be read while too many owners are down or refilling. It must not be set with Known,
+	// because the keys that cannot be read would count as deleted.
+	Partial bool
 }
 
 // Reader reads the blocks of one query. It is not safe for concurrent use.
@@ -39,6 +42,7 @@ type Reader struct {
 	query   Query        // its After advances with each page
 	block   backup.Block // the latest one
 	gets    int          // the number of keys that readChanged reads at once
+	owners  int          // the number of owners that the latest list has needed
 	partial bool         // see Partial
 }
 
@@ -108,8 +112,7 @@ func (r *Reader) Done() bool {
 	return reached.IsZero() || known != nil && !known.Last() && reached.Compare(known.Through) >= 0
 }
 
-// Partial reports whether a fallback, or an owner that is not filled, has answered in place of a filled owner.
-// The blocks may then lack keys.
+// Partial reports whether too few filled owners have answered, so that the blocks may lack keys. Only Query.Partial allows that.
 func (r *Reader) Partial() bool { return r.partial }
 
 // readPage reads the next records, and returns the last key that they cover; the zero name: the partition
@@ -132,7 +135,12 @@ func (r *Reader) readGuarded(ctx context.Context) (records []backup.Record, thro
 	if r.query.After.IsGuarded() {
 		list.Guarded.After = kvstore.NewGuardedKey(r.query.After.Database, r.query.After.Key)
 	}
-	if result = r.backend.Do(ctx, list, rules.KeysTimeout); result.Code != contract.CodeOK {
+	result = r.backend.Do(ctx, list, rules.KeysTimeout)
+	if r.query.Partial && result.Code == contract.CodeNoMajority {
+		r.partial = true
+		return nil, through, clientop.Result{Code: contract.CodeOK}
+	}
+	if result.Code != contract.CodeOK {
 		return nil, through, result
 	}
 	page := result.GuardedPage
@@ -154,19 +162,20 @@ func (r *Reader) readOrdinary(ctx context.Context) ([]backup.Record, backup.Name
 	span := r.query.Span // a late machine may still read it
 	span.After = r.query.After.Key
 	result := r.backend.Do(ctx, &clientop.Request{
-		Op: clientop.OpList, Range: &span,
+		Op: clientop.OpList, Range: &span, Options: clientop.Options{Partial: r.query.Partial},
 		List: &clientop.ListOptions{Data: r.query.Known == nil, Limit: kvstore.Limit{Keys: clientop.MaxListKeys, Bytes: clientop.MaxListBytes}},
 	}, rules.KeysTimeout)
 	if result.Code != contract.CodeOK {
 		return nil, backup.Name{}, result
 	}
-	r.partial = r.partial || result.Fallbacks > 0
+	r.partial = r.partial || result.Incomplete
 	page, at := result.Page, time.Now().UnixNano()
 	var through backup.Name
 	if !page.Done {
 		through.Key = page.Through
 	}
 	if r.query.Known != nil {
+		r.owners = result.Required
 		return r.readChanged(ctx, page.Items, through, at)
 	}
 	records := make([]backup.Record, 0, len(page.Items))

@@ -153,6 +153,7 @@ func (s *Server) parseBackup(w http.ResponseWriter, r *http.Request) (*dump.Quer
 	if err == nil && r.Method == http.MethodPost {
 		q.Known, err = s.readBody(w, r)
 	}
+	q.Partial = r.Header.Get(backup.PartialHeader) == "true" && q.Known == nil
 	// A request for guarded keys would make a cluster that has had none decide on a guard.
 	q.Guarded = !skip && (st.Guard != nil || q.After.IsGuarded() || q.Known != nil && q.Known.HasGuarded())
 	return q, err

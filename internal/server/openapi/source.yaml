@@ -709,6 +709,10 @@ paths:
         in: header
         description: Limits the request to the keys with this prefix, which is percent-encoded.
         schema: {type: string, examples: [cart%2F]}
+      - name: Dynamo-Backup-Partial
+        in: header
+        description: With `true`, a `GET` returns the keys that can be read even if too few filled owners answer. Otherwise it fails.
+        schema: {type: boolean}
       - name: Dynamo-Backup-Format
         in: header
         description: >
@@ -931,7 +935,7 @@ components:
     Dynamo-Timestamp: {description: When the value was written. It decides nothing., schema: &time {type: string, format: date-time}}
     Dynamo-Expires: {description: When it expires; absent if it never does., schema: *time}
     Dynamo-Request-Id: {description: The request ID in the node's logs., schema: {type: string}}
-    Dynamo-Backup-Partial: {description: Present if fewer than R filled owners were read., schema: {type: boolean}}
+    Dynamo-Backup-Partial: {description: Present if too few filled owners were read. Only a request with this header gets such an answer., schema: {type: boolean}}
     ETag: {description: 'The version of a guarded key, in quotes. With `wait`, another key has an opaque tag.', schema: {type: string, pattern: '^".+"$', examples: ['"8796093022209"']}}
     Retry-After: {description: Seconds to wait before the next attempt., schema: {type: integer}}
     WWW-Authenticate: {description: The schemes that the node accepts., schema: {type: string}}
@@ -968,7 +972,7 @@ components:
       examples: [30s]
     Quorum:
       description: |
-        - `sloppy`: fallbacks count in place of unreachable owners, so a read may miss a recent write.
+        - `sloppy`: fallbacks count in place of unreachable owners, so a read may miss a recent write. Lists and ranges are sloppy only on request, and can then miss keys.
         - `strict`: only owners count. If R + W > N, a read sees each strict write that was acknowledged before it.
         - `local`: the node's datacentre needs a quorum.
         - `each`: each datacentre needs a strict quorum.

@@ -36,6 +36,9 @@ func ExplainTo(op clientop.Op, r clientop.Result, ifUnknown string) string {
 	if r.Required == 0 { // it is not known how many have
 		replicas = "no result"
 	}
+	if r.Code == contract.CodeQuorum && (op.IsList() || op.Base() == clientop.OpRange) {
+		message += "; keys would be missing from the result, because too many of their owners are down or refilling their disks"
+	}
 	return strings.NewReplacer(
 		"{replicas}", replicas,
 		"{outcome}", outcomeText(op, r.Outcome, ifUnknown),

@@ -73,8 +73,8 @@ func (s *survey) countSlices(ctx context.Context, at Cursor, sum *Sum) (int, cli
 		if result.Code != contract.CodeOK {
 			return 0, result
 		}
-		if result.Fallbacks > 0 {
-			sum.warn(fallbackWarning)
+		if result.Incomplete {
+			sum.warn(incompleteWarning)
 		}
 		for i := range records {
 			if one := &records[i]; from <= one.position && one.position <= through {

@@ -14,7 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
-const fallbackWarning = "keys may be missing, because other nodes have answered in place of owners that are down or refilling"
+const incompleteWarning = "keys may be missing, because too few owners have answered that have all keys"
 
 // Query says which keys to measure. The caller has checked it.
 type Query struct {

@@ -166,8 +166,8 @@ func (s *sampler) read(ctx context.Context, p ring.Partition, budget int, until 
 			s.failure.CompareAndSwap(nil, &result)
 			return nil
 		}
-		if result.Fallbacks > 0 {
-			out.sum.warn(fallbackWarning)
+		if result.Incomplete {
+			out.sum.warn(incompleteWarning)
 		}
 		end, hasEnd := out.spend(records, budget)
 		isLate := pages >= minRecords && time.Now().After(until)

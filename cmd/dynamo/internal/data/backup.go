@@ -45,7 +45,7 @@ func (f *files) Type() string { return "file" }
 func newBackup() *cobra.Command {
 	var q remote.Node
 	var since files
-	var check, skipGuarded bool
+	var check, skipGuarded, resume, partial bool
 	cmd := &cobra.Command{
 		Use:   "backup FILE|- | --check FILE...|-",
 		Short: "Copy all the cluster's data into a file",
@@ -54,7 +54,13 @@ is read from a quorum, with all siblings and their times. Guarded keys of all
 databases are included. With - the backup goes to standard output.
 
 If datacentres have their own replicas, only that of the node in --addr is read.
-If the command is interrupted, run it again to continue.
+
+The command fails if too many owners of some keys stay down or refilling for two
+minutes. --partial then saves what the other nodes have, and says which
+partitions may lack keys.
+
+The command replaces an interrupted backup in FILE. --resume continues it, and
+keeps the keys in it as they were then; pass the same other flags as before.
 
 With --since the backup has only what has changed since an earlier one. Specify
 that earlier backup and all backups that it is based on, oldest first.
@@ -73,6 +79,8 @@ also fails if the last backup may lack keys because too many nodes were down.`,
 	cmd.Flags().Var(&since, "since", "earlier backup; can be repeated")
 	cmd.Flags().BoolVar(&check, "check", false, "check files")
 	cmd.Flags().BoolVar(&skipGuarded, "skip-guarded", false, "omit guarded keys, for example while they are unavailable")
+	cmd.Flags().BoolVar(&resume, "resume", false, "continue the interrupted backup in FILE, however old it is")
+	registerPartial(cmd, &partial)
 	remote.NoProfileWith(cmd, "check")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
@@ -87,16 +95,33 @@ also fails if the last backup may lack keys because too many nodes were down.`,
 			return checkBackups(cmd, args, q.JSON)
 		case len(args) > 1:
 			return cli.Usagef(cmd, "there are %d files; name one for the backup, and earlier ones with --since", len(args))
+		case partial && len(since) > 0:
+			return cli.Usagef(cmd, "--partial and --since cannot be used together, because keys that cannot be read would count as deleted; leave out --since")
+		case resume && args[0] == stdStream:
+			return cli.Usagef(cmd, "--resume needs a file; a backup to standard output cannot be continued")
 		case args[0] == stdStream && cli.IsTerminal(cmd.OutOrStdout()):
 			return cli.Usagef(cmd, "standard output is a terminal; name a file, or redirect the output")
 		}
-		return takeBackup(cmd, &q, &backup.TakeOptions{Path: args[0], Since: since, SkipGuarded: skipGuarded})
+		return takeBackup(cmd, &q, partial, &backup.TakeOptions{Path: args[0], Resume: resume, Since: since, SkipGuarded: skipGuarded})
 	}
 	return cmd
 }
 
+// registerPartial adds the flag --partial.
+func registerPartial(cmd *cobra.Command, partial *bool) {
+	cmd.Flags().BoolVar(partial, "partial", false, "if too many nodes are down or refilling, save the keys that can be read, and say what may be missing")
+}
+
+// checkPrefix refuses a --prefix that is given but empty, as from a variable that is not set.
+func checkPrefix(cmd *cobra.Command) error {
+	if f := cmd.Flag("prefix"); f.Changed && f.Value.String() == "" {
+		return cli.Usagef(cmd, "the prefix is empty, which would select all keys; specify a non-empty prefix, or leave out --prefix")
+	}
+	return nil
+}
+
 // takeBackup makes a backup.
-func takeBackup(cmd *cobra.Command, q *remote.Node, o *backup.TakeOptions) error {
+func takeBackup(cmd *cobra.Command, q *remote.Node, partial bool, o *backup.TakeOptions) error {
 	path := o.Path
 	p := cli.NewProgress(cmd.ErrOrStderr())
 	defer p.End()
@@ -105,6 +130,7 @@ func takeBackup(cmd *cobra.Command, q *remote.Node, o *backup.TakeOptions) error
 		return err
 	}
 	defer nodes.Close()
+	nodes.Partial = partial
 	o.Nodes, o.Status, o.Progress = nodes, st, func(now backup.Progress) { ofBackup(p, now) }
 	var info backup.Info
 	take := func() (err error) {
@@ -118,8 +144,11 @@ func takeBackup(cmd *cobra.Command, q *remote.Node, o *backup.TakeOptions) error
 		err = take()
 	}
 	p.End()
+	if err != nil && path == stdStream {
+		return transferError(err, "the backup is not complete")
+	}
 	if err != nil {
-		return transferError(err, "run the same command again to continue")
+		return transferError(err, "run the command again, with --resume to keep what the file has")
 	}
 	if path == stdStream { // which has the backup
 		cmd.SetOut(cmd.ErrOrStderr())

@@ -24,6 +24,7 @@ type export struct {
 	remote.Node
 	prefix      string
 	skipGuarded bool
+	partial     bool
 
 	aside, since string
 	storage      storage.Options
@@ -60,6 +61,7 @@ the lines before you import them. Run the command as the node's user.`,
 	e.Register(cmd, "print the numbers of keys and bytes as JSON")
 	cmd.Flags().StringVar(&e.prefix, "prefix", "", "export only keys that begin with this text")
 	cmd.Flags().BoolVar(&e.skipGuarded, "skip-guarded", false, "omit guarded keys")
+	registerPartial(cmd, &e.partial)
 	cmd.Flags().StringVar(&e.aside, "set-aside", "", "read this folder with data that a node has set aside, instead of the cluster")
 	cmd.Flags().StringVar(&e.since, "since", "", "with --set-aside, export only keys that were written at this time or later, such as 2026-12-30T08:00:00Z")
 	cmd.Flags().StringVar(&e.storage.KeyFile, "encryption-key-file", "", "with --set-aside, the key file for encrypted data")
@@ -115,6 +117,7 @@ func (e *export) run(cmd *cobra.Command, path string) error {
 		return err
 	}
 	defer nodes.Close()
+	nodes.Partial = e.partial
 	var database0 string
 	if st.RedisDatabase0.Decided { // until then the cluster may return to release 0.9, which cannot import the field
 		database0 = st.RedisDatabase0.Meaning

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -115,7 +116,7 @@ func newImport() *cobra.Command {
 		if err := errors.Join(m.checkMapping(cmd), m.loadZone()); err != nil {
 			return cli.Usagef(cmd, "%v", err)
 		}
-		if err := checkDatabases(cmd, m.database, m.options.Database0); err != nil {
+		if err := cmp.Or(checkPrefix(cmd), checkDatabases(cmd, m.database, m.options.Database0)); err != nil {
 			return err
 		}
 		if cmd.Flags().Changed("db") {

@@ -68,7 +68,7 @@ If the command is interrupted, run it again to continue.`,
 		case r.database != 0 && r.database != kvstore.RedisOrdinary && r.skipGuarded:
 			return cli.Usagef(cmd, "database %d has only guarded keys; omit --skip-guarded", r.database)
 		}
-		if err := cmp.Or(checkDatabases(cmd, r.database, r.database0), checkStdin(cmd, args)); err != nil {
+		if err := cmp.Or(checkPrefix(cmd), checkDatabases(cmd, r.database, r.database0), checkStdin(cmd, args)); err != nil {
 			return err
 		}
 		return r.run(cmd, args)

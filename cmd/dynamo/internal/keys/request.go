@@ -43,7 +43,7 @@ type request struct {
 // register adds the flags of all these commands but explain.
 func (q *request) register(cmd *cobra.Command, jsonUsage string) {
 	q.Register(cmd, jsonUsage)
-	cmd.Flags().String("quorum", "", "quorum: sloppy, strict (only owners count), each (strict in every datacentre), or local (strict in this datacentre if the node's setting is each) (default: the node's setting)")
+	cmd.Flags().String("quorum", "", "quorum: sloppy, strict (only owners count), each (strict in every datacentre), or local (strict in this datacentre if the node's setting is each) (default: the node's setting, but lists count only owners)")
 	cmd.Flags().Duration("timeout", 0, "request timeout, 1ms to 1m (default: the node's setting)")
 	cmd.Flags().String("request-id", "", "request ID for the node's logs (default: random)")
 	cmd.Flags().String("traceparent", "", "W3C trace context, which makes the request part of your trace")
