@@ -12,7 +12,7 @@ export interface components {
          */
         Duration: string;
         /**
-         * @description - `sloppy`: fallbacks count in place of unreachable owners, so a read may miss a recent write.
+         * @description - `sloppy`: fallbacks count in place of unreachable owners, so a read may miss a recent write. Lists and ranges are sloppy only on request, and can then miss keys.
          *     - `strict`: only owners count. If R + W > N, a read sees each strict write that was acknowledged before it.
          *     - `local`: the node's datacentre needs a quorum.
          *     - `each`: each datacentre needs a strict quorum.
