@@ -76,12 +76,13 @@ class AnswersTest(unittest.TestCase):
         self.assertEqual(confirmed, [None, "default", "default"])
 
     def test_clearing_fails_with_a_later_page(self) -> None:
-        pages = [(200, {"keys": [], "cursor": "x"}), *[(503, failure("quorum"))] * 100]
-        options = {"timeout": 1, "attempt_timeout": 1}
+        pages = [(200, {"keys": [], "cursor": "x"}), *[(503, failure("quorum"))] * 1000]
+        options: dict[str, Any] = {"timeout": 1, "attempt_timeout": 1}
         self.serve(*pages)
         self.assertRaises(UnavailableError, DynamoStorage(f"dynamo://{self.address}", **options).reset)
         self.serve(*pages)
-        self.assertRaises(UnavailableError, DynamoCache(self.address, {"OPTIONS": {**options, "guarded": False}}).clear)
+        cache = DynamoCache(self.address, {"OPTIONS": {**options, "guarded": False}})
+        self.assertRaises(UnavailableError, cache.clear)
 
     def test_increment_is_retried_only_if_not_written(self) -> None:
         probe = (200, "")

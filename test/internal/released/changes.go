@@ -25,6 +25,10 @@ func IntendedChanges() map[string]string {
 		"INCR most: -ERR value is not an integer or out of range":           "the text was wrong: Redis says that the increment would overflow",
 		"HINCRBY hash name 1: -ERR value is not an integer or out of range": "the text was wrong: Redis says that the hash value is not an integer",
 
+		"message dynamo.v1.CollectionRequest: bytes from = 2, JSON name from":     "it is optional, with the same encoding, so that a delete can refuse an empty one",
+		"message dynamo.v1.CollectionRequest: bytes to = 3, JSON name to":         "it is optional, with the same encoding, so that a delete can refuse an empty one",
+		"message dynamo.v1.CollectionRequest: bytes prefix = 4, JSON name prefix": "it is optional, with the same encoding, so that a delete can refuse an empty one",
+
 		`COMMAND DOCS get over RESP2: ["…" ["…" "…"]]`: "as in Redis, the group and the arguments follow the summary",
 		`COMMAND DOCS get over RESP3: {"…" {"…" "…"}}`: "as in Redis, the group and the arguments follow the summary",
 
