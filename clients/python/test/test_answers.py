@@ -76,13 +76,11 @@ class AnswersTest(unittest.TestCase):
         self.assertEqual(confirmed, [None, "default", "default"])
 
     def test_clearing_fails_with_a_later_page(self) -> None:
-        pages = [(200, {"keys": [], "cursor": "x"}), *[(503, failure("quorum"))] * 1000]
-        options: dict[str, Any] = {"timeout": 1, "attempt_timeout": 1}
-        self.serve(*pages)
-        self.assertRaises(UnavailableError, DynamoStorage(f"dynamo://{self.address}", **options).reset)
-        self.serve(*pages)
-        cache = DynamoCache(self.address, {"OPTIONS": {**options, "guarded": False}})
-        self.assertRaises(UnavailableError, cache.clear)
+        pages = [(200, {"keys": [], "cursor": "x"}), (503, failure("quorum")), (403, failure("forbidden"))]
+        self.serve(*pages, *pages)  # the last error ends the retries
+        self.assertRaises(AccessError, DynamoStorage(f"dynamo://{self.address}", **PATIENT).reset)
+        cache = DynamoCache(self.address, {"OPTIONS": {**PATIENT, "guarded": False}})
+        self.assertRaises(AccessError, cache.clear)
 
     def test_increment_is_retried_only_if_not_written(self) -> None:
         probe = (200, "")

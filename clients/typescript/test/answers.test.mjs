@@ -50,12 +50,8 @@ test("only lists for deletes confirm them", async () => {
 test("clearing a store fails with a later page of its list", async () => {
   const clearSessions = (db) => promisify(SessionStore.prototype.clear).call(new SessionStore(db));
   for (const clear of [(db) => new RateLimitStore(db).resetAll(), (db) => new KeyvStore(db).clear(), clearSessions]) {
-    const answers = [[200, { keys: [], cursor: "x" }]];
-    const fetch = async () => {
-      const [status, body] = answers.shift() ?? [503, failure("quorum")];
-      return new Response(`${JSON.stringify(body)}\n`, { status });
-    };
-    await assert.rejects(clear(new Client("db.invalid", { fetch, timeoutMs: 1000 })), { name: "UnavailableError" });
+    const { db } = serve([200, { keys: [], cursor: "x" }], [503, failure("quorum")], [403, failure("forbidden")]);
+    await assert.rejects(clear(db), { name: "AccessError" }); // the last error ends the retries
   }
 });
 
