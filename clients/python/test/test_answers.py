@@ -75,6 +75,13 @@ class AnswersTest(unittest.TestCase):
         confirmed = [request.headers["Dynamo-Confirm-Deletes"] for request in self.sent]
         self.assertEqual(confirmed, [None, "default", "default"])
 
+    def test_clearing_fails_with_a_later_page(self) -> None:
+        pages = [(200, {"keys": [], "cursor": "x"}), (503, failure("quorum")), (403, failure("forbidden"))]
+        self.serve(*pages, *pages)  # the last error ends the retries
+        self.assertRaises(AccessError, DynamoStorage(f"dynamo://{self.address}", **PATIENT).reset)
+        cache = DynamoCache(self.address, {"OPTIONS": {**PATIENT, "guarded": False}})
+        self.assertRaises(AccessError, cache.clear)
+
     def test_increment_is_retried_only_if_not_written(self) -> None:
         probe = (200, "")
         with self.assertRaises(UnavailableError) as caught:
