@@ -107,8 +107,8 @@ func TestDatabaseRightsOverHTTP(t *testing.T) {
 	t.Parallel()
 	n := startSharedNode(t)
 	for allowed, requests := range map[string][]string{
-		"db0": {"PUT /v1/kv/a", "GET /v1/kv/a?db=2", "GET /v1/keys", "GET /v1/ttl/a", "GET /v1/explain/a", "GET /v1/range/a", "GET /v1/sets/s"},
-		"db1": {"PUT /v1/guarded/a", "GET /v1/guarded", "GET /v1/ttl/a?db=1"},
+		"db0": {"PUT /v1/kv/a", "GET /v1/kv/a?db=2", "GET /v1/keys", "GET /v1/ttl/a", "GET /v1/explain/a", "GET /v1/range/a", "GET /v1/sets/s", "GET /v1/content/a"},
+		"db1": {"PUT /v1/guarded/a", "GET /v1/guarded", "GET /v1/ttl/a?db=1", "GET /v1/content/a?db=1", "POST /v1/content/a?db=1"},
 		"db2": {"PUT /v1/guarded/page?db=2", "GET /v1/guarded/a?db=2&wait=1ms", "GET /v1/guarded?db=2", "DELETE /v1/ttl/a?db=2", "GET /v1/explain/a?db=2"},
 		"ops": {"GET /v1/backup?partition=0", "POST /v1/restore", "GET /v1/sizes", "POST /v1/layout/cancel", "GET /v1/guarded/a?db=258"},
 	} {

@@ -955,7 +955,7 @@ export interface components {
         };
         /** @description The sender of a request. */
         TopClient: {
-            /** @description http, grpc, frames, redis, library, backup or restore. */
+            /** @description http, grpc, frames, redis, library, backup, restore or console. */
             interface: string;
             /** @description its host; in a slow request with the port. */
             address?: string;
@@ -963,11 +963,68 @@ export interface components {
             /** @description from Redis' CLIENT SETNAME, or the first word of an HTTP client's user agent. */
             name?: string;
         };
-        /** @description Says what the client may do with a key. */
+        /** @description Says what the client may do with a key. In its lists, 0 stands for ordinary keys and rows, and 16 for guarded database 0. */
         Rights: {
+            /** @description in all databases. */
             read: boolean;
+            /** @description in all databases. */
             write: boolean;
+            /** @description in all databases. */
             admin: boolean;
+            /** @description the databases in which the client has the right read. */
+            read_in: number[];
+            /** @description the databases in which it has the right write. */
+            write_in: number[];
+            /** @description the databases in which it has the right admin. */
+            admin_in: number[];
+        };
+        /** @description The type, the content and the expiry of a key, all from one read. */
+        KeyContent: {
+            /** @description none, value, counter, set, map or sorted set; a Redis hash is a map. */
+            type: string;
+            /** @description the siblings of a value, or the number of a counter. */
+            values?: components["schemas"]["Value"][];
+            /** @description of the other types, ordered by name or by rank. */
+            entries?: components["schemas"]["KeyEntry"][];
+            /** @description covers the content of an ordinary key. */
+            context?: string;
+            /** @description of a guarded key that exists. */
+            version?: string;
+            /** @description absent if the key never expires; of siblings the newest one counts. */
+            expires?: string;
+        };
+        /** @description A member of a set or sorted set, or a field of a map. */
+        KeyEntry: {
+            /**
+             * Format: byte
+             * @description absent if it is empty.
+             */
+            name_base64?: string;
+            /**
+             * Format: byte
+             * @description the value of a field, or a score as text; absent if it is empty.
+             */
+            value_base64?: string;
+        };
+        /**
+         * @description Puts or removes one member or field.
+         * @example {
+         *       "name_base64": "bmFtZQ==",
+         *       "value_base64": "QWRh"
+         *     }
+         */
+        EntryChange: {
+            /**
+             * Format: byte
+             * @description absent if it is empty.
+             */
+            name_base64?: string | null;
+            /**
+             * Format: byte
+             * @description the value of a field, or a score as text; absent if it is empty.
+             */
+            value_base64?: string | null;
+            remove?: boolean | null;
         };
         /** @description The sizes of the keys and rows with a prefix. */
         Sizes: {
@@ -1658,7 +1715,7 @@ export interface components {
             release: string;
             /**
              * Format: int64
-             * @description an estimate.
+             * @description an estimate of the ordinary and guarded keys that it stores, without rows.
              */
             keys: number;
             notes: components["schemas"]["Note"][];
@@ -1702,7 +1759,7 @@ export interface components {
         };
         /** @description A client with the load of all its connections. */
         BusyClient: {
-            /** @description http, grpc, frames, redis, library, backup or restore. */
+            /** @description http, grpc, frames, redis, library, backup, restore or console. */
             interface: string;
             /** @description its host; in a slow request with the port. */
             address?: string;
@@ -1903,6 +1960,9 @@ export type Top = components['schemas']['Top'];
 export type TopNode = components['schemas']['TopNode'];
 export type TopClient = components['schemas']['TopClient'];
 export type Rights = components['schemas']['Rights'];
+export type KeyContent = components['schemas']['KeyContent'];
+export type KeyEntry = components['schemas']['KeyEntry'];
+export type EntryChange = components['schemas']['EntryChange'];
 export type Sizes = components['schemas']['Sizes'];
 export type SizeUsage = components['schemas']['SizeUsage'];
 export type PrefixSize = components['schemas']['PrefixSize'];

@@ -109,6 +109,10 @@ var needs = func() map[string]Need {
 		"/dynamo.v1.Types/Update": of(clientop.OpUpdate),
 		"/dynamo.v1.KV/Stream":    open, // each request in it needs what the single call needs
 
+		// The console reads a key before it changes an entry, and a refusal can reveal the key's type.
+		"GET /v1/content/":  of(clientop.OpGet),
+		"POST /v1/content/": {Op: clientop.OpGuardedWrite, rights: readWrite},
+
 		"GET /v1/explain/": of(clientop.OpInspect),
 		"GET /v1/backup":   {rights: read}, // for the prefix of the request
 		"POST /v1/backup":  readAll,

@@ -16,7 +16,12 @@ import (
 func (p *Parts) startConsole(ctx context.Context) *httpapi.Console {
 	c := &httpapi.Console{
 		Release: metrics.ReadBuild().Version, History: new(history.History), Events: new(history.Events),
-		Keys: func() uint64 { return p.Runtime.Counters().Keys },
+		Keys: func() (keys uint64) {
+			for _, inDatabase := range p.Runtime.StoredKeys() {
+				keys += inDatabase
+			}
+			return keys
+		},
 	}
 	p.routines.Go(func() { c.Events.Record(ctx, p.Runtime) })
 	p.routines.Go(func() {

@@ -75,7 +75,7 @@ func inDatabaseOf(r *http.Request, pattern string, need users.Need) users.Need {
 		return need.In(0)
 	case guardedPrefix, guardedPath:
 		database = kvstore.DefaultDatabase
-	case ttlPrefix, explainPrefix:
+	case ttlPrefix, explainPrefix, contentPrefix:
 	default:
 		return need
 	}
@@ -97,11 +97,15 @@ func (s *Server) sessionOf(r *http.Request) *users.Session {
 // rightsPrefix is the path before a key for which a client wants to know its rights.
 const rightsPrefix = "/v1/rights/"
 
-// rightsJSON says what the client may do with a key.
+// rightsJSON says what the client may do with a key. In its lists, 0 stands for ordinary keys and rows, and 16 for guarded
+// database 0.
 type rightsJSON struct {
-	Read  bool `json:"read"`
-	Write bool `json:"write"`
-	Admin bool `json:"admin"`
+	Read    bool  `json:"read"`     // in all databases
+	Write   bool  `json:"write"`    // in all databases
+	Admin   bool  `json:"admin"`    // in all databases
+	ReadIn  []int `json:"read_in"`  // the databases in which the client has the right read
+	WriteIn []int `json:"write_in"` // the databases in which it has the right write
+	AdminIn []int `json:"admin_in"` // the databases in which it has the right admin
 }
 
 // rights answers GET /v1/rights/{key}, so that the console offers only what its user may do.
@@ -112,8 +116,20 @@ func (s *Server) rights(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	ctx, session := r.Context(), s.sessionOf(r)
-	may := func(op clientop.Op) bool { return session.Check(ctx, users.NeedOfOp(op), key.String()) == nil }
-	s.writeJSON(w, http.StatusOK, rightsJSON{Read: may(clientop.OpGet), Write: may(clientop.OpPut), Admin: may(clientop.OpInspect)})
+	allowed := func(op clientop.Op) (databases []int, inAll bool) {
+		databases = []int{}
+		for database := range kvstore.AllDatabases.All() {
+			if session.Check(ctx, users.NeedOfOp(op).In(database), key.String()) == nil {
+				databases = append(databases, int(database))
+			}
+		}
+		return databases, len(databases) == kvstore.MaxDatabase+1
+	}
+	var out rightsJSON
+	out.ReadIn, out.Read = allowed(clientop.OpGet)
+	out.WriteIn, out.Write = allowed(clientop.OpPut)
+	out.AdminIn, out.Admin = allowed(clientop.OpInspect)
+	s.writeJSON(w, http.StatusOK, out)
 }
 
 // authorizationIn returns what the client says about itself. Several headers count as a wrong one.
@@ -123,7 +139,7 @@ func authorizationIn(h http.Header) string { return strings.Join(h["Authorizatio
 // have none.
 func keysIn(r *http.Request, pattern string) (keys string, err error) {
 	switch pattern {
-	case keyPrefix, rowsPrefix, rangePrefix, watchPrefix, collectionPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, ttlPrefix, explainPrefix:
+	case keyPrefix, rowsPrefix, rangePrefix, watchPrefix, collectionPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, ttlPrefix, explainPrefix, contentPrefix:
 		key, err := parseKey(r.URL.EscapedPath())
 		return key.String(), err
 	case backup.Path, backup.RestorePath:

@@ -48,6 +48,7 @@ func guarded(t *testing.T, f *fake) *checkedServer {
 		t.Fatal(err)
 	}
 	lines := "ann " + hash + " read=cart/ write=cart/\nop " + hash + " read write admin\njoe " + hash + "\ncert - read\n"
+	lines += "cache " + hash + " read@0,2 write@2\n"
 	if err := os.WriteFile(path, []byte(lines), 0o600); err != nil {
 		t.Fatal(err)
 	}

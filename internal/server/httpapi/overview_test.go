@@ -110,10 +110,12 @@ func TestConsolePage(t *testing.T) {
 
 func TestRightsForConsole(t *testing.T) {
 	s := withConsole(guarded(t, &fake{}), 0)
+	const all = "[0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16]"
 	for _, c := range []struct{ user, key, want string }{
-		{"ann", "cart%2F1", `{"read":true,"write":true,"admin":false}`},
-		{"ann", "user/1", `{"read":false,"write":false,"admin":false}`},
-		{"op", "user/1", `{"read":true,"write":true,"admin":true}`},
+		{"ann", "cart%2F1", `{"read":true,"write":true,"admin":false,"read_in":` + all + `,"write_in":` + all + `,"admin_in":[]}`},
+		{"ann", "user/1", `{"read":false,"write":false,"admin":false,"read_in":[],"write_in":[],"admin_in":[]}`},
+		{"op", "user/1", `{"read":true,"write":true,"admin":true,"read_in":` + all + `,"write_in":` + all + `,"admin_in":` + all + `}`},
+		{"cache", "user/1", `{"read":false,"write":false,"admin":false,"read_in":[0,2,16],"write_in":[2],"admin_in":[]}`},
 	} {
 		if w := send(t, s, http.MethodGet, rightsPrefix+c.key, "Authorization", "Bearer "+c.user+":the secret"); w.Body.String() != c.want+"\n" {
 			t.Errorf("%s with %s: %s", c.user, c.key, w.Body)

@@ -63,6 +63,7 @@ func (s *Server) newRoutes() map[string]route {
 	}
 	if s.Console != nil {
 		routes[overviewPath], routes[rightsPrefix] = read(s.overview), read(s.rights)
+		routes[contentPrefix] = read(s.getContent, method{http.MethodPost, s.changeEntry})
 	}
 	for path, change := range changeRoutes() {
 		routes[path] = append(routes[path], method{http.MethodPost, func(w http.ResponseWriter, r *http.Request) { s.change(w, r, change) }})
@@ -109,7 +110,7 @@ func (s *Server) ServePeer(w http.ResponseWriter, r *http.Request) {
 
 // patternOf returns the name of a path's route: the path, or its beginning if a key follows.
 func patternOf(path string) string {
-	for _, prefix := range [...]string{keyPrefix, rowsPrefix, rangePrefix, watchPrefix, collectionPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, ttlPrefix, explainPrefix, rightsPrefix, peerPrefix + explainPrefix} {
+	for _, prefix := range [...]string{keyPrefix, rowsPrefix, rangePrefix, watchPrefix, collectionPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, ttlPrefix, explainPrefix, rightsPrefix, contentPrefix, peerPrefix + explainPrefix} {
 		if strings.HasPrefix(path, prefix) {
 			return prefix
 		}

@@ -151,7 +151,7 @@ func New(o Options) *Server {
 		}
 	}
 	if o.Console != nil {
-		others = append(others, overviewPath, rightsPrefix+"{key}")
+		others = append(others, overviewPath, rightsPrefix+"{key}", contentPrefix+"{key}")
 	}
 	s.paths = strings.Join(append(others, "/v1/counters/{key}, /v1/sets/{key}, /v1/maps/{key}, /v1/guarded/{key}, /v1/ttl/{key}, /v1/explain/{key}, "+
 		"/v1/rows/{collection}, /v1/range/{collection}, /v1/watch/{collection}, /v1/collections/{collection}, /v1/collections, /v1/keys, /v1/sizes, /v1/guarded, /v1/batch, /v1/backup, /v1/restore, /v1/status, /v1/top, /v1/layout, /v1/layout/fallbacks, /v1/layout/redis-database-0, /v1/layout/cancel, /v1/layout/accept-loss, /v1/leave, /v1/remove, /v1/replace, /v1/may-stop, /v1/openapi.json and /health"), ", ")

@@ -20,11 +20,13 @@ const topPath = "/v1/top"
 func (s *Server) nameClient(r *http.Request, pattern string) {
 	program, _, _ := strings.Cut(r.UserAgent(), " ")
 	c := top.Client{Interface: top.HTTP, Address: r.RemoteAddr, User: s.sessionOf(r).ClaimedName(), Name: program}
-	switch pattern {
-	case backup.Path:
+	switch {
+	case pattern == backup.Path:
 		c.Interface = top.Backup
-	case backup.RestorePath:
+	case pattern == backup.RestorePath:
 		c.Interface = top.Restore
+	case len(r.Header[headerConsole]) > 0:
+		c.Interface = top.Console
 	}
 	top.SetClient(r.Context(), c)
 }

@@ -787,6 +787,34 @@ paths:
         <<: *errors
         200: {description: The rights of the client's user., json: Rights}
 
+  /v1/content/{key}:
+    get:
+      operationId: getContent
+      tags: [console]
+      summary: Read a key of any type
+      description: Returns the type, the content and the expiry from one read. A missing key has the type `none`.
+      parameters:
+        - row
+        - {name: db, in: query, description: The database of a guarded key. Without it the key is an ordinary one., schema: *database}
+        - timeout
+      responses:
+        <<: *clusterErrors
+        200: {description: The content., json: KeyContent}
+        409: Conflict
+    post:
+      operationId: changeGuardedEntry
+      tags: [console]
+      summary: Change a member or field of a guarded key
+      description: >
+        Puts or removes one entry of a set, hash or sorted set. It needs `If-Match`, and the rights `read` and `write`. The key
+        keeps its expiry, and is deleted with its last entry.
+      parameters:
+        - {name: db, in: query, required: true, description: The database of the key., schema: *database}
+        - timeout
+        - If-Match
+      requestBody: {required: true, json: EntryChange}
+      responses: *guardedWritten
+
 components:
   securitySchemes:
     basic: {type: http, scheme: basic, description: 'The name and the secret of a user, if the nodes have users.'}
@@ -1129,6 +1157,9 @@ components:
     TopNode: {go: top.Node}
     TopClient: {go: top.Client}
     Rights: {go: httpapi.rightsJSON}
+    KeyContent: {go: httpapi.keyContentJSON}
+    KeyEntry: {go: httpapi.keyEntryJSON}
+    EntryChange: {go: httpapi.entryChangeJSON, additionalProperties: false, examples: [{name_base64: bmFtZQ==, value_base64: QWRh}]}
     Sizes: {go: sizes.Report}
     SizeUsage: {go: sizes.Usage}
     PrefixSize: {go: sizes.Prefix}

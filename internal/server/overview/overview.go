@@ -39,7 +39,7 @@ type Node struct {
 // the cluster.
 type Report struct {
 	Release     string                `json:"release"` // of its program
-	Keys        uint64                `json:"keys"`    // an estimate
+	Keys        uint64                `json:"keys"`    // an estimate of the ordinary and guarded keys that it stores, without rows
 	Notes       []nodestatus.Note     `json:"notes"`
 	Transition  nodestatus.Transition `json:"transition"`
 	Hints       nodestatus.Hints      `json:"hints"`

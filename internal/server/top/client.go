@@ -19,6 +19,7 @@ const (
 	Library = "library"
 	Backup  = "backup"
 	Restore = "restore"
+	Console = "console"
 )
 
 // maxNameBytes limits the name that a client has chosen.
@@ -26,7 +27,7 @@ const maxNameBytes = 64
 
 // Client is the sender of a request.
 type Client struct {
-	Interface string `json:"interface"`         // http, grpc, frames, redis, library, backup or restore
+	Interface string `json:"interface"`         // http, grpc, frames, redis, library, backup, restore or console
 	Address   string `json:"address,omitempty"` // its host; in a slow request with the port
 	User      string `json:"user,omitempty"`
 	Name      string `json:"name,omitempty"` // from Redis' CLIENT SETNAME, or the first word of an HTTP client's user agent

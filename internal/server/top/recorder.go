@@ -92,7 +92,8 @@ func (r *Recorder) Count(q *Request) {
 		return
 	}
 	r.clients.add(Target{Name: q.Sender.id}, l)
-	if len(q.Target.Name) > 0 {
+	// The console reads a key in each database to show it, so the keys that an operator looks at would seem to be the hot ones.
+	if len(q.Target.Name) > 0 && q.Sender.Interface != Console {
 		r.keys.add(q.Target, l)
 	}
 }

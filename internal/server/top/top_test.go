@@ -251,3 +251,13 @@ func TestHide(t *testing.T) {
 		}
 	}
 }
+
+func TestConsoleCountsOnlyAsClient(t *testing.T) {
+	r := NewRecorder("n1", new(fakeNode))
+	q := get("shown", 0)
+	q.Sender = NewSender(Client{Interface: Console})
+	r.Count(q)
+	if got := r.Report(); len(got.KeysByRequests) != 0 || len(got.ClientsByRequests) != 1 {
+		t.Errorf("the report has the keys %v and the clients %v", got.KeysByRequests, got.ClientsByRequests)
+	}
+}

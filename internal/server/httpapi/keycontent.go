@@ -1,0 +1,166 @@
+package httpapi
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// contentPrefix is the path before a key of any type that the console shows or edits.
+const contentPrefix = "/v1/content/"
+
+// The values of keyContentJSON.Type.
+const (
+	contentNone      = "none"
+	contentValue     = "value"
+	contentCounter   = "counter"
+	contentSet       = "set"
+	contentMap       = "map"
+	contentSortedSet = "sorted set"
+)
+
+// keyContentJSON is the type, the content and the expiry of a key, all from one read.
+type keyContentJSON struct {
+	Type    string         `json:"type"`              // none, value, counter, set, map or sorted set; a Redis hash is a map
+	Values  []valueJSON    `json:"values,omitempty"`  // the siblings of a value, or the number of a counter
+	Entries []keyEntryJSON `json:"entries,omitempty"` // of the other types, ordered by name or by rank
+	Context string         `json:"context,omitempty"` // covers the content of an ordinary key
+	Version string         `json:"version,omitempty"` // of a guarded key that exists
+	Expires string         `json:"expires,omitempty"` // absent if the key never expires; of siblings the newest one counts
+}
+
+// keyEntryJSON is a member of a set or sorted set, or a field of a map.
+type keyEntryJSON struct {
+	Name  []byte `json:"name_base64,omitempty"`  // absent if it is empty
+	Value []byte `json:"value_base64,omitempty"` // the value of a field, or a score as text; absent if it is empty
+}
+
+// getContent answers with the content of a key of any type. A missing key is not an error.
+func (s *Server) getContent(w http.ResponseWriter, r *http.Request) {
+	c, err := s.parseContentRead(r)
+	if err != nil {
+		s.fail(w, r, refusal(c.Op, err))
+		return
+	}
+	result := s.do(w, r, c)
+	if result.Code != contract.CodeOK && result.Code != contract.CodeNotFound {
+		s.fail(w, r, failed(c.Op, result))
+		return
+	}
+	size := int64(result.Size())
+	release, ok := s.bodies.reserve(size)
+	if !ok {
+		s.fail(w, r, failed(c.Op, clientop.Result{Code: contract.CodeOverloaded}))
+		return
+	}
+	defer release()
+	body := keyContentJSON{Type: contentNone}
+	switch {
+	case result.Code == contract.CodeNotFound:
+	case c.Op.IsGuarded():
+		body, err = guardedContentOf(result.Guarded)
+	default:
+		body = ordinaryContentOf(result.Set, time.Now().UnixNano())
+	}
+	if err != nil { // a newer release has stored a type that this one does not know
+		s.fail(w, r, failed(c.Op, clientop.Result{Code: contract.CodeWrongType}))
+		return
+	}
+	body.Context = tokenOf(c.Key, result.Context)
+	s.writeJSON(answerByProgress(w, size), http.StatusOK, body)
+}
+
+// parseContentRead returns the read of the key, row or guarded key that a request names.
+func (s *Server) parseContentRead(r *http.Request) (c *keyRequest, err error) {
+	c = &keyRequest{Request: clientop.Request{Op: clientop.OpGet}}
+	if c.Key, err = s.parseKeyOrRow(r); err != nil {
+		return c, err
+	}
+	err = eachParam(r.URL.RawQuery, []string{"row", "db", "timeout"}, "", func(name, value string) (err error) {
+		switch {
+		case name == "timeout":
+			c.timeout, err = parseTimeout(value)
+		case name == "db" && c.Key.IsRow():
+			err = rules.Invalidf("the query has row and db; rows are not in a database")
+		case name == "db":
+			// An operator's look at a key must not keep a cache from evicting it.
+			c.Op, c.Guarded = clientop.OpGuardedGet, &clientop.Guarded{Peeks: true}
+			c.Guarded.Database, err = parseDatabase(name, value)
+		}
+		return err
+	})
+	c.Options.Typed = c.Op == clientop.OpGet
+	return c, cmp.Or(err, s.Limits.Check(&c.Request))
+}
+
+func ordinaryContentOf(set version.Siblings, now int64) keyContentJSON {
+	typ, fields := types.Read(set, now)
+	if typ == types.None {
+		return keyContentJSON{Type: contentNone}
+	}
+	out := keyContentJSON{Type: contentTypeOf(typ, nil), Expires: timeText(types.ExpiryOf(set, now))}
+	if typ != types.Value {
+		out.Entries = entriesOf(fields)
+		return out
+	}
+	values, _ := types.AsValues(set, now)
+	out.Values = valuesOf(rules.Show(nil, values))
+	_, isNumber := types.Number(fields[0].Value)
+	wasCounted := slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Kind == version.Count })
+	if isNumber && wasCounted && len(out.Values) == 1 {
+		out.Type = contentCounter
+	}
+	return out
+}
+
+func guardedContentOf(v *clientop.GuardedValue) (keyContentJSON, error) {
+	out := keyContentJSON{Type: contentTypeOf(v.Type, v.Data), Version: strconv.FormatUint(v.Version, 10), Expires: timeText(v.Expires)}
+	switch out.Type {
+	case contentValue:
+		out.Values = valuesOf([]rules.Shown{{Data: v.Data, Expires: v.Expires}})
+		return out, nil
+	case contentSortedSet:
+		members, err := sortedset.Decode(v.Data)
+		for _, m := range members {
+			out.Entries = append(out.Entries, keyEntryJSON{Name: m.Name, Value: onekey.Double(m.Score).Data})
+		}
+		return out, err
+	}
+	stored := backup.Value{Type: v.Type, Data: v.Data}
+	fields, err := stored.Fields(kvstore.DefaultDatabase) // all guarded databases have the same encoding
+	out.Entries = entriesOf(fields)
+	return out, err
+}
+
+// contentTypeOf returns keyContentJSON.Type for a key that exists. guardedData is nil for an ordinary key.
+func contentTypeOf(typ types.Type, guardedData []byte) string {
+	switch {
+	case sortedset.Is(typ, guardedData):
+		return contentSortedSet
+	case typ == types.Set:
+		return contentSet
+	case typ == types.Map:
+		return contentMap
+	}
+	return contentValue
+}
+
+func entriesOf(fields []types.Field) []keyEntryJSON {
+	entries := make([]keyEntryJSON, len(fields))
+	for i, f := range fields {
+		entries[i] = keyEntryJSON{Name: f.Name, Value: f.Value}
+	}
+	return entries
+}

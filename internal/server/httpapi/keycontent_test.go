@@ -1,0 +1,128 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// oneGuardedKey is a backend that stores one guarded value.
+type oneGuardedKey struct {
+	fake
+	value clientop.GuardedValue
+}
+
+func (k *oneGuardedKey) Do(_ context.Context, q *clientop.Request, _ time.Duration) clientop.Result {
+	before, code := k.value, contract.CodeOK
+	switch {
+	case q.Op == clientop.OpGuardedWrite && q.Guarded.Write.If == clientop.IfVersion && q.Guarded.Write.Holds(&before):
+		k.value = q.Guarded.Write.Value
+		k.value.Version = before.Version + 1
+	case q.Op == clientop.OpGuardedWrite:
+		code = contract.CodeConditionFailed
+	case !before.Exists():
+		code = contract.CodeNotFound
+	}
+	return clientop.Result{Code: code, Guarded: new(k.value)}
+}
+
+// callConsole sends one request to a server with a console.
+func callConsole(t *testing.T, b rules.Backend, method, target, body, ifMatch string) *httptest.ResponseRecorder {
+	t.Helper()
+	s := withConsole(newServer(b), 0)
+	s.Limits.Agreed = func() core.Format { return core.FormatNewest }
+	r, w := httptest.NewRequestWithContext(t.Context(), method, target, strings.NewReader(body)), httptest.NewRecorder()
+	if ifMatch != "" {
+		r.Header.Set(headerIfMatch, ifMatch)
+	}
+	s.ServeHTTP(w, r)
+	return w
+}
+
+// guardedOfEachType returns values with the version 7 that expire. The collections have the entry "a".
+func guardedOfEachType() map[string]clientop.GuardedValue {
+	of := func(typ types.Type, data []byte) clientop.GuardedValue {
+		return clientop.GuardedValue{Type: typ, Data: data, Version: 7, Expires: time.Date(2100, 1, 31, 0, 0, 0, 1, time.UTC).UnixNano()}
+	}
+	return map[string]clientop.GuardedValue{
+		contentValue:     of(types.Value, []byte("\xff")),
+		contentSet:       of(types.Set, backup.EncodeFields(1, []types.Field{{Name: []byte("a")}})),
+		contentMap:       of(types.Map, backup.EncodeFields(1, []types.Field{{Name: []byte("a"), Value: []byte("1")}})),
+		contentSortedSet: of(types.Map, sortedset.Encode([]sortedset.Member{{Name: []byte("a"), Score: 1}})),
+	}
+}
+
+func TestContentOfOrdinaryKeys(t *testing.T) {
+	for _, c := range []struct{ path, change, want string }{
+		{countersPrefix, `{"add":2}`, `{"type":"counter","values":[{"value":"2",`},
+		{setsPrefix, `{"add":["a",""]}`, `{"type":"set","entries":[{},{"name_base64":"YQ=="}],"context":"`},
+		{mapsPrefix, `{"put":{"a":"1"}}`, `{"type":"map","entries":[{"name_base64":"YQ==","value_base64":"MQ=="}],"context":"`},
+	} {
+		key := new(keeper)
+		if got := callConsole(t, key, http.MethodGet, contentPrefix+"k", "", "").Body.String(); got != `{"type":"none"}`+"\n" {
+			t.Errorf("a missing key has %s", got)
+		}
+		wantStatus(t, callConsole(t, key, http.MethodPost, c.path+"k", c.change, ""), http.StatusOK)
+		if got := callConsole(t, key, http.MethodGet, contentPrefix+"k", "", "").Body.String(); !strings.HasPrefix(got, c.want) {
+			t.Errorf("got %s, want %s", got, c.want)
+		}
+	}
+}
+
+func TestChangeGuardedEntries(t *testing.T) {
+	const path, end = contentPrefix + "k?db=0", `"version":"8","expires":"2100-01-31T00:00:00.000000001Z"}`
+	const a, putB = `{"name_base64":"YQ==","value_base64":"MQ=="}`, `{"name_base64":"Yg==","value_base64":"LWluZg=="}` // -inf
+	for typ, want := range map[string]string{
+		contentSet:       `{"type":"set","entries":[{"name_base64":"YQ=="},{"name_base64":"Yg=="}],` + end,
+		contentMap:       `{"type":"map","entries":[` + a + `,` + putB + `],` + end,
+		contentSortedSet: `{"type":"sorted set","entries":[` + putB + `,` + a + `],` + end,
+	} {
+		key := &oneGuardedKey{value: guardedOfEachType()[typ]}
+		wantStatus(t, callConsole(t, key, http.MethodPost, path, putB, "7"), http.StatusNoContent)
+		if got := callConsole(t, key, http.MethodGet, path, "", "").Body.String(); got != want+"\n" {
+			t.Errorf("got %s, want %s", got, want)
+		}
+		wantStatus(t, callConsole(t, key, http.MethodPost, path, `{"name_base64":"YQ==","remove":true}`, "8"), http.StatusNoContent)
+		wantStatus(t, callConsole(t, key, http.MethodPost, path, `{"name_base64":"Yg==","remove":true}`, "9"), http.StatusNoContent)
+		if got := callConsole(t, key, http.MethodGet, path, "", "").Body.String(); got != `{"type":"none"}`+"\n" {
+			t.Errorf("without entries, the %s has %s", typ, got)
+		}
+	}
+}
+
+func TestRefusedEntryChanges(t *testing.T) {
+	const put = `{"name_base64":"Yg==","value_base64":"eA=="}`
+	for want, c := range map[string]struct{ typ, query, body, ifMatch string }{
+		`"version":"7"`:            {contentMap, "db=2", put, "6"},
+		`"version":"0"`:            {contentNone, "db=2", put, "7"},
+		"its version in If-Match":  {contentMap, "db=2", put, ""},
+		"needs the db":             {contentMap, "", put, "7"},
+		"rows are not in a":        {contentMap, "db=2&row=r", put, "7"},
+		"the body is not valid":    {contentMap, "db=2", `{"name":"b"}`, "7"},
+		"has no members or fields": {contentValue, "db=2", put, "7"},
+		"not a valid float":        {contentSortedSet, "db=2", put, "7"},
+	} {
+		before := guardedOfEachType()[c.typ]
+		key := &oneGuardedKey{value: before}
+		got := callConsole(t, key, http.MethodPost, contentPrefix+"k?"+c.query, c.body, c.ifMatch).Body.String()
+		if !strings.Contains(got, want) || !strings.Contains(got, "not_written") {
+			t.Errorf("got %s, want %s", got, want)
+		}
+		if diff := cmp.Diff(before, key.value); diff != "" {
+			t.Errorf("%s: the key has changed:\n%s", want, diff)
+		}
+	}
+}
