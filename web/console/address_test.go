@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"regexp"
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
@@ -55,7 +54,7 @@ func TestBackAndForward(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	c.put(0, "50% ä&b", "typed")
-	p := browser.Open(t, c.url(), browser.Options{Allow: regexp.MustCompile(`status of 404 .*/v1/kv/`)})
+	p := browser.Open(t, c.url(), browser.Options{})
 	p.Click("#member-n2")
 	showKey(p, "a", "a does not exist")
 	p.Press(kb.Enter) // the same view again is no further step

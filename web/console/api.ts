@@ -8,13 +8,14 @@ export class Refusal extends Error {
   constructor(
     readonly code: string,
     message: string,
-    readonly headers: Headers,
   ) {
     super(message);
   }
 }
 
 const timeoutMs = 15_000;
+
+const unknownOutcome = " (the write may or may not be stored)";
 
 /** NAME:SECRET of the user is in the session storage, so that it ends with the tab and no other page can send it. */
 const credentialsItem = "credentials";
@@ -41,12 +42,18 @@ export async function request(path: string, init: RequestInit = {}): Promise<Res
   if (credentials !== null) {
     headers.set("Authorization", `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(credentials)))}`);
   }
-  const response = await fetch(path, { ...init, headers, signal: init.signal ?? AbortSignal.timeout(timeoutMs) });
+  const isWrite = (init.method ?? "GET") !== "GET";
+  const response = await fetch(path, { ...init, headers, signal: init.signal ?? AbortSignal.timeout(timeoutMs) }).catch(
+    (error) => {
+      throw isWrite ? new Error(messageOf(error) + unknownOutcome) : error;
+    },
+  );
   if (response.status < 400) return response;
   const body: Partial<ErrorResponse> = await response.json().catch(() => ({}));
   const message = body.error?.message ?? `the answer has the status ${response.status}`;
-  const outcome = body.error?.outcome === "unknown" ? " (the write may or may not be stored)" : "";
-  throw new Refusal(body.error?.code ?? "", message + outcome, response.headers);
+  // An answer without an error in JSON is a proxy's, which may have passed the write on.
+  const isUnknown = body.error ? body.error.outcome === "unknown" : isWrite;
+  throw new Refusal(body.error?.code ?? "", isUnknown ? message + unknownOutcome : message);
 }
 
 export async function getJSON<T>(path: string, signal?: AbortSignal): Promise<T> {

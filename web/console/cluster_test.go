@@ -32,6 +32,9 @@ func startCluster(t *testing.T, size int, adjust func(int, *dynamo.Config)) *clu
 	return c
 }
 
+// fewPartitions makes lists quick, which ask for each partition of each database.
+func fewPartitions(_ int, c *dynamo.Config) { c.Partitions = 8 }
+
 // add starts a further node.
 func (c *cluster) add() {
 	c.t.Helper()

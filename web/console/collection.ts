@@ -1,8 +1,9 @@
 // Counts and deletes the rows of a collection. It is apart from the key with the same name.
 
 import { plural } from "../shared/dom.ts";
-import { getJSON, request } from "./api.ts";
+import { getJSON, messageOf, request } from "./api.ts";
 import { pathOf } from "./content.ts";
+import { type Outcome, Outdated } from "./edits.ts";
 import type { Bytes } from "./format.ts";
 import type { RowCount } from "./schemas.ts";
 
@@ -11,7 +12,7 @@ export const maxNameBytes = 512;
 /** The most rows that are counted without a click. */
 const maxFirstCount = 10_000;
 
-export const noRows: RowCount = { count: 0, done: true };
+const noRows: RowCount = { count: 0, done: true };
 
 /** Counts rows with a single request, so a large collection may have more. */
 export async function countSome(name: Bytes): Promise<RowCount> {
@@ -29,6 +30,20 @@ export async function sweep(method: "GET" | "DELETE", name: Bytes, stop?: AbortS
     if (step.done) return rows;
     query = `cursor=${step.cursor}`;
   }
+}
+
+/** Deletes all rows, unless their number differs from the page. The result judges the delete by the rows that are left. */
+export async function deleteRows(name: Bytes, shown: RowCount): Promise<(left: RowCount | undefined) => Outcome> {
+  const fresh = await countSome(name);
+  if (shown.done && (fresh.count !== shown.count || !fresh.done)) throw new Outdated("Another client has changed the collection");
+  const deleted = await sweep("DELETE", name).catch((error) => {
+    throw new Error(`The delete has stopped, and may have removed some of the rows: ${messageOf(error)}`);
+  });
+  const done = `The node has deleted ${plural(deleted, "row")}`;
+  return (left) =>
+    left?.count
+      ? { level: "warn", text: `${done}, but the collection still has ${describeRows(left)}.` }
+      : { level: "good", text: `${done}.` };
 }
 
 export function mayHaveRows({ count, done }: RowCount): boolean {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"regexp"
 	"testing"
 
 	"github.com/dynamo-kv/dynamo"
@@ -19,7 +18,7 @@ func TestCollections(t *testing.T) {
 			must(t, err)
 		}
 	}
-	p := browser.Open(t, c.url(), browser.Options{Allow: regexp.MustCompile(`status of 404 .*/v1/kv/`)})
+	p := browser.Open(t, c.url(), browser.Options{})
 	list(p, "user/", "1 key and 2 collections in total")
 	wantListed(t, p, "user/7/inbox | collection", "user/7/name | collection", "user/7/name")
 	p.Click("#list-count")
@@ -34,8 +33,14 @@ func TestCollections(t *testing.T) {
 	p.Click("#show-rows")
 	waitList(p, "1 to 100")
 	p.Eval(`window.confirm = () => true; history.back()`, nil)
+	p.WaitText("#content", "152 rows")
+	_, err := c.nodes[0].Collection("user/7/inbox").Put(t.Context(), "late", []byte("v"), nil)
+	must(t, err)
 	p.Click("#delete-rows")
-	p.WaitText("#outcome", "The collection was deleted.")
+	p.WaitText("#outcome .bad", "Another client has changed the collection")
+	p.Click("#again")
+	p.Click("#delete-rows")
+	p.WaitText("#outcome .good", "The node has deleted 153 rows.")
 	p.WaitText("#content", "user/7/inbox does not exist")
 	if rows, err := c.nodes[1].Collection("user/7/inbox").Count(t.Context(), dynamo.Range{}); rows != 0 || err != nil {
 		t.Errorf("%d rows are left: %v", rows, err)

@@ -1,25 +1,21 @@
-// Reads and writes a key.
+// Reads a key.
 
-import { isRefusal, request } from "./api.ts";
-import { type Bytes, encode, fromBase64, percentEncode } from "./format.ts";
-import type { MapFields, SetMembers, Siblings } from "./schemas.ts";
+import { getJSON } from "./api.ts";
+import { type Bytes, bytesOf, fromBase64, percentEncode } from "./format.ts";
+import type { KeyContent } from "./schemas.ts";
 
 export interface Sibling {
   data: Bytes;
-  timestamp: string;
+  /** Undefined for a guarded key. */
+  timestamp: string | undefined;
   expires: string | undefined;
 }
 
-/** A member of a set, or a field of a map. */
+/** A member of a set, a field of a map, or a member of a sorted set with its score as text. */
 export interface Entry {
   name: Bytes;
-  value?: Bytes;
+  value: Bytes;
 }
-
-/** What a read has found. A key that does not exist has no siblings. */
-export type Content =
-  | { type: "values"; siblings: Sibling[]; context: string }
-  | { type: "set" | "map"; entries: Entry[]; expires: string | undefined };
 
 /** A key, or a row of the collection with this name. */
 export interface Name {
@@ -27,66 +23,54 @@ export interface Name {
   row?: Bytes | undefined;
 }
 
-export function pathOf(route: string, { key, row }: Name, query = ""): string {
+/** A name in a database. Keys with the same name in different databases are unrelated. */
+export interface Place extends Name {
+  /** 0 for an ordinary key or a row. */
+  database: number;
+}
+
+/** What a read has found. A value or a counter has siblings, and the other types have entries. */
+export interface Content extends Pick<KeyContent, "type" | "context" | "version" | "expires"> {
+  place: Place;
+  siblings: Sibling[];
+  entries: Entry[];
+}
+
+export function pathOf(route: string, { key, row, database }: Name & Partial<Place>, query = ""): string {
   const name = percentEncode(key);
   if (name === "." || name === "..") throw new Error(`browsers cannot send the key ${name}; use dynamo get`);
-  const all = [row && `row=${percentEncode(row)}`, query].filter(Boolean).join("&");
-  return `v1/${row && route === "kv" ? "rows" : route}/${name}${all && `?${all}`}`;
+  const all = [row && `row=${percentEncode(row)}`, database && `db=${database}`, query].filter(Boolean).join("&");
+  return `v1/${route}/${name}${all && `?${all}`}`;
 }
 
-export async function read(key: Name): Promise<Content> {
-  try {
-    const response = await request(pathOf("kv", key));
-    return { type: "values", siblings: await siblingsOf(response), context: response.headers.get("Dynamo-Context") ?? "" };
-  } catch (error) {
-    if (isRefusal(error, "not_found"))
-      return { type: "values", siblings: [], context: error.headers.get("Dynamo-Context") ?? "" };
-    if (!isRefusal(error, "wrong_type")) throw error;
-  }
-  return readEntries("set", key).catch((error) =>
-    isRefusal(error, "wrong_type") ? readEntries("map", key) : Promise.reject(error),
-  );
+export async function read(place: Place): Promise<Content> {
+  const { values = [], entries = [], ...rest } = await getJSON<KeyContent>(pathOf("content", place));
+  return {
+    ...rest,
+    place,
+    siblings: values.map(({ value, value_base64, timestamp, expires }) => ({
+      data: bytesOf(value, value_base64),
+      timestamp,
+      expires,
+    })),
+    entries: entries.map(({ name_base64 = "", value_base64 = "" }) => ({
+      name: fromBase64(name_base64),
+      value: fromBase64(value_base64),
+    })),
+  };
 }
 
-async function siblingsOf(response: Response): Promise<Sibling[]> {
-  if (response.status === 300) {
-    const { siblings }: Siblings = await response.json();
-    return siblings.map(({ data, timestamp, expires }) => ({ data: fromBase64(data), timestamp, expires }));
-  }
-  const data = new Uint8Array(await response.arrayBuffer());
-  const { headers } = response;
-  return [{ data, timestamp: headers.get("Dynamo-Timestamp") ?? "", expires: headers.get("Dynamo-Expires") ?? undefined }];
+/** Returns the content of a key that does not exist. */
+export function missing(place: Place): Content {
+  return { place, type: "none", siblings: [], entries: [] };
 }
 
-async function readEntries(type: "set" | "map", key: Name): Promise<Content> {
-  const response = await request(pathOf(`${type}s`, key));
-  const body: Partial<SetMembers & MapFields> = await response.json();
-  const entriesOf = (bytesOf: (text: string) => Bytes, members: string[] = [], fields: Record<string, string> = {}): Entry[] => [
-    ...members.map((name) => ({ name: bytesOf(name) })),
-    ...Object.entries(fields).map(([name, value]) => ({ name: bytesOf(name), value: bytesOf(value) })),
-  ];
-  const entries = [
-    ...entriesOf(encode, body.members, body.fields),
-    ...entriesOf(fromBase64, body.members_base64, body.fields_base64),
-  ];
-  return { type, entries, expires: response.headers.get("Dynamo-Expires") ?? undefined };
+export function exists(content: Content): boolean {
+  return content.type !== "none";
 }
 
-/** Replaces what was read. content is undefined if the user may not read; then the write replaces all that is stored. */
-export function put(key: Name, content: Content | undefined, body: BodyInit, end: { ttl?: string; expires?: string }) {
-  const query = new URLSearchParams(Object.entries(end).filter(([, value]) => value));
-  return write(key, content, query, { method: "PUT", body });
-}
-
-/** Deletes what was read. content is as for put. */
-export function remove(key: Name, content: Content | undefined): Promise<Response> {
-  if (content && content.type !== "values") return request(pathOf(`${content.type}s`, key), { method: "DELETE" });
-  return write(key, content, new URLSearchParams(), { method: "DELETE" });
-}
-
-function write(key: Name, content: Content | undefined, query: URLSearchParams, init: RequestInit): Promise<Response> {
-  const headers = new Headers();
-  if (content?.type !== "values") query.set("overwrite", "true");
-  else if (content.context) headers.set("Dynamo-Context", content.context);
-  return request(pathOf("kv", key, query.toString()), { ...init, headers });
+/** Returns the words for the type of a key, for its entries, and for their values. The last is empty if they have none. */
+export function wordsFor({ type, place }: Content): { type: string; entry: string; value: string } {
+  if (type === "map") return { type: place.database ? "hash" : "map", entry: "field", value: "value" };
+  return { type, entry: "member", value: type === "sorted set" ? "score" : "" };
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -33,13 +32,11 @@ func TestTypes(t *testing.T) {
 	must(t, n.Set("tags", all).Add(t.Context(), members...))
 	must(t, n.Map("user", all).Put(t.Context(), "<u>name", []byte("<u>Ada")))
 	must(t, n.Map("user", all).Put(t.Context(), "photo", []byte(strings.Repeat("\xff", 5000))))
-	if reply := c.sendRedis(0, "EXPIRE user 3600"); reply != ":1" {
-		t.Fatalf("EXPIRE replies %q", reply)
-	}
+	c.dialRedis(0, dynamo.RedisDatabase0Ordinary).do("EXPIRE", "user", "3600")
 	long := strings.Repeat("k", 1000)
 	c.put(0, long, "v")
 
-	p := browser.Open(t, c.url(), browser.Options{Width: 360, Height: 740, Allow: regexp.MustCompile(`status of 409`)})
+	p := browser.Open(t, c.url(), browser.Options{Width: 360, Height: 740})
 	p.WaitText("#ring", "3 of 3 alive")
 	wantTrue(t, p, `(box => box.height > 0 && box.bottom < 120)(document.querySelector("#key").getBoundingClientRect())`)
 
@@ -49,10 +46,10 @@ func TestTypes(t *testing.T) {
 	showKey(p, "tags", "tags is a set with 450 membersIt never expires.")
 	for _, rows := range []int{200, 400} {
 		wantTrue(t, p, fmt.Sprint(`document.querySelectorAll(".entries tr").length === `, rows))
-		p.Click("#more-entries")
+		p.Click(".more-entries")
 	}
 	p.WaitText(".entries tr:last-child", "<u>449")
-	wantTrue(t, p, noMarkup+` && document.querySelector("#more-entries").hidden`)
+	wantTrue(t, p, noMarkup+` && document.querySelector(".more-entries").hidden`)
 
 	showKey(p, "user", "user is a map with 2 fieldsIt expires ")
 	p.WaitText(".entries", "<u>name<u>Ada")

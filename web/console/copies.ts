@@ -19,7 +19,7 @@ export function dotOf({ dot }: ExplainedSibling): string {
 /** Reports whether a stored version is a sibling of a read. A read has no dots, but its timestamps have nanoseconds. */
 export function isSibling(version: ExplainedSibling, sibling: Sibling): boolean {
   const trimmed = (time: string) => time.replace(/(\.\d*?)0*Z$/, "$1").replace(/[.Z]$/, "");
-  return trimmed(version.timestamp) === trimmed(sibling.timestamp) && version.bytes === sibling.data.length;
+  return trimmed(version.timestamp) === trimmed(sibling.timestamp ?? "") && version.bytes === sibling.data.length;
 }
 
 export function versionsIn(explanation: ExplainedKey | undefined): ExplainedSibling[] {

@@ -29,11 +29,13 @@ func TestOtherDatacentreDoesNotAnswer(t *testing.T) {
 	_, err = eu.Collection("shop/orders").Put(t.Context(), "1", []byte("v"), nil, patient)
 	must(t, err)
 
-	p := browser.Open(t, c.url(), browser.Options{Allow: regexp.MustCompile(`status of 50[34] .*/v1/guarded`)})
+	p := browser.Open(t, c.url(), browser.Options{Allow: regexp.MustCompile(`status of 50[34] .*/v1/(guarded|content/.*db=)`)})
 	p.WaitText("#notes", "no node in datacentre us answers")
 	wantTrue(t, p, `!document.querySelector("#notes").textContent.includes("is dead; start it")`)
 	showKey(p, "shop/cart", "the owners differ, or some have not answered")
 	p.WaitText(`#copies [data-node="n2"]`, "owner in us")
+	p.WaitText("#outcome .bad", "The guarded keys could not be read")
+	p.WaitText("#content .value", "tea")
 	list(p, "shop/", "This list lacks guarded keys")
 	wantListed(t, p, "shop/cart", "shop/orders | collection")
 }

@@ -49,7 +49,7 @@ export function encode(text: string): Bytes {
 
 /** Is like encodeURIComponent, for any bytes. */
 export function percentEncode(bytes: Bytes): string {
-  return String.fromCharCode(...bytes).replace(/[^\w.~-]/g, (c) => `%${hex(c).toUpperCase()}`);
+  return toByteString(bytes).replace(/[^\w.~-]/g, (c) => `%${hex(c).toUpperCase()}`);
 }
 
 function hex(character: string): string {
@@ -57,7 +57,35 @@ function hex(character: string): string {
 }
 
 export function fromBase64(text: string): Bytes {
-  return Uint8Array.from(atob(text), (c) => c.charCodeAt(0));
+  return fromByteString(atob(text));
+}
+
+export function toBase64(bytes: Bytes): string {
+  return btoa(toByteString(bytes));
+}
+
+/** Returns a string that has a character for each byte. */
+export function toByteString(bytes: Bytes): string {
+  return Array.from(bytes, (byte) => String.fromCharCode(byte)).join("");
+}
+
+export function fromByteString(text: string): Bytes {
+  return new Uint8Array(text.length).map((_, i) => text.charCodeAt(i));
+}
+
+export function equal(a: Bytes, b: Bytes): boolean {
+  return a.length === b.length && a.every((byte, i) => byte === b[i]);
+}
+
+/** Returns several values as one, with LF between them. */
+export function joinLines(values: Bytes[]): Bytes {
+  const joined = new Uint8Array(values.reduce((sum, value) => sum + value.length, values.length - 1)).fill("\n".charCodeAt(0));
+  let at = 0;
+  for (const value of values) {
+    joined.set(value, at);
+    at += value.length + 1;
+  }
+  return joined;
 }
 
 /** Returns a name that the API has sent in one of two fields, such as key and key_base64. */
@@ -82,4 +110,9 @@ export function visible(bytes: Uint8Array, limit = maxShownBytes): string {
 /** Returns a key as one line of text. */
 export function nameOf(key: Bytes): string {
   return visible(key).replace(/[\n\t]/g, (c) => `\\x${hex(c)}`);
+}
+
+/** Returns the name of a key or a row. */
+export function titleOf({ key, row }: { key: Bytes; row?: Bytes | undefined }): string {
+  return row ? `${nameOf(key)}, row ${nameOf(row)}` : nameOf(key);
 }

@@ -1,19 +1,12 @@
-// Reads and shows guarded keys, such as locks. They are apart from the ordinary key with the same name.
+// Reads guarded keys, such as locks and the keys of Redis clients. They are apart from the ordinary key with the same name.
 
-import { el } from "../shared/dom.ts";
-import { drawVersion } from "../shared/key.ts";
-import { getJSON, isRefusal, request } from "./api.ts";
-import { pathOf } from "./content.ts";
-import { type Bytes, size, visible } from "./format.ts";
-import { databases, guardedZero, shownNumber } from "./route.ts";
+import { getJSON, isRefusal } from "./api.ts";
+import { type Content, missing, type Place, read } from "./content.ts";
+import { guardedZero } from "./route.ts";
 import type { Status } from "./schemas.ts";
-import { drawDownload, expiryOf } from "./value.ts";
 
-export interface GuardedKey {
-  database: number;
-  /** Undefined for a set or a hash, which only clients of Redis can read. */
-  value?: { data: Bytes; version: string; expires: string | undefined };
-}
+/** A browser has six connections to a node. Slow reads must not take all, or the node would seem to be frozen. */
+const readsAtOnce = 4;
 
 /** Reports whether the cluster has had guarded keys. If not, nobody must ask for one: that would make it choose their owners. */
 export async function hasGuardedKeys(signal?: AbortSignal): Promise<boolean> {
@@ -25,29 +18,21 @@ export function lacksDatabase(error: unknown, database: number): boolean {
   return database === guardedZero && isRefusal(error, "invalid_request");
 }
 
-/** Returns the guarded keys with a name, in all databases. */
-export async function readGuarded(key: Bytes): Promise<GuardedKey[]> {
-  if (!(await hasGuardedKeys())) return [];
-  return (await Promise.all(databases.map((database) => readOne(key, database)))).flat();
+/** Returns the content of guarded keys, in the order of their places. */
+export async function readGuarded(places: Place[]): Promise<Content[]> {
+  if (places.length === 0 || !(await hasGuardedKeys())) return places.map(missing);
+  const found: Content[] = [];
+  while (found.length < places.length) {
+    found.push(...(await Promise.all(places.slice(found.length, found.length + readsAtOnce).map(readOne))));
+  }
+  return found;
 }
 
-async function readOne(key: Bytes, database: number): Promise<GuardedKey[]> {
+async function readOne(place: Place): Promise<Content> {
   try {
-    const response = await request(pathOf("guarded", { key }, `db=${database}`));
-    const version = response.headers.get("ETag")?.replace(/\D/g, "") ?? "";
-    const data = new Uint8Array(await response.arrayBuffer());
-    return [{ database, value: { data, version, expires: response.headers.get("Dynamo-Expires") ?? undefined } }];
+    return await read(place);
   } catch (error) {
-    if (isRefusal(error, "not_found") || lacksDatabase(error, database)) return [];
-    if (isRefusal(error, "wrong_type")) return [{ database }];
+    if (lacksDatabase(error, place.database)) return missing(place);
     throw error;
   }
-}
-
-export function drawGuarded({ database, value }: GuardedKey): HTMLElement[] {
-  const heading = el("h3", {}, `Guarded key in database ${shownNumber(database)}`);
-  if (!value) return [heading, el("p", { class: "muted" }, "It is a set or a hash. A Redis client can read it.")];
-  const detail = `${size(value.data.length)}, ${expiryOf(value.expires)}`;
-  const version = drawVersion({ dot: `version ${value.version}`, value: visible(value.data), detail });
-  return [heading, el("div", { class: "sibling" }, version, drawDownload(value.data))];
 }

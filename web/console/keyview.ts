@@ -1,202 +1,222 @@
-// Shows a key, and lets the user change it.
+// Shows the keys and the collection with a name, and lets the user change them.
 
-import { byId, type Child, el, fill, plural } from "../shared/dom.ts";
+import { type Attributes, byId, type Child, el, fill, plural } from "../shared/dom.ts";
 import { drawVersion } from "../shared/key.ts";
-import { getJSON, messageOf } from "./api.ts";
-import { countSome, describeRows, mayHaveRows, noRows, sweep } from "./collection.ts";
-import { type Content, type Name, pathOf, put, read, remove, type Sibling } from "./content.ts";
+import { isRefusal, messageOf } from "./api.ts";
+import { deleteRows, describeRows, mayHaveRows } from "./collection.ts";
+import { type Content, exists, type Name, type Sibling, wordsFor } from "./content.ts";
 import { dotOf, drawCopies, isSibling, versionsIn } from "./copies.ts";
-import { decode, maxShownBytes, moment, nameOf, size, visible } from "./format.ts";
-import { drawGuarded, type GuardedKey, readGuarded } from "./guarded.ts";
-import { addressOf } from "./route.ts";
-import type { ExplainedKey, Rights, RowCount } from "./schemas.ts";
+import { drawCreator, drawExpiryEditor, drawValueEditor, EntryEditor, type Run } from "./editors.ts";
+import { keepOnly, type Outcome, Outdated } from "./edits.ts";
+import { moment, size, titleOf, visible } from "./format.ts";
+import { type Found, lookUp } from "./lookup.ts";
+import { addressOf, shownNumber } from "./route.ts";
 import { drawDownload, drawEntries, expiryOf } from "./value.ts";
 
-/** All that is known about a key. What the user may not see, or what has failed, is undefined. */
-interface Found {
-  key: Name;
-  rights: Rights;
-  content: Content | undefined;
-  explanation: ExplainedKey | undefined;
-  guarded: GuardedKey[] | undefined;
-  /** Of the collection with the name of the key. */
-  rows: RowCount | undefined;
+/** Writes, and returns a function that judges the write by what is found afterwards. */
+type Change = () => Promise<(after: Found | undefined) => Outcome>;
+
+export class KeyView {
+  private readonly outcome = byId("outcome", HTMLElement);
+  private readonly content = byId("content", HTMLElement);
+  private readonly copies = byId("copies", HTMLElement);
+  /** Counts the keys that were asked for, so that a late answer does not replace a newer one. */
+  private asked = 0;
+
+  /** onRead gets the result of each read. */
+  constructor(private readonly onRead: (found: Found) => void) {}
+
+  open(name: Name): void {
+    this.close();
+    void this.show(name, this.asked);
+  }
+
+  /** Removes the key from the page, and drops the answers that are under way. */
+  close(): void {
+    this.asked++;
+    this.content.inert = false;
+    for (const part of [this.outcome, this.content, this.copies]) fill(part);
+  }
+
+  /** Reads a name, and shows it unless the user has gone to another view. judge is given after a write. */
+  private async show(name: Name, turn: number, judge?: (after: Found | undefined) => Outcome): Promise<void> {
+    if (turn === this.asked) fill(this.outcome, muted("Reading…"));
+    let found: Found | undefined;
+    let problems: string[];
+    try {
+      found = await lookUp(name, !name.row || judge !== undefined); // the write of a row changes its collection in lists
+      problems = found.problems;
+      this.onRead(found);
+    } catch (error) {
+      problems = [messageOf(error)];
+    }
+    if (turn !== this.asked) return;
+    fill(
+      this.outcome,
+      judge && note(judge(found)),
+      problems.map((text) => note({ level: "bad", text })),
+    );
+    fill(this.content, found && this.drawFound(found));
+    fill(this.copies, found && drawAllCopies(found));
+  }
+
+  /** Makes a change, and then shows the name again. If the write fails, the user's input stays. */
+  private async change(name: Name, change: Change): Promise<void> {
+    const turn = this.asked;
+    this.content.inert = true; // a second click would write a sibling
+    fill(this.outcome, muted("Writing… Keep this page open."));
+    try {
+      await this.show(name, turn, await change());
+      if (turn === this.asked) byId("key", HTMLElement).focus({ preventScroll: true }); // the button that had the focus is gone
+    } catch (error) {
+      const isCurrent = turn === this.asked;
+      const isOutdated = error instanceof Outdated || isRefusal(error, "condition_failed");
+      const again = el("button", { id: "again", type: "button", onclick: () => this.open(name) }, "Show the present content");
+      const text = (isCurrent ? "" : `${titleOf(name)}: `) + messageOf(error);
+      fill(this.outcome, note({ level: "bad", text }), isCurrent && isOutdated && el("div", { class: "row" }, again));
+    }
+    if (turn !== this.asked) return;
+    this.content.inert = false;
+    this.outcome.scrollIntoView({ block: "nearest" });
+  }
+
+  private drawFound(found: Found): Child {
+    const run: Run = (place, edit) =>
+      void this.change(found.name, async () => {
+        const verdict = await edit();
+        return (after) => verdict(after?.contents.find((content) => content.place.database === place.database));
+      });
+    const parts = found.contents.filter(exists).map((content) => drawKey(found, content, run));
+    const collection = this.drawCollection(found);
+    if (collection) parts.push(collection);
+    const creator = drawVacancies(found, run);
+    if (parts.length === 0) {
+      const hint = found.rights.write_in.length === 0 && muted("You need the write right to create this key.");
+      return part({ id: "create" }, heading(found.name, describeAbsence(found)), creator || hint);
+    }
+    // The form is folded, because a value that is typed beside a key looks like a change of that key.
+    return [parts, creator && el("details", { id: "create" }, el("summary", {}, "Create another key with this name"), creator)];
+  }
+
+  private drawCollection({ name, rights, rows }: Found): HTMLElement | undefined {
+    if (name.row || !rows || !mayHaveRows(rows)) return undefined;
+    const deleteAll = () =>
+      confirm(`Delete the collection ${titleOf(name)} with ${describeRows(rows)}?`) &&
+      this.change(name, async () => {
+        const verdict = await deleteRows(name.key, rows);
+        return (after) => verdict(after?.rows);
+      });
+    const link = el(
+      "a",
+      { id: "show-rows", href: addressOf({ view: "list", prefix: name.key, scope: "rows" }) },
+      "Show the rows",
+    );
+    const button = el("button", { id: "delete-rows", type: "button", class: "danger", onclick: deleteAll }, "Delete all rows");
+    const controls = el("div", { class: "row" }, link, rights.write_in.includes(0) && button);
+    return part({}, [heading(name, `is a collection with ${describeRows(rows)}`), controls], null);
+  }
 }
 
-/** Counts the keys that were asked for, so that a late answer does not replace a newer one. */
-let asked = 0;
-
-export function openKey(key: Name): void {
-  closeKey();
-  void show(key, []);
-}
-
-/** Removes the key from the page, and drops the answers that are under way. */
-export function closeKey(): void {
-  asked++;
-  for (const id of ["outcome", "content", "copies"]) fill(byId(id, HTMLElement));
-}
-
-function titleOf({ key, row }: Name): string {
-  return row ? `${nameOf(key)}, row ${nameOf(row)}` : nameOf(key);
-}
-
-function note(level: "good" | "bad", text: string): HTMLElement {
+function note({ level, text }: Outcome): HTMLElement {
   return el("p", { class: `note ${level}` }, text);
 }
 
-/** Reads a key and shows it, below some notes. */
-async function show(key: Name, notes: HTMLElement[]): Promise<void> {
-  const turn = ++asked;
-  fill(byId("outcome", HTMLElement), el("p", { class: "muted" }, "Reading…"));
-  const attempt = <T>(step: () => Promise<T>) => step().catch((error) => void notes.push(note("bad", messageOf(error))));
-  const rights = await attempt(async () => getJSON<Rights>(pathOf("rights", { key: key.key })));
-  // The explanation comes first, because a read repairs the differences that it shows.
-  const explanation = rights?.admin ? await attempt(() => getJSON<ExplainedKey>(pathOf("explain", key))) : undefined;
-  const content = rights?.read ? await attempt(() => read(key)) : undefined;
-  const guarded = key.row ? [] : rights?.read ? await attempt(() => readGuarded(key.key)) : undefined;
-  const rows = key.row ? noRows : rights?.read ? await attempt(() => countSome(key.key)) : undefined;
-  if (turn !== asked) return;
-  const found = rights && { key, rights, content, explanation, guarded, rows };
-  fill(byId("outcome", HTMLElement), notes);
-  fill(
-    byId("content", HTMLElement),
-    found && [
-      el("div", { class: "stack" }, drawContent(found), drawCollection(found), guarded?.map(drawGuarded)),
-      drawEditor(found),
-    ],
-  );
-  fill(
-    byId("copies", HTMLElement),
-    explanation &&
-      rows &&
-      mayHaveRows(rows) &&
-      el("p", { class: "muted" }, "The copies below are those of the ordinary key. Open a row to see its copies."),
-    explanation && drawCopies(explanation, siblingsOf(content)),
-    rights?.admin === false && el("p", { class: "muted" }, "You need the admin right to see what each node stores."),
+function muted(text: string): HTMLElement {
+  return el("p", { class: "muted" }, text);
+}
+
+function heading(name: Name, text: string, database = 0): HTMLElement {
+  const pill = database !== 0 && [" ", el("span", { class: "pill" }, `guarded, db ${shownNumber(database)}`)];
+  return el("h2", {}, el("code", {}, titleOf(name)), ` ${text}`, pill);
+}
+
+/** Draws what is stored beside the forms that change it. */
+function part(attributes: Attributes, stored: Child, forms: Child): HTMLElement {
+  return el(
+    "section",
+    { class: "part", ...attributes },
+    el("div", { class: "stack" }, stored),
+    el("div", { class: "stack forms" }, forms),
   );
 }
 
-function siblingsOf(content: Content | undefined): Sibling[] {
-  return content?.type === "values" ? content.siblings : [];
+/** Says why there is nothing to show, without a claim about databases that were not read. */
+function describeAbsence({ databases, rights, contents, problems }: Found): string {
+  const readable = databases.filter((database) => rights.read_in.includes(database));
+  if (readable.length === 0) return "is hidden: you need the read right";
+  if (contents.length === 0) return "could not be read";
+  if (problems.length > 0) return "was not found, but some reads have failed";
+  return readable.length < databases.length ? "does not exist in the databases that you may read" : "does not exist";
 }
 
-function drawContent(found: Found): Child {
-  const { key, content, rights } = found;
-  const heading = (text: string) => el("h2", {}, el("code", {}, titleOf(key)), ` ${text}`);
-  if (!content) return heading(rights.read ? "could not be read" : "is hidden: you need the read right");
-  if (content.type === "values") {
-    const count = content.siblings.length;
-    const nothingElse = found.guarded?.length === 0 && found.rows && !mayHaveRows(found.rows);
-    const none = nothingElse ? "does not exist" : "is not an ordinary key";
-    const summary = [none, isCounter(found) ? "is a counter" : "has one value"][count] ?? `has ${count} siblings`;
-    return [heading(summary), content.siblings.map((sibling) => drawSibling(found, sibling))];
+/** Draws the form for a new key, if the user may write where none exists. */
+function drawVacancies({ name, databases, rights, contents }: Found, run: Run): Child {
+  const vacancies = databases.flatMap((database) => {
+    const content = contents.find(({ place }) => place.database === database);
+    const isKnownEmpty = content !== undefined && !exists(content);
+    // After a failed read, a write could replace values that the user expects to see first.
+    const isOffered = rights.write_in.includes(database) && (isKnownEmpty || !rights.read_in.includes(database));
+    return isOffered ? [{ key: name.key, row: name.row, database, isKnownEmpty }] : [];
+  });
+  return vacancies.length > 0 && drawCreator(vacancies, run);
+}
+
+function drawKey(found: Found, content: Content, run: Run): HTMLElement {
+  const { place, siblings, entries } = content;
+  const mayWrite = found.rights.write_in.includes(place.database);
+  const draw = (summary: string, stored: Child, forms: Child) =>
+    part(
+      { "data-database": place.database },
+      [heading(place, summary, place.database), stored],
+      mayWrite ? forms : muted("You need the write right to change this key."),
+    );
+  if (siblings.length > 0) {
+    const single = content.type === "counter" ? "is a counter" : "has one value";
+    const stored = siblings.map((sibling) => drawSibling(found, content, sibling, mayWrite ? run : undefined));
+    return draw(siblings.length > 1 ? `has ${siblings.length} siblings` : single, stored, drawValueEditor(content, run));
   }
-  return [
-    heading(`is a ${content.type} with ${plural(content.entries.length, content.type === "set" ? "member" : "field")}`),
-    el("p", { class: "muted" }, `It ${expiryOf(content.expires)}.`),
-    drawEntries(content.entries),
-  ];
+  const words = wordsFor(content);
+  const editor = new EntryEditor(content, run);
+  return draw(
+    `is a ${words.type} with ${plural(entries.length, words.entry)}`,
+    [
+      muted(`It ${expiryOf(content.expires)}.`),
+      drawEntries(entries, words.value !== "", (entry) => mayWrite && editor.drawButtons(entry)),
+    ],
+    [editor.element, drawExpiryEditor(content, run)],
+  );
 }
 
-function drawCollection({ key, rights, rows }: Found): Child {
-  if (!rows || !mayHaveRows(rows)) return null;
-  const deleteRows = () => {
-    if (!confirm(`Delete the collection ${titleOf(key)} with ${describeRows(rows)}?`)) return;
-    fill(byId("outcome", HTMLElement), el("p", { class: "muted" }, "Deleting the rows… Keep this page open."));
-    void change(key, "The collection was deleted.", sweep("DELETE", key.key));
-  };
-  return [
-    el("h2", {}, el("code", {}, titleOf(key)), ` is a collection with ${describeRows(rows)}`),
-    el(
-      "div",
-      { class: "row" },
-      el("a", { id: "show-rows", href: addressOf({ view: "list", prefix: key.key, scope: "rows" }) }, "Show the rows"),
-      rights.write &&
-        el("button", { id: "delete-rows", type: "button", class: "danger", onclick: deleteRows }, "Delete all rows"),
-    ),
-  ];
-}
-
-/** A counter is also a value, and only its copies tell the two apart. */
-function isCounter({ explanation }: Found): boolean {
-  return explanation?.nodes.some(({ held }) => held?.copy.content?.type === "counter") ?? false;
-}
-
-function drawSibling(found: Found, sibling: Sibling): HTMLElement {
-  const { key, content, rights } = found;
-  const versions = versionsIn(found.explanation);
+/** run is undefined if the user may not write. */
+function drawSibling({ explanation }: Found, content: Content, sibling: Sibling, run: Run | undefined): HTMLElement {
+  const versions = versionsIn(explanation);
   const version = versions.find((version) => isSibling(version, sibling));
-  const dot = version ? dotOf(version) : "";
+  const dot = content.version ? `version ${content.version}` : version ? dotOf(version) : "";
   const origin = version ? ` by ${dot.split(":")[0]}` : "";
-  const detail = `${size(sibling.data.length)}, written${origin} on ${moment(sibling.timestamp)}, ${expiryOf(sibling.expires)}`;
+  const written = sibling.timestamp && `written${origin} on ${moment(sibling.timestamp)}`;
+  const detail = [size(sibling.data.length), written, expiryOf(sibling.expires)].filter(Boolean).join(", ");
   const colour = Math.max(0, [...new Set(versions.map(dotOf))].sort().indexOf(dot)); // as on the cards of the nodes
-  const keep = () =>
-    change(key, "The other siblings were replaced.", put(key, content, sibling.data, { expires: sibling.expires }));
+  const keep = () => run?.(content.place, () => keepOnly(content, sibling));
   return el(
     "div",
     { class: "sibling" },
     drawVersion({ dot, value: visible(sibling.data), detail }, colour),
     drawDownload(sibling.data),
-    rights.write &&
-      siblingsOf(content).length > 1 &&
-      el("button", { type: "button", class: "keep", onclick: keep }, "Keep only this"),
+    run && content.siblings.length > 1 && el("button", { type: "button", class: "keep", onclick: keep }, "Keep only this"),
   );
 }
 
-function drawEditor({ key, content, rights, guarded, rows }: Found): Child {
-  if (!rights.write) return el("p", { class: "muted" }, "You need the write right to change this key.");
-  if (rights.read && !content) return null; // a write would replace values that the user has not seen
-  const siblings = siblingsOf(content);
-  const deleteKey = () => confirm(`Delete the key ${titleOf(key)}?`) && change(key, "The key was deleted.", remove(key, content));
-  const missing = content?.type === "values" && siblings.length === 0;
-  const deleteButton = el(
-    "button",
-    { id: "delete", type: "button", class: "danger", disabled: missing, onclick: deleteKey },
-    "Delete",
+/** Draws what each node stores for the ordinary key or the row. */
+function drawAllCopies({ name, rights, contents, explanation, rows }: Found): Child {
+  const ordinary = contents.find(({ place }) => place.database === 0);
+  const hasOthers =
+    contents.some((content) => content !== ordinary && exists(content)) || (!name.row && rows && mayHaveRows(rows));
+  if (hasOthers && !(ordinary && exists(ordinary))) return null; // "stores nothing" would seem to be about what is shown above
+  if (!rights.admin_in.includes(0)) return muted("You need the admin right to see what each node stores.");
+  return (
+    explanation && [
+      hasOthers && muted("The copies below are those of the ordinary key."),
+      drawCopies(explanation, ordinary?.siblings ?? []),
+    ]
   );
-  if (content && content.type !== "values") return el("div", { class: "row" }, deleteButton);
-  const merges = siblings.length > 1;
-  const value = el("textarea", { id: "value", rows: 3, spellcheck: "false" });
-  value.value = editable(siblings);
-  const ttl = el("input", { id: "ttl", placeholder: "never, or 30m", size: 12 });
-  const submit = (event: Event) => {
-    event.preventDefault();
-    const done = merges ? "The siblings were merged." : "The value was stored.";
-    void change(key, done, put(key, content, value.value, { ttl: ttl.value.trim() }));
-  };
-  const others = [guarded?.length && "guarded keys", rows?.count && "rows"].filter(Boolean).join(" and ");
-  const single = others ? `New value of the ordinary key; ${others} stay as they are` : "New value";
-  const putButton = el("button", { id: "put", class: "primary", type: "submit" }, merges ? "Merge" : "Put");
-  return el(
-    "form",
-    { class: "stack", onsubmit: submit },
-    el("label", { for: "value" }, merges ? "One value that replaces all siblings" : single),
-    value,
-    el("div", { class: "row" }, el("label", { for: "ttl" }, "Expires after"), ttl, putButton, deleteButton),
-  );
-}
-
-/** Returns the values as lines to edit. It is empty if a text area would change them, or if they are too long. */
-function editable(siblings: Sibling[]): string {
-  const texts = siblings.map(({ data }) => (data.length > maxShownBytes ? undefined : decode(data)));
-  return texts.some((text) => text === undefined || text.includes("\r")) ? "" : texts.join("\n");
-}
-
-/** Waits for a write, and then shows the key again. If the write fails, the user's input stays. */
-async function change(key: Name, done: string, write: Promise<unknown>): Promise<void> {
-  const form = byId("content", HTMLElement);
-  const turn = asked;
-  form.inert = true; // a second click would write a sibling
-  try {
-    await write;
-    if (turn !== asked) return; // the user has gone to another view
-    await show(key, [note("good", done)]);
-    byId("key", HTMLElement).focus({ preventScroll: true }); // the button that had the focus is gone
-  } catch (error) {
-    const subject = turn === asked ? "" : `${titleOf(key)}: `;
-    fill(byId("outcome", HTMLElement), note("bad", subject + messageOf(error)));
-  } finally {
-    form.inert = false;
-  }
 }

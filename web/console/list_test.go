@@ -94,13 +94,13 @@ func TestListPageByPage(t *testing.T) {
 
 func TestListGuardedKeys(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, nil)
+	c := startCluster(t, 3, fewPartitions)
 	c.put(0, "job/10", "v")
 	for key, database := range map[string]int{"job/2": 1, "job/10": 15, "other": 1} {
 		_, err := c.nodes[0].Guarded(key, dynamo.WithDatabase(database), dynamo.WithTimeout(time.Minute)).Put(t.Context(), []byte("anna"))
 		must(t, err)
 	}
-	p := browser.Open(t, c.url(), browser.Options{Allow: regexp.MustCompile(`status of 404 .*/v1/(kv|guarded)/`)})
+	p := browser.Open(t, c.url(), browser.Options{})
 	list(p, "job/", "3 keys in total")
 	wantListed(t, p, "job/2 | guarded, db 1", "job/10", "job/10 | guarded, db 15")
 	for scope, want := range map[string][]string{
@@ -115,7 +115,7 @@ func TestListGuardedKeys(t *testing.T) {
 	p.Click("#list-run")
 	waitList(p, "2 keys in total")
 	p.Click("#keys a")
-	p.WaitText("#content", "Guarded key in database 1")
+	p.WaitText("#content", "has one value guarded, db 1")
 }
 
 // A list shows its progress while pages are empty. It goes on at its cursor after a stop, and after a failure.
@@ -183,10 +183,73 @@ func TestListRows(t *testing.T) {
 	p.Click("#keys li:last-child a")
 	p.WaitText("#content", "inbox/7, row a&row=b has one value")
 	p.WaitText("#copies", "all owners store the same")
-	p.Type("#value", "new")
-	p.Click("#put")
+	p.Type(valueField, "new")
+	p.Click(".put")
 	p.WaitText("#outcome", "The value was stored.")
 	if got, err := inbox.Get(t.Context(), "a&row=b"); err != nil || len(got.Values) != 1 || string(got.Values[0].Data) != "new" {
 		t.Errorf("the row has %v, %v", got, err)
 	}
+}
+
+// The way back to a list shows what the user has changed meanwhile, without another scan of the cluster.
+func TestListAfterEdits(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, fewPartitions)
+	c.put(0, "job/1", "v")
+	c.putGuarded(dynamo.RedisDatabase0Guarded, "job/2", "v")
+	for _, row := range []string{"a", "b"} {
+		_, err := c.nodes[0].Collection("job/3").Put(t.Context(), row, []byte("v"), nil)
+		must(t, err)
+	}
+	e := openEditor(c, ordinaryKeys(), c.url())
+	back := func(text string, want ...string) {
+		e.Eval(`history.back()`, nil)
+		e.Wait(`document.querySelector("#list-view").checkVisibility()`)
+		waitList(e.Page, text)
+		wantListed(t, e.Page, want...)
+	}
+	list(e.Page, "job/", "2 keys and 1 collection in total")
+	var requests int
+	e.Eval(listRequests, &requests)
+
+	e.Click("#keys a")
+	e.save(".delete", "good", "deleted")
+	back("1 key and 1 collection", "job/2 | guarded, db 0", "job/3 | collection")
+	e.Click("#keys a")
+	e.save(".delete", "good", "deleted")
+	back("0 keys and 1 collection", "job/3 | collection")
+	for _, key := range []string{"job/4", "unlisted"} {
+		showKey(e.Page, key, "does not exist")
+		e.save(".put", "good", "stored")
+		back("1 key and 1 collection", "job/3 | collection", "job/4")
+	}
+	wantTrue(t, e.Page, fmt.Sprint(listRequests, " === ", requests))
+
+	// The changes of other clients need a new list.
+	c.put(0, "job/5", "v")
+	e.WaitText("#list-time", "as of ")
+	e.Click("#list-again")
+	waitList(e.Page, "2 keys and 1 collection")
+
+	e.Click("#keys a")
+	e.Click("#show-rows")
+	waitList(e.Page, "2 rows in total")
+	e.Click("#keys a")
+	e.save(".delete", "good", "deleted")
+	back("1 row in total", "b")
+}
+
+// Without enough owners, neither a list nor the view of a key claims that there is nothing.
+func TestListWithoutEnoughOwners(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, nil)
+	c.put(0, "k", "v")
+	must(t, c.nodes[1].Stop())
+	must(t, c.nodes[2].Stop())
+	p := browser.Open(t, c.url(), browser.Options{Allow: regexp.MustCompile(`status of 50[34]`)})
+	p.WaitText("#ring", "1 of 3 alive")
+	list(p, "", "This list is incomplete: ")
+	wantTrue(t, p, `!/in total|no such/.test(document.querySelector("#list-view").innerText)`)
+	showKey(p, "k", "The collection could not be read: ")
+	wantTrue(t, p, `!document.querySelector("#content").innerText.includes("does not exist") && !document.querySelector('option[value="0"]:not(#scope *)')`)
 }

@@ -2,19 +2,18 @@
 // Or it reads the rows of a collection.
 
 import { getJSON, isRefusal, messageOf } from "./api.ts";
-import { maxNameBytes, sweep } from "./collection.ts";
-import { type Name, pathOf } from "./content.ts";
-import { type Bytes, bytesOf, fromBase64, percentEncode } from "./format.ts";
+import { maxNameBytes, mayHaveRows, sweep } from "./collection.ts";
+import { exists, type Place, pathOf } from "./content.ts";
+import { type Bytes, bytesOf, equal, fromBase64, percentEncode } from "./format.ts";
 import { hasGuardedKeys, lacksDatabase } from "./guarded.ts";
+import type { Found } from "./lookup.ts";
 import { databases, guardedZero, type Scope } from "./route.ts";
 import type { CollectionPage, KeyPage, RowPage } from "./schemas.ts";
 
 /** Stands for the collections, in place of a database. */
 export const collections = -1;
 
-export interface Listed extends Name {
-  /** 0 for an ordinary key. */
-  database: number;
+export interface Listed extends Place {
   /** Of a collection, once they are counted. */
   rows?: number;
 }
@@ -27,9 +26,17 @@ const pageTimeoutMs = 35_000;
 
 export class Listing {
   /** In the order in which they were found. */
-  readonly keys: Listed[] = [];
+  keys: Listed[] = [];
+  /** When the first page was asked for; undefined before. */
+  began: Date | undefined;
   /** Why guarded keys are missing; empty if none are. */
   incomplete = "";
+  /** Why the user may not read some databases; empty if none was refused. */
+  forbidden = "";
+  /** The results of idOf for the keys. A page may repeat a key that moves between nodes, or that correct has added. */
+  private readonly ids = new Set<string>();
+  /** The databases that the list covers. */
+  private readonly sources: number[];
   /** The databases that are not read to their end; the cursor belongs to the first one. */
   private left: number[];
   private cursor = "";
@@ -40,7 +47,8 @@ export class Listing {
   ) {
     const named = prefix.length > maxNameBytes ? [] : [collections];
     const sources = { all: [0, ...databases, ...named], ordinary: [0], rows: [0], guarded: [...databases], collections: named };
-    this.left = new Map(Object.entries(sources)).get(scope) ?? [Number(scope) || guardedZero];
+    this.sources = new Map(Object.entries(sources)).get(scope) ?? [Number(scope) || guardedZero];
+    this.left = [...this.sources];
   }
 
   /** The database that is being read, and the share of it that is done; undefined at the end. */
@@ -52,12 +60,20 @@ export class Listing {
   /** Reads up to so many further keys. It may find none although there are more. After an error it can be called again. */
   async readMore(limit: number, stop: AbortSignal): Promise<void> {
     const [database = 0] = this.left;
+    this.began ??= new Date();
     if (database > 0 && !(await hasGuardedKeys(stop))) return this.skipGuarded();
     try {
       await this.readPage(database, limit, stop);
     } catch (error) {
       if (lacksDatabase(error, database) && this.left.length > 1) {
         this.left.shift();
+        return;
+      }
+      if (isRefusal(error, "forbidden")) {
+        // The user may have rights in other databases.
+        this.forbidden ||= `This list lacks what you may not read: ${error.message}`;
+        this.left.shift();
+        this.cursor = "";
         return;
       }
       // During a network partition, collections can be listed although guarded keys cannot.
@@ -81,16 +97,39 @@ export class Listing {
     const page = await getJSON<Page>(path, AbortSignal.any([stop, AbortSignal.timeout(pageTimeoutMs)]));
     stop.throwIfAborted();
     for (const { key, key_base64 } of page.keys ?? []) {
-      this.keys.push({ key: bytesOf(key, key_base64), database });
+      this.add({ key: bytesOf(key, key_base64), database });
     }
     for (const { name, name_base64 } of page.collections ?? []) {
-      this.keys.push({ key: bytesOf(name, name_base64), database });
+      this.add({ key: bytesOf(name, name_base64), database });
     }
     for (const { row, row_base64 } of page.rows ?? []) {
-      this.keys.push({ key: this.prefix, row: bytesOf(row, row_base64), database });
+      this.add({ key: this.prefix, row: bytesOf(row, row_base64), database });
     }
     this.cursor = page.cursor ?? "";
     if (!this.cursor) this.left.shift();
+  }
+
+  private add(listed: Listed): void {
+    if (!this.ids.has(idOf(listed))) this.keys.push(listed);
+    this.ids.add(idOf(listed));
+  }
+
+  /** Adds and removes the keys and the collection with one name, by a newer read of that name. */
+  correct({ name: { key }, contents, rows }: Found): void {
+    if (!this.began || this.scope === "rows" || !equal(key.subarray(0, this.prefix.length), this.prefix)) return;
+    for (const content of contents) {
+      if (!content.place.row) this.setListed(content.place, exists(content));
+    }
+    if (!rows) return;
+    this.setListed({ key, database: collections }, mayHaveRows(rows));
+    const counted = this.keys.find((listed) => listed.rows !== undefined && equal(listed.key, key));
+    if (counted) counted.rows = rows.done ? rows.count : undefined;
+  }
+
+  private setListed(place: Place, isListed: boolean): void {
+    if (!this.sources.includes(place.database)) return;
+    if (isListed) this.add({ ...place });
+    else if (this.ids.delete(idOf(place))) this.keys = this.keys.filter((listed) => idOf(listed) !== idOf(place));
   }
 
   /** The first collection whose rows are not counted. */
@@ -103,6 +142,10 @@ export class Listing {
     const next = this.uncounted;
     if (next) next.rows = await sweep("GET", next.key, stop);
   }
+}
+
+function idOf({ database, key, row }: Place): string {
+  return `${database} ${row ?? key}`;
 }
 
 /** Returns the share of the ring before a cursor. Its position follows the first byte; see internal/server/rules/cursor.go. */

@@ -3,8 +3,9 @@
 import { byId, type Child, el, fill, plural } from "../shared/dom.ts";
 import { update } from "../shared/render.ts";
 import { messageOf } from "./api.ts";
-import { type Bytes, nameOf } from "./format.ts";
+import { type Bytes, clock, nameOf } from "./format.ts";
 import { collections, type Listed, Listing } from "./listing.ts";
+import type { Found } from "./lookup.ts";
 import { addressOf, type Scope, scopes, shownNumber } from "./route.ts";
 
 const pageKeys = 100;
@@ -25,6 +26,7 @@ export class ListView {
     this.choice.append(...scopes.map(([value, name]) => el("option", { value }, name)));
     this.choice.addEventListener("change", () => ask(this.listing.prefix, this.choice.value));
     byId("list-run", HTMLElement).addEventListener("click", () => (this.running ? this.stop() : void this.read()));
+    byId("list-again", HTMLElement).addEventListener("click", () => ask(this.listing.prefix, this.listing.scope));
     byId("list-count", HTMLElement).addEventListener("click", () => void this.read(true));
     byId("previous", HTMLElement).addEventListener("click", () => this.turnTo(this.page - 1));
     byId("next", HTMLElement).addEventListener("click", () => this.turnTo(this.page + 1));
@@ -37,9 +39,19 @@ export class ListView {
     const kind = scope === "collections" ? "Collections" : "Keys";
     const title = scope === "rows" ? "Rows of " : `${kind} that begin with `;
     fill(byId("list-title", HTMLElement), prefix.length > 0 ? [title, el("code", {}, nameOf(prefix))] : kind);
-    const cheap = scope === "rows" && prefix.length > 0 && !this.started; // one page of one collection
+    const cheap = scope === "rows" && prefix.length > 0; // some pages of one collection
+    if (cheap) {
+      this.stop();
+      this.listing = new Listing(prefix, scope); // the page stays
+    }
     if (asked || cheap) void this.read();
     else this.draw();
+  }
+
+  /** Applies a newer read of a name to the list, so that the way back shows what the user has seen or changed. */
+  correct(found: Found): void {
+    this.listing.correct(found);
+    this.draw();
   }
 
   /** Forgets all keys, and prepares another list. */
@@ -91,13 +103,14 @@ export class ListView {
         await this.listing.countMore(signal);
       }
     } catch (error) {
-      if (!signal.aborted) this.problem = messageOf(error);
+      if (!signal.aborted) this.problem = `This list is incomplete: ${messageOf(error)}`;
     }
     if (!signal.aborted) this.stop();
   }
 
   private draw(): void {
-    const { keys, place } = this.listing;
+    const { keys, place, began } = this.listing;
+    if (!place) this.page = Math.max(0, Math.min(this.page, Math.ceil(keys.length / pageKeys) - 1)); // the last page may be gone
     const first = this.page * pageKeys;
     const shown = keys.slice(first, first + pageKeys);
     const run = byId("list-run", HTMLElement);
@@ -108,8 +121,12 @@ export class ListView {
     fill(byId("list-state", HTMLElement), this.describe());
     byId("list-progress", HTMLElement).hidden = !this.running;
     byId("list-progress", HTMLProgressElement).value = place?.share ?? 1;
-    const problem = this.problem || this.listing.incomplete;
+    byId("list-age", HTMLElement).hidden = this.running !== undefined || !began;
+    fill(byId("list-time", HTMLElement), began && `as of ${clock(began)}`);
+    const failure = this.problem || this.listing.incomplete;
+    const problem = failure || this.listing.forbidden;
     fill(byId("list-problem", HTMLElement), problem);
+    byId("list-problem", HTMLElement).className = failure ? "note bad" : "note warn";
     byId("list-problem", HTMLElement).hidden = !problem;
     update(byId("keys", HTMLElement), shown, () => drawKeys(shown));
     byId("pages", HTMLElement).hidden = keys.length <= pageKeys;
@@ -121,12 +138,11 @@ export class ListView {
 
   private describe(): string {
     const { keys, place } = this.listing;
-    if (this.listing.scope === "rows")
-      return this.started ? `${plural(keys.length, "row")} ${place ? "so far" : "in total"}` : "";
+    if (!place && (this.listing.incomplete || this.listing.forbidden)) return `${this.describeFound()} found`;
+    if (this.listing.scope === "rows") return this.started ? `${this.describeFound()} ${place ? "so far" : "in total"}` : "";
     const onlyCollections = this.listing.scope === "collections";
     if (!this.started && onlyCollections) return "Listing queries all partitions of the cluster.";
     if (!this.started) return "Listing reads all keys in the cluster, even those without the prefix.";
-    if (!place && this.listing.incomplete) return `${this.describeFound()} found`;
     if (!place && keys.length === 0) return `There is no such ${onlyCollections ? "collection" : "key"}.`;
     if (!place) return `${this.describeFound()} in total`;
     const guarded = `the guarded keys in database ${shownNumber(place.database)}`;
@@ -141,6 +157,7 @@ export class ListView {
     const rows = found.reduce((sum, { rows = 0 }) => sum + rows, 0);
     const counted = found.length > 0 && !uncounted;
     const ofCollections = plural(found.length, "collection") + (counted ? ` with ${plural(rows, "row")}` : "");
+    if (scope === "rows") return plural(keys.length, "row");
     if (scope === "collections") return ofCollections;
     return plural(keys.length - found.length, "key") + (found.length > 0 ? ` and ${ofCollections}` : "");
   }

@@ -16,6 +16,11 @@ import type { LayoutProgress, Overview, Status } from "./schemas.ts";
 
 const refreshMs = 5000;
 
+/** A node answers for itself at once. After this time the page says that it does not, while it keeps waiting. */
+const statusPatienceMs = 1500;
+/** For an overview, a node may wait 2 s for its turn, and 2 s for the other nodes. */
+const overviewPatienceMs = 5000;
+
 class Console {
   private readonly history = new History();
   private readonly charts = new Charts();
@@ -38,29 +43,46 @@ class Console {
     if (this.refreshing || document.hidden) return;
     clearTimeout(this.timer);
     this.refreshing = true;
-    const offline = byId("offline", HTMLElement);
     try {
       await this.load();
-      offline.hidden = true;
+      this.showOffline("");
     } catch (error) {
-      offline.hidden = api.isRefusal(error, "unauthenticated");
-      if (offline.hidden) {
+      if (api.isRefusal(error, "unauthenticated")) {
+        this.showOffline("");
         this.navigation.close();
         return askForUser(api.messageOf(error));
       }
-      const age = this.latest ? `The view is from ${clock(this.latest.at)}. ` : "";
-      fill(offline, `${age}The console keeps trying: ${api.messageOf(error)}`);
+      this.showOffline(api.messageOf(error));
     } finally {
       this.refreshing = false;
-      byId("views", HTMLElement).classList.toggle("stale", !offline.hidden);
     }
     this.timer = setTimeout(() => void this.refresh(), refreshMs);
   }
 
+  /** Shows why the view is outdated. An empty reason removes the banner. */
+  private showOffline(reason: string): void {
+    const offline = byId("offline", HTMLElement);
+    const age = this.latest ? `The view is from ${clock(this.latest.at)}. ` : "";
+    fill(offline, reason && `${age}The console keeps trying: ${reason}`);
+    offline.hidden = !reason;
+    byId("views", HTMLElement).classList.toggle("stale", !offline.hidden);
+  }
+
+  /** Asks the node. A frozen node keeps its connections open, so the banner must not wait for the request to fail. */
+  private async ask<T>(path: string, patienceMs: number): Promise<T> {
+    const timer = setTimeout(() => this.showOffline("the node has not answered yet"), patienceMs);
+    try {
+      return await api.getJSON<T>(path);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
   /** Draws what this node knows at once, and then what the others report, which can take seconds. */
   private async load(): Promise<void> {
-    const status = await api.getJSON<Status>("v1/status");
-    const progress = status.layout.phase === "stable" ? undefined : await api.getJSON<LayoutProgress>("v1/layout?own=true");
+    const status = await this.ask<Status>("v1/status", statusPatienceMs);
+    const progress =
+      status.layout.phase === "stable" ? undefined : await this.ask<LayoutProgress>("v1/layout?own=true", statusPatienceMs);
     this.latest = { at: new Date(), status, progress };
     showUser();
     this.navigation.open();
@@ -68,7 +90,7 @@ class Console {
     drawAvailability(status.availability);
     this.drawCluster();
     const seconds = this.history.missingSeconds();
-    this.overview = await api.getJSON<Overview>(`v1/overview?last=${seconds}s`);
+    this.overview = await this.ask<Overview>(`v1/overview?last=${seconds}s`, overviewPatienceMs);
     this.history.add(this.overview, seconds);
     drawNotes(status, this.overview);
     this.draw();
@@ -136,6 +158,16 @@ function askForUser(reason: string): void {
     byId("sign-in", HTMLElement).hidden = false;
     byId("name", HTMLElement).focus();
   }
+  if (reason.startsWith("this cluster has a secret")) askForPassword();
+}
+
+/** Changes the form for a cluster whose only user is default. */
+function askForPassword(): void {
+  fill(byId("sign-in-title", HTMLElement), "This cluster has a secret");
+  fill(byId("secret-label", HTMLElement), "Password");
+  byId("password-hint", HTMLElement).hidden = false;
+  byId("name", HTMLInputElement).defaultValue = "default";
+  byId("secret", HTMLElement).focus();
 }
 
 const page = new Console();

@@ -150,7 +150,10 @@ function drawRelease({ report }: Row): Child {
 
 function drawStatus(row: Row): Child {
   const state = unusualState(row);
-  return [pill(healthOf(row.status)), " ", state !== undefined && pill(state)];
+  // The other members need some seconds to suspect a frozen node.
+  const isSilent = row.status === "alive" && row.error !== undefined;
+  const health = isSilent ? el("span", { class: "pill warn", title: row.error }, "no report") : pill(healthOf(row.status));
+  return [health, " ", state !== undefined && pill(state)];
 }
 
 function pill(word: Health | string): HTMLElement {

@@ -2,7 +2,7 @@
 
 import { byId } from "../shared/dom.ts";
 import { type Bytes, encode, nameOf } from "./format.ts";
-import { closeKey, openKey } from "./keyview.ts";
+import { KeyView } from "./keyview.ts";
 import { ListView } from "./listview.ts";
 import { addressOf, type Route, routeOf } from "./route.ts";
 import { SizesView } from "./sizesview.ts";
@@ -16,6 +16,7 @@ export class Navigation {
 
   private readonly box = byId("key", HTMLInputElement);
   private readonly list = new ListView((prefix, scope) => this.go({ view: "list", prefix, scope }));
+  private readonly key = new KeyView((found) => this.list.correct(found));
   private readonly top = new TopView();
   private readonly sizes = new SizesView((prefix) => this.go({ view: "top", prefix }));
   private readonly views = byId("views", HTMLElement);
@@ -58,7 +59,7 @@ export class Navigation {
   /** Hides all views and forgets their keys, because the next user may have other rights. */
   close(): void {
     this.setHidden(true);
-    closeKey();
+    this.key.close();
     this.list.reset();
     this.top.reset();
     this.sizes.reset();
@@ -86,8 +87,8 @@ export class Navigation {
       part.hidden = !part.dataset.views?.split(" ").includes(route.view);
     }
     this.box.value = nameOf(keyIn(route));
-    if (route.view === "key") openKey(route);
-    else closeKey();
+    if (route.view === "key") this.key.open(route);
+    else this.key.close();
     if (route.view === "list") this.list.show(route.prefix, route.scope, asked);
     else this.list.stop();
     if (route.view === "top") this.sizes.show(route.prefix, asked);

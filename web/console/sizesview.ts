@@ -59,7 +59,7 @@ export class SizesView {
       if (signal.aborted) return;
       this.clear();
       const note = isRefusal(error, "forbidden")
-        ? el("p", { class: "note warn" }, `Enter a prefix that you may read: ${error.message}`)
+        ? el("p", { class: "note warn" }, `Enter a prefix that you may read in all databases: ${error.message}`)
         : el("p", { class: "note bad" }, messageOf(error));
       fill(byId("sizes-notes", HTMLElement), note);
     }

@@ -1,10 +1,7 @@
 package main
 
 import (
-	"bufio"
 	"encoding/json"
-	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -23,27 +20,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 	"github.com/dynamo-kv/dynamo/web/browser"
 )
-
-// sendRedis sends commands for ordinary keys over one connection to the node with an index, and returns the last reply. Each reply must be one line.
-func (c *cluster) sendRedis(node int, commands ...string) (last string) {
-	c.t.Helper()
-	conn, err := new(net.Dialer).DialContext(c.t.Context(), "tcp", c.nodes[node].Addr())
-	must(c.t, err)
-	defer func() { _ = conn.Close() }()
-	replies := bufio.NewReader(conn)
-	for _, command := range append([]string{"SELECT 100"}, commands...) {
-		words := strings.Fields(command)
-		request := fmt.Appendf(nil, "*%d\r\n", len(words))
-		for _, word := range words {
-			request = fmt.Appendf(request, "$%d\r\n%s\r\n", len(word), word)
-		}
-		_, err = conn.Write(request)
-		must(c.t, err)
-		last, err = replies.ReadString('\n')
-		must(c.t, err)
-	}
-	return strings.TrimSpace(last)
-}
 
 func TestRefusalsAreOneNote(t *testing.T) {
 	t.Parallel()
@@ -69,13 +45,14 @@ func TestLoadAndSizes(t *testing.T) {
 	p := browser.Open(t, c.proxy("/v1/sizes", func(w http.ResponseWriter, r *http.Request, node http.Handler) {
 		samples.Add(1)
 		node.ServeHTTP(w, r)
-	}), browser.Options{Allow: regexp.MustCompile(`status of 404 .*/v1/(kv|guarded)/`)})
+	}), browser.Options{})
 	const hot = "<img/src=x/onerror=alert(1)>"
 	c.put(0, "photo/\xff/1", strings.Repeat("x", 50_000))
 	c.put(0, "photo/small/"+strings.Repeat("long", 400), "v", dynamo.WithTTL(time.Hour))
 	_, err := c.nodes[0].Collection("inbox").Put(t.Context(), "first", []byte("a letter"), nil, dynamo.WithTimeout(time.Minute))
 	must(t, err)
-	c.sendRedis(1, append([]string{"CLIENT SETNAME <i>shop</i>"}, slices.Repeat([]string{"INCR " + hot}, 50)...)...)
+	shop := append([]string{"CLIENT SETNAME <i>shop</i>"}, slices.Repeat([]string{"INCR " + hot}, 50)...)
+	c.sendRedis(1, shop...)
 
 	p.Click("#tab-top")
 	p.WaitText("#keys-by-requests tbody tr", hot)
@@ -99,6 +76,7 @@ func TestLoadAndSizes(t *testing.T) {
 		t.Errorf("the page has taken %d samples; want 2", n)
 	}
 
+	c.sendRedis(1, shop...) // the tables cover only a minute
 	must(t, c.nodes[2].Stop())
 	p.Click("#top-pause")
 	p.WaitText("#top-nodes .note", "The figures exclude n3")
@@ -153,4 +131,30 @@ func TestLoadAndSizesHideNames(t *testing.T) {
 	p.Type("#sizes-prefix", "cart/"+kb.Enter)
 	p.WaitText("#largest", "cart/1")
 	wantTrue(t, p, `!document.body.innerHTML.includes("private")`)
+}
+
+// The table of members counts guarded keys, and looking at a key does not make it a hot key.
+func TestFiguresOfRedisKeys(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, nil)
+	c.put(0, "ordinary", "v")
+	c.dialRedis(0, 0).do("HSET", "user", "name", "Ada")
+	c.dialRedis(0, 2).do("SET", "page", "v")
+	p := browser.Open(t, c.url(), browser.Options{})
+	p.Wait(`(i => document.querySelector('#members [data-node="n1"]')?.cells[i].textContent === "3")(
+		[...document.querySelectorAll("#members th")].findIndex(e => e.textContent === "Keys"))`)
+
+	showKey(p, "looked-at", "does not exist")
+	c.dialRedis(0, 0).do("HGET", "user", "name")
+	p.Click("#tab-top")
+	p.WaitText("#clients-by-requests", "console")
+	p.WaitText("#keys-by-requests", "userguarded, db 0")
+	wantTrue(t, p, `![...document.querySelectorAll("#keys-by-requests, #keys-by-bytes")].some(e => e.textContent.includes("looked-at"))`)
+	p.WaitText("#largest", "userguarded, db 0")
+	p.Click("#keys-by-requests a[title=user]")
+	p.WaitText("#content", "user is a hash with 1 field")
+	p.Navigate(c.url() + "?again#list=&in=0")
+	p.Click("#list-run")
+	waitList(p, "1 key in total")
+	wantListed(t, p, "user | guarded, db 0")
 }

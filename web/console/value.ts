@@ -23,9 +23,17 @@ export function drawDownload(data: Bytes, shownBytes = maxShownBytes): Child {
   return !isShown && el("button", { type: "button", class: "download", onclick: save }, "Download");
 }
 
-/** Draws the members of a set, or the fields of a map. */
-export function drawEntries(entries: Entry[]): Child {
+/** Draws members or fields, each with its buttons. */
+export function drawEntries(entries: Entry[], haveValues: boolean, buttonsOf: (entry: Entry) => Child): Child {
   const rows = el("tbody");
+  const drawEntry = (entry: Entry) =>
+    el(
+      "tr",
+      {},
+      el("th", { scope: "row" }, visible(entry.name)),
+      haveValues && el("td", {}, visible(entry.value, maxEntryBytes), drawDownload(entry.value, maxEntryBytes)),
+      el("td", { class: "buttons" }, buttonsOf(entry)),
+    );
   const showMore = () => {
     const from = rows.childElementCount;
     rows.append(...entries.slice(from, from + entriesAtOnce).map(drawEntry));
@@ -33,16 +41,7 @@ export function drawEntries(entries: Entry[]): Child {
     fill(more, `Show more (${left.toLocaleString("en")} left)`);
     more.hidden = left === 0;
   };
-  const more = el("button", { id: "more-entries", type: "button", onclick: showMore });
+  const more = el("button", { class: "more-entries", type: "button", onclick: showMore });
   showMore();
   return [el("div", { class: "entries", tabindex: 0, role: "group", "aria-label": "Content" }, el("table", {}, rows)), more];
-}
-
-function drawEntry({ name, value }: Entry): HTMLElement {
-  return el(
-    "tr",
-    {},
-    el("th", { scope: "row" }, visible(name)),
-    value && el("td", {}, visible(value, maxEntryBytes), drawDownload(value, maxEntryBytes)),
-  );
 }
