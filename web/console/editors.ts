@@ -37,7 +37,7 @@ export function drawExpiryEditor(shown: Content, run: Run): Child {
   const ttl = ttlField();
   const submit = () => run(shown.place, () => setExpiry(shown, ttl.text()));
   const button = el("button", { class: "set-ttl", type: "submit" }, "Set TTL");
-  return form(submit, el("div", { class: "row" }, ttl.element, button, drawDelete(shown, run)));
+  return form(submit, el("div", { class: "row" }, ttl.element, button, drawDelete(shown, run, "Delete the key")));
 }
 
 /** The form for the entries of a key. It adds an entry, until the user chooses one to edit. */
@@ -113,9 +113,9 @@ export function drawCreator(vacancies: Vacancy[], run: Run): Child {
   return form(submit, choice, value?.element, el("div", { class: "row" }, ttl.element, submitButton("Put"), deleteButton));
 }
 
-function drawDelete(shown: Content, run: Run): HTMLElement {
+function drawDelete(shown: Content, run: Run, text = "Delete"): HTMLElement {
   const deleteKey = () => confirm(`Delete ${describe(shown.place)}?`) && run(shown.place, () => remove(shown));
-  return el("button", { type: "button", class: "delete danger", onclick: deleteKey }, "Delete");
+  return el("button", { type: "button", class: "delete danger", onclick: deleteKey }, text);
 }
 
 /** Says which expiry a merge keeps, because siblings may have different ones. */
