@@ -58,7 +58,10 @@ func readPEM(path string) (string, error) {
 	if len(raw) > maxFileBytes {
 		return "", fmt.Errorf("%s has more than %d bytes, so it is not a file with certificates or a key", path, maxFileBytes)
 	}
-	lines := strings.Split(strings.ReplaceAll(textfile.ToUTF8(raw), "\r", "\n"), "\n")
+	if raw, err = textfile.ToUTF8(raw); err != nil {
+		return "", fmt.Errorf("%s: %w", path, err)
+	}
+	lines := strings.Split(strings.ReplaceAll(string(raw), "\r", "\n"), "\n")
 	for i := range lines {
 		lines[i] = strings.TrimSpace(lines[i])
 	}

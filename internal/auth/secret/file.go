@@ -51,7 +51,11 @@ func parse(content []byte) (list List, err error) {
 	if len(content) > maxFileBytes {
 		return nil, fmt.Errorf("it has more than %d bytes; %s", maxFileBytes, advice)
 	}
-	for i, line := range strings.Split(textfile.ToUTF8(content), "\n") {
+	text, err := textfile.ToUTF8(content)
+	if err != nil {
+		return nil, err
+	}
+	for i, line := range strings.Split(string(text), "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {
 			continue

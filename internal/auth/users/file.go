@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/dynamo-kv/dynamo/internal/osutil/textfile"
 )
@@ -148,18 +147,8 @@ func parseLine(text string) (*User, error) {
 
 // decode returns the text of a file that any editor has saved, with lines that end in \n.
 func decode(content []byte) (string, error) {
-	if text, ok := textfile.FromUTF16(content); ok {
-		content = []byte(text)
-	} else {
-		content = bytes.TrimPrefix(content, []byte("\ufeff"))
-	}
-	switch {
-	case bytes.IndexByte(content, 0) >= 0:
-		return "", errors.New("the file has NUL bytes, maybe because it is UTF-16 without a byte order mark; save it as UTF-8")
-	case !utf8.Valid(content):
-		return "", errors.New("the text is not UTF-8; save the file as UTF-8")
-	}
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(content)), nil
+	text, err := textfile.Decode(content)
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text), err
 }
 
 // doubt returns why a file looks as if it were cut off, or nil. Files of earlier releases and of people have no last

@@ -3,16 +3,14 @@ package jsonl
 import (
 	"bufio"
 	"compress/gzip"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-	"unicode/utf16"
-	"unicode/utf8"
 
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/osutil/textfile"
 )
 
 // beginBytes is enough of a file to tell what it is.
@@ -45,12 +43,10 @@ func OpenText(file io.Reader) (*bufio.Reader, error) {
 		return nil, errors.New("it is compressed, and not just with gzip; decompress it first")
 	case begins("\xff\xfe\x00\x00", "\x00\x00\xfe\xff"):
 		return nil, errors.New("it is in UTF-32; save it as UTF-8")
-	case begins("\xff\xfe", "{\x00", "[\x00"):
-		return bufio.NewReader(&utf16Reader{in: in, order: binary.LittleEndian}), nil
-	case begins("\xfe\xff", "\x00{", "\x00["):
-		return bufio.NewReader(&utf16Reader{in: in, order: binary.BigEndian}), nil
+	case begins("{\x00", "[\x00", "\x00{", "\x00["):
+		return nil, textfile.ErrNUL
 	}
-	return in, nil
+	return bufio.NewReaderSize(textfile.NewReader(in), bufferBytes), nil
 }
 
 // readError explains an error of the input.
@@ -59,38 +55,4 @@ func readError(err error) error {
 		return errors.New("the file is truncated; copy it again")
 	}
 	return fmt.Errorf("the file cannot be read: %w", err)
-}
-
-// utf16Reader converts UTF-16 to UTF-8. It fails at half of a surrogate pair, where other decoders would change the text.
-type utf16Reader struct {
-	in    io.Reader
-	order binary.ByteOrder
-	unit  [2]byte
-	left  []byte // of the latest character
-}
-
-func (u *utf16Reader) Read(b []byte) (int, error) {
-	if len(u.left) == 0 {
-		r, err := u.readUnit()
-		if err != nil {
-			return 0, err
-		}
-		if utf16.IsSurrogate(r) {
-			second, _ := u.readUnit() // 0 after an error, which makes no pair
-			if r = utf16.DecodeRune(r, second); r == utf8.RuneError {
-				return 0, errors.New("its UTF-16 has half of a surrogate pair")
-			}
-		}
-		u.left = utf8.AppendRune(nil, r)
-	}
-	n := copy(b, u.left)
-	u.left = u.left[n:]
-	return n, nil
-}
-
-func (u *utf16Reader) readUnit() (rune, error) {
-	if _, err := io.ReadFull(u.in, u.unit[:]); err != nil {
-		return 0, err
-	}
-	return rune(u.order.Uint16(u.unit[:])), nil
 }

@@ -25,7 +25,7 @@ func Enclose(lines []byte) []byte {
 // Other lines may follow LastLine, because shells and earlier releases append them there.
 func CheckEnd(text string) (proven bool, err error) {
 	announced := false
-	for line := range strings.FieldsFuncSeq(strings.TrimPrefix(text, "\ufeff"), func(r rune) bool { return r == '\n' || r == '\r' }) {
+	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
 		switch strings.TrimSpace(line) {
 		case "":
 		case LastLine:

@@ -14,7 +14,7 @@ func TestCheckEnd(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]bool{
-		whole: true, strings.TrimSpace(whole): true, "\ufeff" + strings.ReplaceAll(whole, "\n", " \r\n\r\n"): true, "a: 1\n" + LastLine: true,
+		whole: true, strings.TrimSpace(whole): true, strings.ReplaceAll(whole, "\n", " \r\n\r\n"): true, "a: 1\n" + LastLine: true,
 		whole + "c: 3\n": false, "a: 1\n": false, "": false,
 	} {
 		if proven, err := CheckEnd(text); err != nil || proven != want {

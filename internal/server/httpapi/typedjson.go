@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/osutil/textfile"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -136,12 +137,13 @@ func parseUpdate(typ types.Type, body []byte) (types.Update, error) {
 
 // parseBody parses JSON without unknown fields.
 func parseBody(body []byte, to any, example string) error {
-	if !utf8.Valid(body) { // the decoder would replace these bytes
+	body, err := textfile.ToUTF8(body)   // editors may save a byte order mark
+	if err != nil || !utf8.Valid(body) { // the decoder would replace these bytes
 		return rules.Invalidf("the body is not UTF-8; send other bytes in base64, as in add_base64")
 	}
-	d := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(body, []byte("\uFEFF")))) // editors may save a byte order mark
+	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
-	err := d.Decode(to)
+	err = d.Decode(to)
 	if err == nil {
 		if _, more := d.Token(); !errors.Is(more, io.EOF) {
 			err = errors.New("something follows the JSON object")

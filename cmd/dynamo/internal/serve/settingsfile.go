@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"bytes"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	yamlv3 "go.yaml.in/yaml/v3"
 
@@ -50,14 +48,14 @@ func readFile(path string) ([]setting, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, wide := textfile.FromUTF16(raw)
-	if !wide {
-		text = string(raw)
+	text, err := textfile.Decode(raw)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	if _, err := textfile.CheckEnd(text); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	root, err := parseSettings(raw)
+	root, err := parseSettings(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s is not a settings file, which has lines such as 'request-timeout: 300ms': %w", path, err)
 	}
@@ -85,18 +83,15 @@ func readSettings(path string) ([]byte, error) {
 }
 
 // parseSettings returns the YAML mapping of names to values.
-func parseSettings(raw []byte) (*yamlv3.Node, error) {
-	if err := checkEncoding(raw); err != nil {
-		return nil, err
-	}
-	in := yamlv3.NewDecoder(bytes.NewReader(raw))
+func parseSettings(text string) (*yamlv3.Node, error) {
+	in := yamlv3.NewDecoder(strings.NewReader(text))
 	var doc yamlv3.Node
 	if err := in.Decode(&doc); errors.Is(err, io.EOF) {
 		return &doc, nil // the file is empty or has only comments
 	} else if err != nil {
-		return nil, explainYAML(err, raw)
+		return nil, explainYAML(err, text)
 	}
-	if err := checkEnd(in, raw); err != nil {
+	if err := checkEnd(in, text); err != nil {
 		return nil, err
 	}
 	root := doc.Content[0]
@@ -106,32 +101,15 @@ func parseSettings(raw []byte) (*yamlv3.Node, error) {
 	return root, nil
 }
 
-// checkEncoding returns an error unless the file is UTF-8, or UTF-16 with a byte order
-// mark. The YAML parser reads both.
-func checkEncoding(raw []byte) error {
-	if bytes.HasPrefix(raw, []byte("\xff\xfe")) || bytes.HasPrefix(raw, []byte("\xfe\xff")) {
-		return nil
-	}
-	if bytes.IndexByte(raw, 0) >= 0 {
-		return errors.New("the file has NUL bytes, maybe because it is UTF-16 without a byte order mark; save it as UTF-8")
-	}
-	for i, line := range bytes.Split(raw, []byte("\n")) {
-		if !utf8.Valid(line) {
-			return fmt.Errorf("line %d: the text is not UTF-8; save the file as UTF-8", i+1)
-		}
-	}
-	return nil
-}
-
 // checkEnd returns an error if the file has a second document, because its settings would
 // be ignored.
-func checkEnd(in *yamlv3.Decoder, raw []byte) error {
+func checkEnd(in *yamlv3.Decoder, text string) error {
 	var next yamlv3.Node
 	switch err := in.Decode(&next); {
 	case errors.Is(err, io.EOF):
 		return nil
 	case err != nil:
-		return explainYAML(err, raw)
+		return explainYAML(err, text)
 	case isNull(next.Content[0]): // the file ends with ---
 		return nil
 	}
@@ -144,7 +122,7 @@ var yamlLine = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
 
 // explainYAML returns an error of the YAML parser with the line of the fault. If a tab is
 // the cause, the error says so.
-func explainYAML(err error, raw []byte) error {
+func explainYAML(err error, text string) error {
 	found := yamlLine.FindStringSubmatch(err.Error())
 	if found == nil {
 		return err
@@ -154,10 +132,10 @@ func explainYAML(err error, raw []byte) error {
 	if strings.HasPrefix(why, "did not find expected") {
 		line++ // in these errors the parser counts lines from 0
 	}
-	lines := strings.Split(strings.TrimRight(string(raw), "\r\n"), "\n")
+	lines := strings.Split(strings.TrimRight(text, "\r\n"), "\n")
 	line = min(max(line, 1), len(lines))
-	for i, text := range lines[line-1:] {
-		if i < 2 && strings.HasPrefix(text, "\t") { // the error may have the line before the tab
+	for i, content := range lines[line-1:] {
+		if i < 2 && strings.HasPrefix(content, "\t") { // the error may have the line before the tab
 			return fmt.Errorf("line %d: the line begins with a tab; begin it with the name of the setting, or indent it with spaces", line+i)
 		}
 	}
