@@ -6,25 +6,26 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/model/space"
 )
 
-// amountText matches a number with a unit. Groups of three digits may be separated by commas or underscores.
-var amountText = regexp.MustCompile(`^((?:\d{1,3}(?:[,_]\d{3})+|\d+)(?:\.\d+)?(?:e\+?\d+)?) *([a-z]*)$`)
+// amountText matches a number, with k for thousands or m for millions. Groups of three digits may be separated by commas or underscores.
+var amountText = regexp.MustCompile(`^((?:\d{1,3}(?:[,_]\d{3})+|\d+)(?:\.\d+)?(?:e\+?\d+)?) *([km]?)$`)
 
-// parseAmount returns a number as people write it. units has the factor of each unit, in lower case.
-func parseAmount(text string, units map[string]float64) (n float64, ok bool) {
+// parseAmount returns a number as people write it.
+func parseAmount(text string) (n float64, ok bool) {
 	found := amountText.FindStringSubmatch(strings.ToLower(strings.TrimSpace(text)))
 	if found == nil {
 		return 0, false
 	}
 	n, err := strconv.ParseFloat(strings.NewReplacer(",", "", "_", "").Replace(found[1]), 64)
-	factor, ok := units[found[2]]
-	return n * factor, ok && err == nil
+	return n * map[string]float64{"": 1, "k": 1e3, "m": 1e6}[found[2]], err == nil
 }
 
 // parseCount returns the value of a flag that counts something.
 func parseCount(name, text string, least, most int64) (int64, error) {
-	n, ok := parseAmount(text, map[string]float64{"": 1, "k": 1e3, "m": 1e6})
+	n, ok := parseAmount(text)
 	// A fraction is a mistake, such as 1.500 for 1500. The margin is for the rounding of 1.1m.
 	if !ok || math.Abs(n-math.Round(n)) > 1e-3 || n < float64(least) || n > float64(most) {
 		return 0, fmt.Errorf("%s is %q; it must be a whole number between %d and %d, such as 5000, 10M or 1e7", name, text, least, most)
@@ -34,13 +35,11 @@ func parseCount(name, text string, least, most int64) (int64, error) {
 
 // parseBytes returns the value of a flag with a size.
 func parseBytes(name, text string, least, most int64) (int64, error) {
-	n, ok := parseAmount(text, map[string]float64{
-		"": 1, "b": 1, "k": kib, "kib": kib, "kb": 1e3, "m": mib, "mib": mib, "mb": 1e6, "g": gib, "gib": gib, "gb": 1e9,
-	})
-	if !ok || n < float64(least) || n > float64(most) {
+	n, ok := space.ParseSize(text)
+	if !ok || int64(n) < least || int64(n) > most {
 		return 0, fmt.Errorf("%s is %q; it must be a size between %d and %d bytes, such as 100, 2kB or 1KiB", name, text, least, most)
 	}
-	return int64(math.Ceil(n)), nil
+	return int64(n), nil
 }
 
 // grouped returns a number that is not negative, with commas between its groups of digits.

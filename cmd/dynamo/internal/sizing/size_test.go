@@ -174,7 +174,7 @@ func TestNumbers(t *testing.T) {
 			t.Errorf("the count %q is %d, %v; want %d", text, got, err, want)
 		}
 	}
-	for text, want := range map[string]int64{"0": 0, "100B": 100, "1KiB": 1024, "1 kib": 1024, "2kB": 2000, "1.5K": 1536, "16MiB": 16 << 20} {
+	for text, want := range map[string]int64{"0": 0, "100B": 100, "1KiB": 1024, "1 kib": 1024, "2kB": 2000, "1.5Ki": 1536, "16MiB": 16 << 20} {
 		if got, err := parseBytes("value", text, 0, maxValueBytes); got != want || err != nil {
 			t.Errorf("the size %q is %d, %v; want %d", text, got, err, want)
 		}
@@ -190,6 +190,7 @@ func TestMistakes(t *testing.T) {
 		"--keys=1e999":   `keys is "1e999"`,
 		"--keys=NaN":     `keys is "NaN"`,
 		"--value=17MiB":  "between 0 and 16777216 bytes",
+		"--value=1K":     `value is "1K"`,
 		"--value=1KiBs":  `value is "1KiBs"`,
 		"--gets=-1":      `gets is "-1"`,
 		"--nodes=0":      "nodes is 0",
