@@ -83,12 +83,28 @@ func TestReadProfile(t *testing.T) {
 		"addr: [a:1, b:1]":                     "must have lines such as",
 		"addr: a:1\naddr: b:1":                 "already defined",
 		"tls-ca: \xe4.pem":                     "UTF-8",
+		"addr: a:1\n---\ntls-ca: ca.pem":       "a second document",
 		"secret: x":                            `has the setting "secret"`,
 		strings.Repeat("#", maxProfileBytes+1): "more than 65536 bytes",
 	} {
 		if _, err := ReadProfile(writeProfile(t, t.TempDir(), text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.40q: %v; want an error with %q", text, err, want)
 		}
+	}
+}
+
+func TestCutProfileIsRefused(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "profile.yaml")
+	if err := (Profile{"addr": "a:1", "tls-ca": "ca.pem"}).Save(path); err != nil {
+		t.Fatal(err)
+	}
+	saved, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	withoutTLS, _, _ := strings.Cut(string(saved), "tls-ca")
+	if p, err := ReadProfile(writeProfile(t, t.TempDir(), withoutTLS)); err == nil || !strings.Contains(err.Error(), "truncated") {
+		t.Errorf("%q is read as %v, %v", withoutTLS, p, err)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	yamlv3 "go.yaml.in/yaml/v3"
 
 	"github.com/dynamo-kv/dynamo/internal/osutil/safefile"
+	"github.com/dynamo-kv/dynamo/internal/osutil/textfile"
 )
 
 const (
@@ -36,9 +37,9 @@ func ReadProfile(path string) (Profile, error) {
 	if err != nil {
 		return nil, err
 	}
-	var p Profile
-	if err := yamlv3.Unmarshal(raw, &p); err != nil {
-		return nil, fmt.Errorf("the profile %s must have lines such as 'addr: 10.0.0.1:7171', in UTF-8: %w", path, err)
+	p, err := parseProfile(raw)
+	if err != nil {
+		return nil, fmt.Errorf("the profile %s: %w", path, err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(p)) {
 		switch {
@@ -51,6 +52,31 @@ func ReadProfile(path string) (Profile, error) {
 		}
 	}
 	return p, nil
+}
+
+// parseProfile returns the settings in a file. Without its last lines, a profile could turn TLS off or name another cluster.
+func parseProfile(content []byte) (Profile, error) {
+	text, err := textfile.Decode(content)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := textfile.CheckEnd(text); err != nil {
+		return nil, err
+	}
+	var p Profile
+	for in := yamlv3.NewDecoder(strings.NewReader(text)); ; {
+		var document Profile
+		switch err := in.Decode(&document); {
+		case errors.Is(err, io.EOF):
+			return p, nil
+		case err != nil:
+			return nil, fmt.Errorf("it must have lines such as 'addr: 10.0.0.1:7171': %w", err)
+		case len(p) == 0:
+			p = document
+		case len(document) > 0:
+			return nil, errors.New("a second document begins after ---; put all settings into one document")
+		}
+	}
 }
 
 // readProfileFile returns the content of a profile. It refuses one that all users can change, because they
@@ -106,5 +132,5 @@ func (p Profile) Save(path string) error {
 	if err = errors.Join(err, safefile.MakeFolder(filepath.Dir(path), 0o700)); err != nil {
 		return err
 	}
-	return safefile.Write(path, append([]byte(profileHeader), text...), 0o600)
+	return safefile.Write(path, textfile.Enclose(append([]byte(profileHeader), text...)), 0o600)
 }
