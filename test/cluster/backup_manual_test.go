@@ -223,7 +223,7 @@ func TestRestoreBesideWrites(t *testing.T) {
 	deleteAll(t, nodes, keys, key)
 	restored := make(chan error, 1)
 	go func() {
-		_, err := nodes[1].try(dir, "dynamo restore full.bak")
+		_, err := nodes[1].try(dir, "dynamo restore full.bak --keep")
 		restored <- err
 	}()
 	each(t, keys, func(i int) error {

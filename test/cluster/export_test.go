@@ -39,13 +39,13 @@ func (p *process) redisLines(commands ...string) string {
 	return strings.ReplaceAll(strings.TrimSuffix(strings.TrimPrefix(string(replies), "+PONG\r\n"), "\r\n+OK\r\n"), "\r\n", " ")
 }
 
-// versionField matches the only field that an import changes.
-var versionField = regexp.MustCompile(`,"version":"\d+"`)
+// changingFields matches the fields that may differ between two exports of the same keys.
+var changingFields = regexp.MustCompile(`,"version":"\d+"|,"more":true|,"total":\d+`)
 
-// exported returns the sorted lines of an export, without versions.
+// exported returns the sorted lines of an export, without changingFields.
 func (p *process) exported() []string {
 	p.t.Helper()
-	return slices.Sorted(strings.Lines(versionField.ReplaceAllString(p.run(".", "dynamo export"), "")))
+	return slices.Sorted(strings.Lines(changingFields.ReplaceAllString(p.run(".", "dynamo export"), "")))
 }
 
 // TestExportIntoAnotherCluster pipes keys of all kinds that clients have written into a cluster whose clients have
@@ -125,6 +125,23 @@ func TestInterruptedImport(t *testing.T) {
 	}
 	if diff := cmp.Diff(slices.Sorted(strings.Lines(file.String())), node.exported()); diff != "" {
 		t.Error(diff)
+	}
+}
+
+// Commands fail if a pipe has only a part of an export, or more than one backup.
+func TestPipesAreReadToTheEnd(t *testing.T) {
+	t.Parallel()
+	node, dir := startNodes(t, 3)[0], t.TempDir()
+	node.run(dir, "dynamo put a 1 && dynamo put b 1 && dynamo backup full.bak && dynamo put b 2 && dynamo backup monday.bak --since full.bak")
+	for command, want := range map[string]string{
+		"dynamo export | head -n 1 | dynamo import":         "the last line of the export is missing",
+		"dynamo export | tail -n 1 | dynamo import":         `"total" says 2 lines, but it has 1`,
+		"cat full.bak monday.bak | dynamo restore -":        "another backup follows",
+		"cat full.bak monday.bak | dynamo backup --check -": "another backup follows",
+	} {
+		if out := node.run(dir, "if "+command+" 2>&1; then echo passed; fi"); !strings.Contains(out, want) || strings.Contains(out, "passed") {
+			t.Errorf("%s prints %q; want a failure with %q", command, out, want)
+		}
 	}
 }
 

@@ -82,7 +82,7 @@ func sumOfLines(t *testing.T, path string) (sum lineSum) {
 	defer func() { _ = f.Close() }()
 	in := bufio.NewScanner(f)
 	for in.Scan() {
-		line := versionField.ReplaceAll(in.Bytes(), nil)
+		line := changingFields.ReplaceAll(in.Bytes(), nil)
 		sum = lineSum{sum.lines + 1, sum.bytes + uint64(len(line)), sum.hashes + xxhash.Sum64(line)}
 	}
 	if err := in.Err(); err != nil {

@@ -45,3 +45,35 @@ func TestUpgradeCommands(t *testing.T) {
 		})
 	}
 }
+
+// Nodes of the latest release do not name the keys that differ from a file, but the present commands still count them and fail.
+// That release can import what they export from its nodes.
+func TestUpgradeDifferentKeys(t *testing.T) {
+	t.Parallel()
+	both := build(t, latestProgram, presentProgram)
+	latest, present := both[0], both[1]
+	u, dir := newUpgrade(t, replicas, latest), t.TempDir()
+	backup, export := filepath.Join(dir, "full.bak"), filepath.Join(dir, "keys.jsonl")
+	const differs = "1 key in the cluster different from the file"
+	for _, step := range []struct {
+		tool    program
+		args    []string
+		failure string
+	}{
+		{present, []string{"put", "same", "old"}, ""},
+		{present, []string{"put", "changed", "old"}, ""},
+		{present, []string{"backup", backup}, ""},
+		{present, []string{"export", export}, ""},
+		{present, []string{"restore", backup}, ""},
+		{latest, []string{"import", export}, ""},
+		{present, []string{"put", "changed", "new"}, ""},
+		{present, []string{"restore", backup}, differs},
+		{present, []string{"import", export}, differs},
+		{present, []string{"restore", backup, "--keep"}, ""},
+	} {
+		_, err := released.Run(t.Context(), step.tool.path, append(step.args, "--addr", u.all[0].Addr)...)
+		if (err == nil) != (step.failure == "") || err != nil && !strings.Contains(err.Error(), step.failure) {
+			t.Fatalf("dynamo %s of %s: %v; want %q", strings.Join(step.args, " "), step.tool.release, err, step.failure)
+		}
+	}
+}

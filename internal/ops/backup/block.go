@@ -27,6 +27,8 @@ type Record struct {
 	// Values has the siblings in the order of their dots. It is empty if the key is gone, and in a list
 	// of the keys that a node need not send.
 	Values []Value
+	// HasTTL means that an import has computed an expiry from the present time. It is not encoded.
+	HasTTL bool
 }
 
 // Value is a sibling, or a whole set or map.

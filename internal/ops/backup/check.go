@@ -67,7 +67,10 @@ func (c *Codec) checkStream(ctx context.Context, in io.Reader, progress func(don
 			return Info{}, err
 		}
 		if f.kind == kindEnd {
-			totals, err := c.checkEnd(&f, in, index, headBytes)
+			totals, err := c.checkEnd(&f, in, index.places, headBytes)
+			if err == nil && index.left > 0 {
+				err = fmt.Errorf("its end is damaged: %w", errMalformed)
+			}
 			return Info{File: stdinName, Head: head, Totals: totals, Bytes: index.offset + int64(f.size()) + tailBytes}, err
 		}
 		if int(f.partition) >= head.Partitions {
@@ -87,17 +90,23 @@ func (c *Codec) checkStream(ctx context.Context, in io.Reader, progress func(don
 }
 
 // checkEnd compares the last frame of a stream with the blocks that were read, and checks that only the tail follows.
-func (c *Codec) checkEnd(end *frame, rest io.Reader, index *writer, headBytes int) (Totals, error) {
+func (c *Codec) checkEnd(end *frame, rest io.Reader, read []place, headBytes int) (Totals, error) {
 	totals, places, err := c.decodeEnd(end, int64(headBytes))
 	if err != nil {
 		return totals, fmt.Errorf("its end is damaged: %w", err)
 	}
-	tail, err := io.ReadAll(io.LimitReader(rest, tailBytes+1))
+	tail, err := io.ReadAll(io.LimitReader(rest, tailBytes+int64(len(signature))))
 	if err != nil {
 		return totals, err
 	}
-	if index.left > 0 || !slices.Equal(places, index.places) || !bytes.Equal(tail, appendTail(nil, end.size())) {
+	following, hasTail := bytes.CutPrefix(tail, appendTail(nil, end.size()))
+	switch {
+	case !hasTail || !slices.Equal(places, read):
 		return totals, fmt.Errorf("its end is damaged: %w", errMalformed)
+	case HasSignature(following):
+		return totals, ErrJoined
+	case len(following) > 0:
+		return totals, errors.New("other data follows its end")
 	}
 	return totals, nil
 }

@@ -87,8 +87,12 @@ func (f *file) readIndex(from *os.File) error {
 	if err != nil {
 		return fmt.Errorf("its end is damaged: %w", noEOF(err))
 	}
-	if n := len(f.places); n > 0 && f.places[n-1].offset+int64(f.places[n-1].size) != start {
-		return errMalformed
+	blocksEnd := int64(size)
+	for _, at := range f.places {
+		blocksEnd += int64(at.size)
+	}
+	if blocksEnd != start {
+		return fmt.Errorf("%w: its end does not fit its start; if it has several backups, name each as a file of its own", errMalformed)
 	}
 	slices.SortStableFunc(f.places, func(a, b place) int { return cmp.Compare(a.partition, b.partition) })
 	return nil

@@ -50,54 +50,8 @@ func ReadRecords(
 	return int(t.partial.Load()), err
 }
 
-// WriteRecords writes records as Restore does, and ignores the files in o. No two records may have the same name. different
-// is the number of the present keys that have other values than their records, and have kept them.
-func WriteRecords(ctx context.Context, o *RestoreOptions, records iter.Seq[Record]) (_ *Restoration, different uint64, err error) {
+// WriteRecords writes records as Restore does, and ignores the files in o. No two records may have the same name.
+func WriteRecords(ctx context.Context, o *RestoreOptions, records iter.Seq[Record]) (*Restoration, error) {
 	r := newRestoring(o)
-	type job struct {
-		batch
-		all []Record // batch.records shrinks
-	}
-	jobs := func(yield func(job) bool) {
-		for b := range r.batches(records) {
-			if !yield(job{b, b.records}) {
-				return
-			}
-		}
-	}
-	err = share(ctx, o.Nodes, o.Nodes.writers(), jobs, func(ctx context.Context, addr string, j *job) error {
-		if len(j.records) > 0 {
-			if err := r.write(ctx, addr, &j.batch); err != nil {
-				return err
-			}
-			j.records = nil
-		}
-		n, err := r.countDifferent(ctx, addr, &j.batch, j.all)
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		different += n
-		return err
-	})
-	return &r.result, different, err
-}
-
-// countDifferent counts the present keys of a written batch that differ from their records. It asks what Replace would
-// write.
-func (r *restoring) countDifferent(ctx context.Context, addr string, b *batch, all []Record) (uint64, error) {
-	if r.Replace || b.present == 0 {
-		return 0, nil
-	}
-	would, err := r.send(ctx, addr, all, true, true)
-	if err != nil {
-		return 0, err
-	}
-	for _, f := range would.Failed {
-		if !isFaultOfKey(f.Code) {
-			return 0, &answerError{addr, f.Code, f.Message}
-		}
-	}
-	if r.DryRun { // the missing keys are still missing
-		would.Written -= min(would.Written, b.written)
-	}
-	return min(would.Written, b.present), nil
+	return &r.result, share(ctx, o.Nodes, o.Nodes.writers(), r.batches(records), r.write)
 }

@@ -51,9 +51,9 @@ func TestRecordsWithFailures(t *testing.T) {
 		{},
 	} {
 		o := &backup.RestoreOptions{Nodes: to.nodes, DryRun: tt.dryRun, Replace: tt.replace, Progress: func(uint64, int64, int64) {}}
-		r, different, err := backup.WriteRecords(t.Context(), o, slices.Values(records))
-		if err != nil || r.Written != tt.written || r.Present != keys-tt.written || different != tt.different {
-			t.Fatalf("%+v: %+v, %d different, %v", tt, r, different, err)
+		r, err := backup.WriteRecords(t.Context(), o, slices.Values(records))
+		if err != nil || r.Written != tt.written || r.Present != keys-tt.written || r.Different != tt.different {
+			t.Fatalf("%+v: %+v, %v", tt, r, err)
 		}
 	}
 	want, got := from.values(), to.values()

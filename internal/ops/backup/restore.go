@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -31,7 +30,7 @@ const (
 // maxOpenBlocks limits the blocks that a restore has in memory to read several parts of the ring.
 const maxOpenBlocks = 32
 
-// MaxFailed limits the keys that are listed as failed.
+// MaxFailed limits the keys that are listed as failed, and those that are listed as different.
 const MaxFailed = 1000
 
 // RestoreOptions has the options of Restore.
@@ -61,8 +60,10 @@ type RestoreOptions struct {
 // Restoration is the result of Restore.
 type Restoration struct {
 	Restored
-	MoreFailed int `json:"more_failed,omitzero"` // keys that are not listed
-	Damages        // parts of the backup that are missing
+	// Different is the number of present keys that differ from the backup. DifferentKeys may have only some of them.
+	Different  uint64 `json:"different"`
+	MoreFailed int    `json:"more_failed,omitzero"` // keys that are not listed
+	Damages           // parts of the backup that are missing
 	// Partial means that the backup was read from too few filled owners, so that it may lack keys or have old values.
 	Partial bool `json:"partial,omitzero"`
 	// Datacentre is the one that was used. It is empty if all nodes share one set of replicas.
@@ -75,8 +76,6 @@ type batch struct {
 	// unsure is how many of them, at most, an earlier request may have written. They did not exist before, so
 	// they count as written if they exist now.
 	unsure uint64
-	// written and present count the answers for the batch so far.
-	written, present uint64
 }
 
 // restoring is a running restoration.
@@ -134,30 +133,6 @@ func Restore(ctx context.Context, o *RestoreOptions) (*Restoration, error) {
 	return &r.result, errors.Join(err, files.close())
 }
 
-// restoreStream restores a backup that can be read only once. If its head has no highest version, that is known at the end.
-func (r *restoring) restoreStream(ctx context.Context) error {
-	in := bufio.NewReaderSize(r.In, firstSectionBytes)
-	head, size, err := r.codec.readHead(in)
-	if err == nil && head.Since != "" {
-		err = fmt.Errorf("it has only the changes since the backup %s; name the files as arguments", head.Since)
-	}
-	if err != nil {
-		return invalid(fmt.Errorf("standard input: %w", err))
-	}
-	if err := r.prepareDatabase0(&head, true); err != nil {
-		return err
-	}
-	r.addRead(int64(size))
-	if err := r.raiseVersions(ctx, head.Cluster, head.HighestVersion); err != nil {
-		return err
-	}
-	var highest uint64
-	if err := share(ctx, r.Nodes, r.Nodes.writers(), r.batches(r.stream(in, &highest)), r.write); err != nil || head.HighestVersion != 0 {
-		return err
-	}
-	return r.raiseVersions(ctx, head.Cluster, highest)
-}
-
 // interleaved returns the batches of a chain from several parts of the ring in turn. A large partition has hundreds of
 // batches, and only its owners would work meanwhile.
 func (r *restoring) interleaved(files chain) iter.Seq[batch] {
@@ -195,39 +170,6 @@ func (r *restoring) merged(files chain, from, to int) iter.Seq[Record] {
 			for _, f := range files {
 				for _, at := range f.part(p) {
 					r.addRead(int64(at.size))
-				}
-			}
-		}
-	}
-}
-
-// stream returns the records of a backup that can be read only once. It notes the highest version of its guarded keys.
-func (r *restoring) stream(in io.Reader, highest *uint64) iter.Seq[Record] {
-	return func(yield func(Record) bool) {
-		for {
-			f, err := readFrame(in)
-			if err == nil && f.kind == kindEnd {
-				return
-			}
-			at := Damage{File: stdinName, Offset: r.addRead(int64(f.size()))}
-			if err != nil { // nobody knows where the next frame begins
-				at.Why = noEOF(err).Error() + "; what follows was not restored"
-				r.addDamage(at)
-				return
-			}
-			b, err := r.codec.block(&f)
-			if err != nil {
-				at.Bytes, at.Why = int64(f.size()), err.Error()
-				r.addDamage(at)
-				continue
-			}
-			if f.isPartial() {
-				r.warnOfPartial()
-			}
-			*highest = max(*highest, HighestIn(b.Records))
-			for _, rec := range b.Records {
-				if !yield(rec) {
-					return
 				}
 			}
 		}
@@ -289,13 +231,17 @@ func (r *restoring) batches(records iter.Seq[Record]) iter.Seq[batch] {
 func (r *restoring) write(ctx context.Context, addr string, b *batch) error {
 	done, err := r.send(ctx, addr, b.records, r.Replace, r.DryRun)
 	if refused, ok := errors.AsType[*answerError](err); ok && len(b.records) == 1 && refused.code == contract.CodeTooLarge.String() {
-		r.count(&Restored{}, []FailedKey{NewFailedKey(b.records[0].Name(), refused.code, refused.message)})
+		r.count(&Restored{}, 0, []FailedKey{NewFailedKey(b.records[0].Name(), refused.code, refused.message)})
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return r.sort(addr, b, done)
+	different, err := r.findDifferent(ctx, addr, b.records, done)
+	if err != nil {
+		return err
+	}
+	return r.sort(addr, b, done, different)
 }
 
 // send sends records to a node, and returns its answer.
@@ -320,10 +266,9 @@ func (r *restoring) send(ctx context.Context, addr string, records []Record, rep
 }
 
 // sort counts an answer, and keeps the records that have failed for a reason that may pass.
-func (r *restoring) sort(addr string, b *batch, done *Restored) error {
-	late := min(b.unsure, done.Present)
+func (r *restoring) sort(addr string, b *batch, done *Restored, different uint64) error {
+	late := min(b.unsure, done.Present-different)
 	done.Written, done.Present, b.unsure = done.Written+late, done.Present-late, b.unsure-late
-	b.written, b.present = b.written+done.Written, b.present+done.Present
 	var failed []FailedKey
 	again := make(map[string]bool)
 	var why *answerError
@@ -343,7 +288,7 @@ func (r *restoring) sort(addr string, b *batch, done *Restored) error {
 	if len(again) < len(b.records) {
 		r.Nodes.noteSuccess()
 	}
-	r.count(done, failed)
+	r.count(done, different, failed)
 	if why == nil {
 		return nil
 	}
@@ -360,13 +305,15 @@ func isFaultOfKey(code string) bool {
 }
 
 // count adds an answer of a node to the result.
-func (r *restoring) count(done *Restored, failed []FailedKey) {
+func (r *restoring) count(done *Restored, different uint64, failed []FailedKey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all := &r.result
 	all.Written += done.Written
 	all.Present += done.Present
 	all.Expired += done.Expired
+	all.Different += different
+	all.DifferentKeys = append(all.DifferentKeys, done.DifferentKeys[:min(len(done.DifferentKeys), MaxFailed-len(all.DifferentKeys))]...)
 	room := min(len(failed), MaxFailed-len(all.Failed))
 	all.Failed = append(all.Failed, failed[:room]...)
 	all.MoreFailed += len(failed) - room

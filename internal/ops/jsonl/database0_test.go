@@ -47,7 +47,7 @@ func TestPlacement(t *testing.T) {
 		{`"value":"new","db":16,"version":"7","redis_db0":"guarded"`, placement{cluster: ordinary}, hidden},
 		{`"value":"new","db":16,"version":"7","redis_db0":"guarded"`, placement{cluster: ordinary, moveTo: toZero}, 0},
 	} {
-		r, err := test.place.parse([]byte(`{"key":"k",`+test.fields+`}`), now, nil)
+		r, _, err := test.place.parse([]byte(`{"key":"k",`+test.fields+`}`), now, nil)
 		if _, isHidden := errors.AsType[hiddenError](err); isHidden && test.want == hidden {
 			continue
 		}

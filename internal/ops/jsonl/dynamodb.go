@@ -14,14 +14,14 @@ var jsonNumber = regexp.MustCompile(`^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$`)
 
 // items turns the items of DynamoDB into plain objects: {"Item":{"id":{"N":"7"}}} becomes {"id":7}. "Item" is optional.
 type items struct {
-	*splitter
+	*objects
 	// unseen has the attributes for the expiry that no item has had. Each item may lack them, so a wrong name is no error.
 	unseen []string
 	warn   func(string)
 }
 
 func (s *items) next() ([]byte, error) {
-	object, err := s.splitter.next()
+	object, err := s.objects.next()
 	if errors.Is(err, io.EOF) && len(s.unseen) > 0 {
 		s.warn(fmt.Sprintf("no item has the attribute %s, so no key expires; check its name", quote(s.unseen[0])))
 	}
@@ -37,7 +37,7 @@ func (s *items) next() ([]byte, error) {
 	return it.plain, nil
 }
 
-// item converts one item. The splitter has limited its depth.
+// item converts one item. The JSON decoder has limited its depth.
 type item struct {
 	*tokens
 	plain []byte // the JSON so far

@@ -32,7 +32,7 @@ func TestAnyItemSurvives(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		typed, plain := drawAttribute(t, 3)
 		file := `{"Item":{"Item":` + jsonOf(typed) + `}}`
-		got, err := (&items{splitter: newSplitter(bufio.NewReader(strings.NewReader(file)))}).next()
+		got, err := (&items{objects: newLines(bufio.NewReader(strings.NewReader(file)))}).next()
 		if want := `{"Item":` + jsonOf(plain) + `}`; string(got) != want || err != nil {
 			t.Fatalf("%s\n got %s, %v\nwant %s", file, got, err, want)
 		}

@@ -3,6 +3,7 @@ package jsonl
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"errors"
 	"io"
@@ -25,6 +26,7 @@ type ExportOptions struct {
 	Prefix     []byte // of the keys to export
 	Datacentre string // that Read uses
 	Database0  string // the meaning of Redis database 0 that the lines record; empty: none
+	Unmarked   bool   // omit the fields that prove the end, which release 0.9 cannot import
 	Progress   func(backup.Progress)
 }
 
@@ -42,11 +44,12 @@ type Exported struct {
 // Export writes a line for each key, in no particular order.
 func Export(o *ExportOptions, to io.Writer) (e Exported, err error) {
 	out, partitions := bufio.NewWriterSize(to, bufferBytes), 0
+	lines := &marker{out: out, off: o.Unmarked}
 	e.Datacentre = o.Datacentre
 	e.Partial, err = o.Read(func(b *backup.Block) error {
 		for i := range b.Records {
 			if r := &b.Records[i]; bytes.HasPrefix(r.Key.Name(), o.Prefix) {
-				if err := e.add(out, r, o.Database0); err != nil {
+				if err := e.add(lines, r, o.Database0); err != nil {
 					return err
 				}
 			}
@@ -54,28 +57,31 @@ func Export(o *ExportOptions, to io.Writer) (e Exported, err error) {
 		if b.Last() {
 			partitions++
 		}
-		o.Progress(backup.Progress{Partitions: partitions, TotalPartitions: o.Partitions, Keys: e.Keys, Bytes: e.Bytes})
+		o.Progress(backup.Progress{Partitions: partitions, TotalPartitions: o.Partitions, Keys: e.Keys, Bytes: lines.bytes})
 		return out.Flush()
 	})
+	if err == nil {
+		err = cmp.Or(lines.end(), out.Flush())
+	}
+	e.Bytes = lines.bytes
 	return e, err
 }
 
 // add writes and counts a record.
-func (e *Exported) add(out io.Writer, r *backup.Record, database0 string) error {
+func (e *Exported) add(lines *marker, r *backup.Record, database0 string) error {
 	text, err := encode(r, database0)
 	if err != nil {
 		return err
 	}
-	e.Keys, e.Bytes = e.Keys+1, e.Bytes+int64(len(text))
+	e.Keys++
 	if r.Database != 0 {
 		e.Guarded++
 	}
-	_, err = out.Write(text)
-	return err
+	return lines.add(text)
 }
 
-// ExportFile is Export into a file that only its owner can read. The file gets its name when it is complete, because its
-// content does not show that. A name that ends in .gz turns on compression.
+// ExportFile is Export into a file that only its owner can read. The file gets its name when it is complete.
+// A name that ends in .gz turns on compression.
 func ExportFile(o *ExportOptions, path string) (e Exported, err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.partial")
 	if err != nil {

@@ -50,9 +50,9 @@ func open(file io.Reader, m *Mapping, warn func(string)) (source, error) {
 	case err != nil:
 		return nil, err
 	case m.Key == "":
-		return newSplitter(text), nil
+		return newLines(text), nil
 	case m.Format == DynamoDB:
-		return &items{splitter: newRecordSplitter(text), unseen: m.expiryFields(), warn: warn}, nil
+		return &items{objects: newRecords(text), unseen: m.expiryFields(), warn: warn}, nil
 	}
 	text = bufio.NewReaderSize(text, headBytes)
 	peeked, err := text.Peek(headBytes)
@@ -61,7 +61,7 @@ func open(file io.Reader, m *Mapping, warn func(string)) (source, error) {
 	}
 	head := string(peeked)
 	if begin := trim(head); begin == "" || m.Format == "" && (begin[0] == '{' || begin[0] == '[') {
-		return newRecordSplitter(text), nil
+		return newRecords(text), nil
 	}
 	return openTable(text, head, m, warn)
 }

@@ -29,10 +29,11 @@ func checkRoundTrip(t rapid.TB, want *backup.Record) {
 	if err != nil || bytes.IndexFunc(text, unicode.IsControl) != len(text)-1 {
 		t.Fatalf("%q, %v", text, err)
 	}
-	got, err := new(placement).parse(text, now, nil)
+	got, _, err := new(placement).parse(text, now, nil)
 	if got.Database == 0 {
 		got.Digest = want.Digest // it is not exported
 	}
+	got.HasTTL = want.HasTTL // an export has the expiry instead
 	if diff := cmp.Diff(want, &got, cmpopts.EquateEmpty()); diff != "" || err != nil {
 		t.Fatalf("%s%v\n%s", text, err, diff)
 	}
@@ -44,12 +45,12 @@ func checkFile(t *testing.T, file []byte) (good int) {
 	if err != nil {
 		return 0
 	}
-	for s := newSplitter(text); ; {
+	for s := newLines(text); ; {
 		object, err := s.next()
 		if err != nil {
 			return good
 		}
-		r, err := new(placement).parse(object, now, nil)
+		r, _, err := new(placement).parse(object, now, nil)
 		if err != nil {
 			if strings.ContainsFunc(err.Error(), unicode.IsControl) {
 				t.Fatalf("%q has the error %q", object, err)

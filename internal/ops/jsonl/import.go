@@ -29,6 +29,7 @@ type ImportOptions struct {
 	Replace     bool   // also replace the values of keys that differ from their lines
 	DryRun      bool   // only check and count
 	SkipGuarded bool   // leave out guarded keys
+	Partial     bool   // accept a part of an export
 	// Database0, if not empty, is the meaning of Redis database 0 in the cluster of the lines, whatever they record.
 	Database0 string
 	// MoveTo, if not nil, is the Redis database that gets the keys of that database 0, and the ordinary ones.
@@ -41,13 +42,15 @@ type ImportOptions struct {
 
 // Imported is the result of an import. After a complete one, each line is counted once.
 type Imported struct {
-	Written   uint64    `json:"written"`
-	Same      uint64    `json:"same"`      // keys that had the values of their lines already
-	Different uint64    `json:"different"` // keys that have other values, and have kept them
-	Expired   uint64    `json:"expired"`   // lines whose values have all expired
-	Skipped   uint64    `json:"skipped"`   // because of Prefix or SkipGuarded
-	Bad       []BadLine `json:"bad"`       // in the order of the file
-	MoreBad   int       `json:"more_bad"`  // lines that nodes have refused, and that are not listed
+	Written   uint64 `json:"written"`
+	Same      uint64 `json:"same"`      // keys that had the values of their lines already
+	Different uint64 `json:"different"` // keys that have other values, and have kept them
+	// DifferentKeys names some or all of those.
+	DifferentKeys []backup.DifferentKey `json:"different_keys,omitempty"`
+	Expired       uint64                `json:"expired"`  // lines whose values have all expired
+	Skipped       uint64                `json:"skipped"`  // because of Prefix or SkipGuarded
+	Bad           []BadLine             `json:"bad"`      // in the order of the file
+	MoreBad       int                   `json:"more_bad"` // lines that nodes have refused, and that are not listed
 	// Warnings say where the input may have been read differently than it was meant.
 	Warnings []string `json:"warnings,omitempty"`
 	// StoppedAt is the bad line behind which nothing was read; 0: there is none.
@@ -69,6 +72,7 @@ type importing struct {
 	line, nth uint64 // the position of the latest object
 	seen      *seen
 	placement placement
+	tally     tally
 	result    Imported
 	err       error // of seen, or of a line that ends the import
 }
@@ -87,12 +91,26 @@ func Import(ctx context.Context, o *ImportOptions, in io.Reader) (*Imported, err
 	if m.seen, err = newSeen(); err != nil {
 		return &m.result, err
 	}
-	done, different, err := backup.WriteRecords(ctx, &backup.RestoreOptions{
+	done, err := backup.WriteRecords(ctx, &backup.RestoreOptions{
 		Nodes: o.Nodes, Prefix: o.Prefix, Replace: o.Replace, DryRun: o.DryRun, Unordered: true,
 		Progress: func(keys uint64, _, _ int64) { o.Progress(keys, input.read.Load()) },
 	}, func(yield func(backup.Record) bool) { m.readAll(ctx, yield) })
-	m.count(done, different)
-	return &m.result, errors.Join(cmp.Or(err, ctx.Err()), m.err, m.seen.close())
+	m.count(done)
+	if err := errors.Join(cmp.Or(err, ctx.Err()), m.err, m.seen.close()); err != nil {
+		return &m.result, err
+	}
+	return &m.result, m.checkEnd(input.read.Load())
+}
+
+// checkEnd returns an error if an input with so many bytes was only a part of an export.
+func (m *importing) checkEnd(size int64) error {
+	switch {
+	case m.Partial, len(m.result.Bad) > 0: // bad lines fail the import anyway, and may not have been counted
+		return nil
+	case size == 0: // perhaps the command that should have written it has failed
+		return fmt.Errorf("%w: it is empty", ErrIncomplete)
+	}
+	return m.tally.check()
 }
 
 // readAll yields the records to write, and notes the other lines.
@@ -147,7 +165,9 @@ func (m *importing) parse(object []byte) (_ backup.Record, err error) {
 			return backup.Record{}, err
 		}
 	}
-	return m.placement.parse(object, time.Now(), m.Zone)
+	r, counted, err := m.placement.parse(object, time.Now(), m.Zone)
+	m.tally.add(counted)
+	return r, err
 }
 
 func (m *importing) warn(text string) { m.result.Warnings = append(m.result.Warnings, text) }
@@ -167,10 +187,11 @@ func (m *importing) noteBad(n backup.Name, why error) {
 }
 
 // count adds the answers of the nodes to the result.
-func (m *importing) count(done *backup.Restoration, different uint64) {
+func (m *importing) count(done *backup.Restoration) {
 	r := &m.result
 	r.Datacentre = done.Datacentre
-	r.Written, r.Same, r.Different, r.Expired, r.MoreBad = done.Written, done.Present-different, different, done.Expired, done.MoreFailed
+	r.Written, r.Same, r.Expired, r.MoreBad = done.Written, done.Present-done.Different, done.Expired, done.MoreFailed
+	r.Different, r.DifferentKeys = done.Different, done.DifferentKeys
 	for _, f := range done.Failed {
 		name := f.Name()
 		line, err := m.seen.first(name, 0)

@@ -31,14 +31,13 @@ type tokens struct {
 	err    error
 }
 
+// newTokens returns the tokens of an object that a source has yielded, so its syntax is valid.
 func newTokens(text []byte) *tokens {
 	t := &tokens{in: json.NewDecoder(bytes.NewReader(text)), source: text}
 	t.in.UseNumber()
 	switch {
 	case !utf8.Valid(text):
 		t.failf("it is not UTF-8; save the file as UTF-8, and put other bytes into fields such as value_base64")
-	case !json.Valid(text):
-		t.failf("it is not valid JSON: %w", json.Unmarshal(text, new(json.RawMessage)))
 	case hasHalfPair(text):
 		t.failf(`it has half of a surrogate pair, such as \udc80, which is not a character; put such bytes into fields such as value_base64`)
 	}

@@ -3,6 +3,7 @@ package jsonl
 import (
 	"bytes"
 	"encoding/json"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,13 +29,14 @@ type parser struct {
 	scores map[string]float64 // of a sorted set, by member; nil: the key is none
 	row    *[]byte            // the sort key, if the object has one
 	origin origin
+	tally  tally // of this line
 	// hasDatedSibling is true if a sibling has a timestamp.
 	hasDatedSibling bool
 }
 
 // parse returns the record of an object. A ttl begins now, and so do values without a timestamp. After an error, the record
 // has its name if that is known.
-func (pl *placement) parse(object []byte, now time.Time, zone *time.Location) (backup.Record, error) {
+func (pl *placement) parse(object []byte, now time.Time, zone *time.Location) (backup.Record, tally, error) {
 	p := &parser{tokens: newTokens(object), now: now, zone: zone}
 	p.readObject("a line", p.next(), p.readField)
 	p.place(pl)
@@ -50,7 +52,7 @@ func (pl *placement) parse(object []byte, now time.Time, zone *time.Location) (b
 			p.record.Digest = max(1, p.record.Digest^xxhash.Sum64String(zone.String()))
 		}
 	}
-	return p.record, p.err
+	return p.record, p.tally, p.err
 }
 
 // readObject reads the fields of a line or sibling. It skips those that are null, and refuses those that exclude each other.
@@ -82,6 +84,8 @@ func subjectOf(field string) string {
 		return "content"
 	case "expires", "ttl":
 		return "expiry"
+	case "more", "total":
+		return "end"
 	case "db", "redis_db0", "version", "timestamp":
 		return field
 	}
@@ -104,6 +108,13 @@ func (p *parser) readField(name string, first json.Token) {
 		p.readMeaning(first)
 	case "version":
 		p.record.Digest = p.number(name, first, clientop.MaxRestoredVersion)
+	case "more":
+		p.tally.lines = 1
+		if more, _ := first.(bool); !more {
+			p.failf("more must be true, or be omitted")
+		}
+	case "total":
+		p.tally = tally{lines: 1, total: p.number(name, first, math.MaxInt64)}
 	case "siblings":
 		p.array(name, first, p.readSibling)
 	case "members", "members_base64":
@@ -136,6 +147,7 @@ func (p *parser) readValueField(v *backup.Value, name string, token json.Token) 
 		v.Type, v.Data = types.Value, p.content(name, token)
 	case "ttl":
 		v.Expires = p.expiryAfter(token)
+		p.record.HasTTL = p.record.HasTTL || v.Expires != 0
 	case "expires":
 		v.Expires = p.time(name, token)
 	case "timestamp":

@@ -49,7 +49,7 @@ var goodLines = [][2]string{
 
 func TestGoodLines(t *testing.T) {
 	for _, tt := range goodLines {
-		r, err := new(placement).parse([]byte(tt[0]), now, nil)
+		r, _, err := new(placement).parse([]byte(tt[0]), now, nil)
 		if err != nil {
 			t.Errorf("%s: %v", tt[0], err)
 		} else if got, err := encode(&r, ""); string(got) != tt[1]+"\n" || err != nil {
@@ -82,7 +82,6 @@ var badLines = [][2]string{
 	{`{"key":"a","members":["b"],"fields":{"c":"d"}}`, "both members and fields"},
 	{`{"key":"a","value":"b","ttl":"1s","expires":1}`, "both ttl and expires"},
 	{`{"key":1.5,"value":1}`, "key must be a string or an integer"},
-	{`{"key":"a","value":"b",}`, "not valid JSON"},
 	{"{\"key\":\"a\",\"value\":\"caf\xe9\"}", "not UTF-8"},
 	{`{"key":"a","value":"\udce9"}`, "half of a surrogate pair"},
 	{`{"key":"a","value":"\ud83dx"}`, "half of a surrogate pair"},
@@ -113,7 +112,7 @@ var badLines = [][2]string{
 
 func TestBadLines(t *testing.T) {
 	for _, tt := range badLines {
-		if _, err := new(placement).parse([]byte(tt[0]), now, nil); err == nil || !strings.Contains(err.Error(), tt[1]) {
+		if _, _, err := new(placement).parse([]byte(tt[0]), now, nil); err == nil || !strings.Contains(err.Error(), tt[1]) {
 			t.Errorf("%s: %v; want %q", tt[0], err, tt[1])
 		}
 	}
@@ -139,8 +138,8 @@ func TestLimits(t *testing.T) {
 		{clientop.MaxGuardedEntries, func(n int) string { return `{"key":1,"members":[` + list(n, `%d`) + `],"db":1}` }},
 		{clientop.MaxGuardedEntries, func(n int) string { return `{"key":1,"scores":{` + list(n, `"%d":1`) + `},"db":1}` }},
 	} {
-		_, atLimit := new(placement).parse([]byte(tt.line(tt.most)), now, nil)
-		_, above := new(placement).parse([]byte(tt.line(tt.most+1)), now, nil)
+		_, _, atLimit := new(placement).parse([]byte(tt.line(tt.most)), now, nil)
+		_, _, above := new(placement).parse([]byte(tt.line(tt.most+1)), now, nil)
 		if atLimit != nil || above == nil || !strings.Contains(above.Error(), fmt.Sprint(tt.most)) {
 			t.Errorf("%s: %v at the limit, and %v above it", tt.line(1), atLimit, above)
 		}
@@ -150,7 +149,7 @@ func TestLimits(t *testing.T) {
 // Nodes would take a changed line with the old digest for a repetition, and ignore it.
 func TestDigestFollowsTheLine(t *testing.T) {
 	digest := func(line string, at time.Time) uint64 {
-		r, _ := new(placement).parse([]byte(line), at, nil)
+		r, _, _ := new(placement).parse([]byte(line), at, nil)
 		return r.Digest
 	}
 	const line = `{"key":"a","value":"b","ttl":"1h"}`

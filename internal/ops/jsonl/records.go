@@ -2,6 +2,7 @@ package jsonl
 
 import (
 	"encoding/json"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -24,7 +25,15 @@ type Mapping struct {
 	Value        Template // if empty, the value is the record's JSON
 	TTL, Expires Template // if the result is empty, the key does not expire
 	Map          bool     // store a map with the record's fields
+
+	// The fields below decide how to read a table. Their zero values mean that the table must show it.
+	HeaderLine  uint64 // from 1
+	Separator   byte
+	FirstColumn string // the name of a first column without one, or OmitColumn
 }
+
+// OmitColumn stands for the name of a column that is not imported.
+const OmitColumn = "-"
 
 // fields returns the fields that the templates use.
 func (m *Mapping) fields() []string {
@@ -95,6 +104,9 @@ func (r *record) field(name string) string {
 		r.failf("the field %s is missing; the record has %s", quote(name), quote(strings.Join(r.names, ", ")))
 		return ""
 	}
+	if err := checkUnique(r.names, name); err != nil {
+		r.failf("%w", err)
+	}
 	return r.texts[r.names[i]]
 }
 
@@ -118,7 +130,21 @@ func indexOf(names []string, name string) int {
 	if i := slices.Index(names, name); i >= 0 {
 		return i
 	}
-	return slices.IndexFunc(names, func(other string) bool { return strings.EqualFold(trim(other), trim(name)) })
+	return slices.IndexFunc(names, func(other string) bool { return isAlike(other, name) })
+}
+
+func isAlike(a, b string) bool { return strings.EqualFold(trim(a), trim(b)) }
+
+// checkUnique returns an error if indexOf has to choose between several names.
+func checkUnique(names []string, name string) error {
+	if slices.Contains(names, name) {
+		return nil
+	}
+	alike := slices.DeleteFunc(slices.Clone(names), func(other string) bool { return !isAlike(other, name) })
+	if len(alike) < 2 {
+		return nil
+	}
+	return fmt.Errorf("both %s and %s fit {%s}; spell it like one of them in --key or the other template", quote(alike[0]), quote(alike[1]), name)
 }
 
 // trim removes spaces around a text, including invisible ones.

@@ -97,7 +97,7 @@ func TestTimes(t *testing.T) {
 		`"expires":"2030-01-02 01:00:00+00"`, `"expires":"2030-01-02 06:30:00.000000+05:30"`, `"expires":"2030-01-02 01:00:00 UTC"`,
 		`"expires":"2030-01-02T00:00:00.000"`, `"expires":"2030-01-02"`, `"expires":1893546000.0`, `"expires":1893546000000`,
 	} {
-		r, err := new(placement).parse([]byte(`{"key":1,"value":1,`+field+`}`), now, FixedZone("-01"))
+		r, _, err := new(placement).parse([]byte(`{"key":1,"value":1,`+field+`}`), now, FixedZone("-01"))
 		if err != nil || r.Values[0].Expires != now.Add(25*time.Hour).UnixNano() {
 			t.Errorf("%s: %v, %v", field, r.Values, err)
 		}

@@ -54,6 +54,7 @@ func newRows(in *bufio.Reader, d dialect, firstLine uint64) *rows {
 func (r *rows) next() ([]cell, error) {
 	for {
 		r.line, r.size = r.reached, 0
+		r.skip("\ufeff") // joined files have their byte order marks inside
 		if !r.skipLineEnd() && !r.skipEndOfCopy() {
 			break
 		}

@@ -11,89 +11,71 @@ import (
 	"unicode/utf8"
 )
 
-const (
-	// headBytes and headLines limit the search for the header, above which spreadsheets often have a title.
-	headBytes = 64 << 10
-	headLines = 20
-
-	separators = ",;\t|"
-	notUTF8    = `it is not UTF-8; save the file as "CSV UTF-8"`
-)
+const notUTF8 = `it is not UTF-8; save the file as "CSV UTF-8"`
 
 var (
 	// totalLabel matches the first cell of a row with totals, and pointZero an integer that was saved as a fraction.
 	totalLabel = regexp.MustCompile(`(?i)^((grand |sub)?totals?|sum):?$`)
 	pointZero  = regexp.MustCompile(`^-?\d+[.,]0+$`)
+	// notAName matches a cell that is unlikely in a header: a number, a date, a path or an address.
+	notAName  = regexp.MustCompile(`^[-+]?\d|^/|@|://`)
+	rowNumber = regexp.MustCompile(`^\d*$`)
 )
 
 // table turns the rows of CSV or of a dump into JSON objects. A cell becomes a string or null.
 type table struct {
 	rows     *rows
+	mapping  *Mapping
 	doubts   *doubts
 	columns  []string // "" for a column without a name
+	needed   []string // the columns of all templates
 	inKey    []string // the columns of the key and the sort key
+	header   uint64   // its line
+	nextLine uint64   // the line after the latest row with content
 	numbered bool     // the first cell of the previous row was a number
 }
 
+// ambiguity is the error of a table that can be read in two ways. No row after it may be imported.
+type ambiguity struct{ error }
+
 // openTable searches for the header in head, which is the buffered start of a text.
 func openTable(text *bufio.Reader, head string, m *Mapping, warn func(string)) (source, error) {
-	d := dialect{format: m.Format, lineEnd: lineEndOf(head)}
-	lastByte := d.lineEnd[len(d.lineEnd)-1:]
-	rest := strings.TrimLeft(head, "\ufeff")
-	for skipped := range uint64(headLines) {
-		if d.separator = separatorOf(rest, d, m.fields()); d.separator != 0 {
-			_, _ = text.Discard(len(head) - len(rest)) // these bytes are buffered
-			return newTable(newRows(text, d, skipped+1), m, warn)
-		}
-		_, rest, _ = strings.Cut(rest, lastByte)
+	h, err := findHeader(head, m)
+	if err != nil {
+		return nil, err
 	}
-	first, _, _ := strings.Cut(head, lastByte)
-	if !utf8.ValidString(first) || strings.Contains(first, "\x00") {
-		return nil, errors.New("line 1: " + notUTF8)
+	// A later row can show that this is the wrong header, so read ahead before any key is written.
+	ahead, err := newTable(h.rowsOf(head), m, func(string) {})
+	if err != nil {
+		return nil, err
 	}
-	return nil, fmt.Errorf("none of its first %d lines is a header with the columns %q; line 1 is %s", headLines, m.fields(), quote(trim(first)))
-}
-
-// lineEndOf returns the bytes that end the first line of a text. Excel's "CSV (Macintosh)" has only CR.
-func lineEndOf(text string) string {
-	switch first, _, _ := strings.Cut(text, "\n"); {
-	case strings.Contains(strings.TrimRight(first, "\r"), "\r"):
-		return "\r"
-	case strings.HasSuffix(first, "\r"):
-		return "\r\n"
+	for err == nil || errors.As(err, new(rowError)) {
+		_, err = ahead.next()
 	}
-	return "\n"
-}
-
-// separatorOf returns the separator with which a text begins with the widest header that has the needed columns, or 0.
-func separatorOf(text string, d dialect, needed []string) (best byte) {
-	candidates, widest := separators, 0
-	if d.format.isDump() {
-		candidates = "\t"
+	mayBeCut := len(head) == headBytes && ahead.rows.err != nil
+	if errors.As(err, new(ambiguity)) && !mayBeCut {
+		return nil, fmt.Errorf("line %d: %w", ahead.rows.line, err)
 	}
-	for _, d.separator = range []byte(candidates) {
-		header, err := newRows(bufio.NewReader(strings.NewReader(text)), d, 1).next()
-		names := textsOf(header)
-		lacksColumn := slices.ContainsFunc(needed, func(name string) bool { return indexOf(names, name) < 0 })
-		if err == nil && !lacksColumn && len(names) > widest {
-			best, widest = d.separator, len(names)
-		}
-	}
-	return best
+	_, _ = text.Discard(h.offset) // these bytes are buffered
+	return newTable(newRows(text, h.dialect, h.line), m, warn)
 }
 
 // newTable reads the header.
 func newTable(r *rows, m *Mapping, warn func(string)) (*table, error) {
 	header, err := r.next()
-	t := &table{rows: r, doubts: newDoubts(r.dialect, header, warn), inKey: slices.Concat(m.Key.Fields(), m.Row.Fields())}
+	t := &table{
+		rows: r, mapping: m, doubts: newDoubts(r.dialect, header, warn), columns: m.namesOf(header),
+		needed: m.fields(), inKey: slices.Concat(m.Key.Fields(), m.Row.Fields()), header: r.line, nextLine: r.reached,
+	}
 	had := map[string]bool{}
-	for _, c := range header {
-		name := trim(c.text)
+	for _, name := range t.columns {
 		if name != "" && had[name] {
 			err = fmt.Errorf("two columns are named %s; rename one of them", quote(name))
 		}
 		had[name] = true
-		t.columns = append(t.columns, name)
+	}
+	for _, name := range t.needed {
+		err = cmp.Or(err, checkUnique(t.columns, name))
 	}
 	if err = cmp.Or(err, t.checkUTF8(t.columns)); err != nil {
 		return nil, fmt.Errorf("line %d: %w", r.line, err)
@@ -112,11 +94,22 @@ func (t *table) next() ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		texts := textsOf(cells)
-		isEmpty := !slices.ContainsFunc(cells, t.isWritten)
-		isHeader := len(texts) > 1 && slices.EqualFunc(texts, t.columns, func(text, name string) bool { return trim(text) == name })
-		if isEmpty || isHeader { // joined files repeat the header
+		if !slices.ContainsFunc(cells, t.isWritten) {
 			continue
+		}
+		afterGap := t.rows.line > t.nextLine
+		t.nextLine = t.rows.reached
+		if names := t.mapping.namesOf(cells); hasAll(names, t.needed) {
+			if t.takeRepeatedHeader(names) {
+				continue
+			}
+			if err := t.checkOtherHeader(names, afterGap); err != nil {
+				return nil, err
+			}
+		}
+		texts := textsOf(cells)
+		if err := t.checkFirstColumn(texts[0]); err != nil {
+			return nil, err
 		}
 		if err := cmp.Or(t.checkUTF8(texts), t.checkWidth(texts), t.checkKey(texts)); err != nil {
 			return nil, rowError{err}
@@ -125,10 +118,45 @@ func (t *table) next() ([]byte, error) {
 	}
 }
 
+// takeRepeatedHeader reports whether a row has exactly the names of the header, as in joined files. If so, the following rows
+// have their columns in its order.
+func (t *table) takeRepeatedHeader(names []string) bool {
+	if len(names) == 1 || len(names) != len(t.columns) || !hasAll(names, t.columns) || !hasAll(t.columns, names) {
+		return false
+	}
+	for i, name := range names {
+		names[i] = t.columns[indexOf(t.columns, name)] // with the first header's spelling
+	}
+	t.columns = names
+	return true
+}
+
+// checkOtherHeader returns an error if a row that has the names of the needed columns may be a header too.
+func (t *table) checkOtherHeader(names []string, afterGap bool) error {
+	standsApart := afterGap || countFilled(names) > countFilled(t.columns)
+	// The column id may have the country code ID.
+	fitsWorse := hasExactly(t.columns, t.needed) && !hasExactly(names, t.needed)
+	hasData := slices.ContainsFunc(names, notAName.MatchString)
+	if t.mapping.HeaderLine != 0 || !standsApart && (fitsWorse || hasData) {
+		return nil
+	}
+	return ambiguity{fmt.Errorf("both this line and line %d may be the header; choose one with --header-line, or import joined files one by one", t.header)}
+}
+
+// checkFirstColumn returns an error if a cell in a first column without a name would be lost. pandas and R number the rows there.
+func (t *table) checkFirstColumn(text string) error {
+	storesAllColumns := t.mapping.Value == ""
+	if t.columns[0] != "" || t.mapping.FirstColumn != "" || !storesAllColumns || rowNumber.MatchString(trim(text)) {
+		return nil
+	}
+	return ambiguity{fmt.Errorf("the first column has %s, but no name in the header; name it with --first-column NAME, or omit it with --first-column %s",
+		quote(text), OmitColumn)}
+}
+
 // isWritten reports whether a cell has more than spaces in the file. A null of a dump has.
 func (t *table) isWritten(c cell) bool { return trim(c.text) != "" || c.null && t.rows.format.isDump() }
 
-// object returns a row as JSON. It leaves out a first column without a name, which is the index of pandas or R.
+// object returns a row as JSON. It leaves out columns without a name.
 func (t *table) object(cells []cell) []byte {
 	var fields []string
 	for i, name := range t.columns {

@@ -116,7 +116,7 @@ func TestHugeLinesAreNotReadWhole(t *testing.T) {
 		{"id,a\n1,", "\x01", 7, "the row has more than"},
 		{`{"id":"`, `\u00e9`, 35, "the object has more than"},
 		{`{"key":"`, "x", 55, "the object has more than"},
-		{`{"key":"`, `\n`, 35, "a string has more than"},
+		{`{"key":"`, `\n`, 110, "the object has more than"},
 	} {
 		file := strings.NewReader(tt.begin + strings.Repeat(tt.piece, tt.megabytes*1e6/len(tt.piece)))
 		var m Mapping

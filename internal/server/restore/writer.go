@@ -1,8 +1,6 @@
 package restore
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -51,10 +49,12 @@ type Writer struct {
 type fate uint8
 
 const (
-	written fate = iota
-	present      // the key has values, and was not replaced
-	expired      // the values in the backup have expired
-	unknown      // an error, but the key may have been written
+	written        fate = iota
+	present             // the key has the values of the backup already
+	different           // the key has other values, and was not replaced
+	expiresEarlier      // like different, but only because the key expires earlier
+	expired             // the values in the backup have expired
+	unknown             // an error, but the key may have been written
 )
 
 // RaiseVersions makes all later versions of guarded keys exceed one, and then returns CodeConditionFailed. A write with
@@ -70,7 +70,7 @@ func (w *Writer) Write(ctx context.Context, records []backup.Record) *backup.Res
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var mu sync.Mutex // guards out
-	out := &backup.Restored{Failed: []backup.FailedKey{}}
+	out := &backup.Restored{Failed: []backup.FailedKey{}, DifferentKeys: []backup.DifferentKey{}}
 	next := make(chan target)
 	var all sync.WaitGroup
 	for range min(atOnce(w.Backend.Status().Background), len(records)) {
@@ -92,6 +92,9 @@ func (w *Writer) Write(ctx context.Context, records []backup.Record) *backup.Res
 					out.Written++
 				case f == present:
 					out.Present++
+				case f == different || f == expiresEarlier:
+					out.Present++
+					out.DifferentKeys = append(out.DifferentKeys, backup.DifferentKey{ListedKey: r.Name().Listed(), ExpiresEarlier: f == expiresEarlier})
 				case f == expired:
 					out.Expired++
 				}
@@ -165,7 +168,7 @@ func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused
 		return w.restoreGuarded(ctx, r.Record)
 	}
 	stored := r.stored
-	if stored == nil || w.Replace && differs(r.Record, stored, now) { // its data is needed
+	if stored == nil || differs(r.Record, stored, now) { // its data is needed
 		// A request with an own R never has a reduced quorum, which could miss the values that the key has.
 		options := clientop.Options{R: w.Backend.Status().Quorums.R, Typed: true, ForWrite: !w.DryRun}
 		get := &clientop.Request{Op: clientop.OpGet, Key: r.Key, Background: true, Options: options}
@@ -175,13 +178,19 @@ func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused
 		}
 		stored, r.unconfirmed = &found.Set, found.Unconfirmed
 	}
-	switch has := backup.RecordOf(r.Key, *stored, now); {
-	case has.Digest != 0 && (!w.Replace || has.Digest == r.Digest || sameValues(has.Values, values)):
-		if r.unconfirmed {
-			return w.confirm(ctx, r.Key, stored.Clock)
+	if has := backup.RecordOf(r.Key, *stored, now); has.Digest != 0 {
+		kept := present
+		if has.Digest != r.Digest {
+			kept = compare(has.Values, values)
 		}
-		return present, nil
-	case w.DryRun:
+		if kept == present || !w.Replace {
+			if r.unconfirmed {
+				return w.confirm(ctx, r.Key, stored.Clock, kept)
+			}
+			return kept, nil
+		}
+	}
+	if w.DryRun {
 		return written, nil
 	}
 	writes, err := writesOf(r.Record, values, stored.Clock)
@@ -192,13 +201,13 @@ func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused
 	return w.writeKey(ctx, r.Key, siblings, stored.Clock)
 }
 
-// confirm brings a key that is present to W nodes. An earlier restore may have failed after it had written the key to one.
-func (w *Writer) confirm(ctx context.Context, key kvstore.Key, found version.Clock) (fate, *rules.Refused) {
+// confirm brings a key that is kept to W nodes. An earlier restore may have failed after it had written the key to one.
+func (w *Writer) confirm(ctx context.Context, key kvstore.Key, found version.Clock, kept fate) (fate, *rules.Refused) {
 	q := clientop.Confirmation(key, found)
 	if f, err := fateOf(clientop.OpRestore, w.Backend.Do(ctx, q, w.Limits.DefaultTimeout(q))); err != nil {
 		return f, err
 	}
-	return present, nil
+	return kept, nil
 }
 
 // writeKey writes siblings in place of the versions that replaced covers.
@@ -222,32 +231,49 @@ func liveValues(r *backup.Record, now int64) []backup.Value {
 // restoreGuarded is restoreKey for a guarded key. Its new version is higher than that in the backup, so that fencing
 // tokens keep growing. If a client writes the key meanwhile, its value stays.
 func (w *Writer) restoreGuarded(ctx context.Context, r *backup.Record) (fate, *rules.Refused) {
-	value, stored := r.Values[0].Guarded(), new(clientop.GuardedValue)
 	if err := w.checkGuarded(r); err != nil {
 		return 0, err
 	}
 	if r.Digest > clientop.MaxRestoredVersion {
 		return 0, &rules.Refused{Code: contract.CodeInvalidRequest, Message: fmt.Sprintf("the version in the backup is %d; the limit is %d", r.Digest, uint64(clientop.MaxRestoredVersion))}
 	}
-	if !w.DryRun || w.Backend.Status().Guard != nil { // a dry run must not make the cluster decide on a guard
-		get := &clientop.Request{Op: clientop.OpGuardedGet, Key: r.Key, Background: true, Guarded: &clientop.Guarded{Database: r.Database}}
-		found := w.Backend.Do(ctx, get, w.Limits.DefaultTimeout(get))
-		if found.Code != contract.CodeOK && found.Code != contract.CodeNotFound {
-			return 0, &rules.Refused{Code: found.Code, Message: rules.Explain(clientop.OpGuardedGet, found)}
-		}
-		stored = found.Guarded
+	stored, err := w.readGuarded(ctx, r)
+	if err != nil {
+		return 0, err
 	}
-	same := stored.Type == value.Type && stored.Expires == value.Expires && bytes.Equal(stored.Data, value.Data) && stored.Version >= r.Digest
+	kept := compareGuarded(stored, r)
+	isRestored := kept == present && stored.Version >= r.Digest
 	switch {
-	case stored.Exists() && (!w.Replace || same):
-		return present, nil
+	case stored.Exists() && (!w.Replace || isRestored):
+		return kept, nil
 	case w.DryRun:
 		return written, nil
 	}
 	write := rules.IfVersion(stored.Version)
-	write.Value, write.Above = value, r.Digest
+	write.Value, write.Above = r.Values[0].Guarded(), r.Digest
 	put := &clientop.Request{Op: clientop.OpGuardedWrite, Key: r.Key, Background: true, Guarded: &clientop.Guarded{Database: r.Database, Write: write}}
-	return fateOf(clientop.OpGuardedWrite, rules.AsValue(put, w.Backend.Do(ctx, put, w.Limits.DefaultTimeout(put))))
+	result := rules.AsValue(put, w.Backend.Do(ctx, put, w.Limits.DefaultTimeout(put)))
+	if result.Code != contract.CodeConditionFailed {
+		return fateOf(clientop.OpGuardedWrite, result)
+	}
+	// The other write may be a client's, or a late one of an interrupted restore.
+	if stored, err = w.readGuarded(ctx, r); err != nil {
+		return 0, err
+	}
+	return compareGuarded(stored, r), nil
+}
+
+// readGuarded returns the value that the guarded key of a record has in the cluster.
+func (w *Writer) readGuarded(ctx context.Context, r *backup.Record) (*clientop.GuardedValue, *rules.Refused) {
+	if w.DryRun && w.Backend.Status().Guard == nil { // a dry run must not make the cluster decide on a guard
+		return new(clientop.GuardedValue), nil
+	}
+	get := &clientop.Request{Op: clientop.OpGuardedGet, Key: r.Key, Background: true, Guarded: &clientop.Guarded{Database: r.Database}}
+	found := w.Backend.Do(ctx, get, w.Limits.DefaultTimeout(get))
+	if found.Code != contract.CodeOK && found.Code != contract.CodeNotFound {
+		return nil, &rules.Refused{Code: found.Code, Message: rules.Explain(clientop.OpGuardedGet, found)}
+	}
+	return found.Guarded, nil
 }
 
 // fateOf returns what the result of a write means for its key.
@@ -257,7 +283,7 @@ func fateOf(op clientop.Op, result clientop.Result) (fate, *rules.Refused) {
 	case result.Code == contract.CodeOK:
 		return written, nil
 	case result.Code == contract.CodeConditionFailed:
-		return present, nil
+		return different, nil
 	case result.Outcome == clientop.Unknown:
 		f = unknown
 	}
@@ -317,15 +343,6 @@ func entriesOf(database uint8, v *backup.Value) int {
 // tooLarge returns the error for a value above the node's limit.
 func (w *Writer) tooLarge(size int) *rules.Refused {
 	return &rules.Refused{Code: contract.CodeTooLarge, Message: fmt.Sprintf("a value has %d bytes; the limit of this node (max-value-bytes) is %d", size, w.Limits.MaxValueBytes)}
-}
-
-// sameValues reports whether two lists have the same values, in any order.
-func sameValues(a, b []backup.Value) bool {
-	compare := func(a, b backup.Value) int {
-		return cmp.Or(bytes.Compare(a.Data, b.Data), cmp.Compare(a.Expires, b.Expires), cmp.Compare(a.Type, b.Type))
-	}
-	a, b = slices.SortedFunc(slices.Values(a), compare), slices.SortedFunc(slices.Values(b), compare)
-	return slices.EqualFunc(a, b, func(a, b backup.Value) bool { return compare(a, b) == 0 })
 }
 
 // hasParts reports whether some writes belong to a set or map.

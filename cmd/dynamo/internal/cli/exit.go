@@ -46,7 +46,8 @@ const ExitCodes = `  0  Success.
   7  serve, dev, bench: a node could not start, or has failed.
   8  status --may-stop: the node must not stop yet.
   9  put, delete: the condition does not hold for the guarded key. Nothing was
-     written. lock: somebody else holds the lock.
+     written. lock: somebody else holds the lock. restore, import: keys differ
+     from the file, and were left as they are.
  10  status --check: clients of the node cannot read or write all keys.
  11  lock: the lock was lost while the command ran. Otherwise lock exits with
      the code of its command, once that has started.`

@@ -222,7 +222,7 @@ func listSome[T any](b *cli.Page, items []T, more, most int, add func(*T)) {
 	for i := range items[:min(len(items), maxShown)] {
 		add(&items[i])
 	}
-	if more += len(items) - maxShown; more > 0 {
+	if more += max(0, len(items)-maxShown); more > 0 {
 		b.Linef("and %d more; --json lists up to %d", more, most)
 	}
 }

@@ -42,7 +42,8 @@ of 'dynamo import' describes the lines.
 
 The file must not exist yet, and gets its name only when it is complete. If the
 name ends in .gz, it is compressed. Without a file, the lines go to standard
-output, and only the exit code confirms that they are complete.
+output. The last line has the number of lines, so an import notices if some are
+missing.
 
 With --prefix, a user needs the read right only for that prefix. The nodes still
 read all their keys.
@@ -116,11 +117,13 @@ func (e *export) run(cmd *cobra.Command, path string) error {
 	}
 	defer nodes.Close()
 	var database0 string
-	if st.RedisDatabase0.Decided { // until then the cluster may return to release 0.9, which cannot import the field
+	mayReturn := !st.RedisDatabase0.Decided // to release 0.9, which cannot import the newer fields
+	if !mayReturn {
 		database0 = st.RedisDatabase0.Meaning
 	}
 	return e.write(cmd, path, p, &jsonl.ExportOptions{
 		Database0: database0,
+		Unmarked:  mayReturn,
 		Read: func(each func(*backup.Block) error) (int, error) {
 			return backup.ReadRecords(cmd.Context(), nodes, st, []byte(e.prefix), e.skipGuarded, each)
 		},

@@ -39,17 +39,24 @@ JSON Lines as dynamo export writes them, with one key per line:
   db         the Redis database, 0 to 15; without it, the key is an ordinary one
   version    of a guarded key; the imported key gets a higher one
   redis_db0  what Redis database 0 was in the exported cluster
+  more       true in each line of an export but the last one
+  total      in the last line of an export: the number of its lines
 
 Bytes that are not UTF-8 go into key_base64, row_base64, value_base64,
 members_base64, scores_base64 and fields_base64, which has names and values in
 base64. A field that is null counts as missing. The file may be compressed with
-gzip, be in UTF-16, have a JSON array, or spread objects over several lines.
+gzip, be in UTF-16 with a byte order mark, have a JSON array, or spread objects
+over several lines.
+
+If the input is empty or lacks lines of an export, the command imports what is
+there, and exits with 2. Add --partial if you have filtered or split the export.
 
 With --key, the input has plain records: any JSON objects, or CSV with a header.
 In a template such as 'user/{id}', {id} stands for that field or column; write
 {{ and }} for braces. The value is the whole record as JSON, unless you give
 --value or --map. CSV cells are strings, and empty cells are null. Commas,
-semicolons, tabs or bars may separate them. Other records need --format:
+semicolons, tabs or bars may separate them. If a table can be read in two ways,
+the command stops, and names the flag that decides. Other records need --format:
 
   postgres   the text of COPY with a header: tabs, backslashes and no quoting
   mysql      the output of mysql -B, which is similar
@@ -65,16 +72,18 @@ so they stop in a new cluster whose database 0 has never been set. --db 0 moves
 such keys, and the ordinary ones, into this cluster's Redis database 0. Of
 several siblings, a guarded key gets the newest.
 
-Keys that are missing, deleted or expired are written. Other keys stay as they
-are, and the command counts those that differ from their lines. --replace gives
+Keys that are missing, deleted or expired are written. If a key exists with
+other values or another expiry, the command leaves it, names it, and exits with
+9. Repeat the command with --keep to accept such keys, or with --replace to give
 them the content of their lines: it neither adds to counters nor merges sets or
-maps, and it also replaces locks. Lines that have expired change nothing. So if
-the command is interrupted, run it again: nothing is duplicated.
+maps, and it also replaces locks. Lines that have expired change nothing. A key
+does not differ if only its ttl has begun earlier. So if the command is
+interrupted, run it again: nothing is duplicated.
 
 A bad line, such as one with an unknown field or with the key of an earlier one,
 is listed with its number and cause. The other lines are imported, and the exit
-code is 2. The command stops at the 1000th bad line. It also stops if it cannot
-find the end of a JSON object, for example because a quote or brace is missing.
+code is 2. The command stops at the 1000th bad line. It also stops at invalid JSON
+if it cannot tell where the next object begins.
 --dry-run finds bad lines before anything is written.
 
 To find repeated keys, the command uses a temporary file of up to 100 bytes per
@@ -83,10 +92,12 @@ key.`
 // importation has the flags of dynamo import.
 type importation struct {
 	remote.Node
-	prefix   string
-	zone     string
-	database int
-	options  jsonl.ImportOptions
+	choice
+	prefix    string
+	zone      string
+	separator string
+	database  int
+	options   jsonl.ImportOptions
 }
 
 // newImport returns the command dynamo import.
@@ -105,14 +116,15 @@ func newImport() *cobra.Command {
 	}
 	m.Register(cmd, "print the result as JSON")
 	cmd.Flags().StringVar(&m.prefix, "prefix", "", "import only keys that begin with this text")
-	cmd.Flags().BoolVar(&m.options.Replace, "replace", false, "also replace the values of keys that differ from their lines")
+	m.register(cmd)
 	cmd.Flags().BoolVar(&m.options.DryRun, "dry-run", false, "only check the lines and count the keys, and change nothing")
+	cmd.Flags().BoolVar(&m.options.Partial, "partial", false, "accept an empty input, and an export that lacks lines")
 	cmd.Flags().BoolVar(&m.options.SkipGuarded, "skip-guarded", false, "omit guarded keys")
 	cmd.Flags().IntVar(&m.database, "db", 0, "move the ordinary keys and those of the file's Redis database 0 into this Redis database (default: move none)")
 	registerDatabase0(cmd, &m.options.Database0)
 	m.registerMapping(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := errors.Join(m.checkMapping(cmd), m.loadZone()); err != nil {
+		if err := errors.Join(m.check(), m.checkMapping(cmd), m.loadZone()); err != nil {
 			return cli.Usagef(cmd, "%v", err)
 		}
 		if err := checkDatabases(cmd, m.database, m.options.Database0); err != nil {
@@ -151,6 +163,7 @@ func (m *importation) run(cmd *cobra.Command, name string, in io.Reader) error {
 	defer nodes.Close()
 	o, size, show := &m.options, sizeOf(in), ofWriting(p, "importing", m.options.DryRun)
 	o.Nodes, o.Prefix, o.Progress = nodes, []byte(m.prefix), func(keys uint64, read int64) { show(keys, read, size) }
+	o.Replace = m.replace
 	result, err := jsonl.Import(cmd.Context(), o, in)
 	p.End()
 	if errors.Is(err, jsonl.ErrNotText) {
@@ -161,14 +174,18 @@ func (m *importation) run(cmd *cobra.Command, name string, in io.Reader) error {
 	}
 	err = errors.Join(err, cli.PrintResult(cmd, m.JSON, result, m.text(result)))
 	switch {
+	case errors.Is(err, jsonl.ErrIncomplete):
+		return &cli.Error{
+			Code: cli.ExitUsage, Err: fmt.Errorf("%s %w", name, err), Hint: "Repeat the command with the whole file, or add --partial if it is as you want it.",
+		}
 	case err != nil:
 		return transferError(err, "run the same command again to continue")
 	case len(result.Bad) > 0:
 		return badLinesError(name, result)
 	case result.Written+result.Same+result.Different+result.Expired+result.Skipped == 0:
-		p.Say("warning: " + name + " has no keys") // perhaps the command before the pipe has failed
+		p.Say("warning: " + name + " has no keys")
 	}
-	return nil
+	return m.judge(result.Different, result.DifferentKeys)
 }
 
 // badLinesError names the first bad line of an input, for those who do not see standard output.
@@ -198,7 +215,7 @@ func (m *importation) text(result *jsonl.Imported) string {
 	var b cli.Page
 	listWritten(&b, result.Written, m.options.DryRun, result.Datacentre)
 	listCount(&b, result.Same, "not changed: same values as in the file")
-	listCount(&b, result.Different, "not changed: exists with other values or another expiry; --replace replaces them")
+	listDifferent(&b, result.Different, result.DifferentKeys)
 	listCount(&b, result.Expired, "left out: expired")
 	listCount(&b, result.Skipped, "left out by --prefix or --skip-guarded")
 	listSome(&b, result.Bad, result.MoreBad, jsonl.MaxBad, func(l *jsonl.BadLine) { b.Linef("line %d: %s", l.Line, l.Message) })

@@ -3,6 +3,7 @@ package data
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -21,13 +22,16 @@ func (m *importation) registerMapping(cmd *cobra.Command) {
 	flags.StringVar((*string)(&to.TTL), "ttl", "", "template for the time to live of a record, such as 7d or '{seconds}'")
 	flags.StringVar((*string)(&to.Expires), "expires", "", "template for the expiry of a record, such as '{until}'")
 	flags.StringVar((*string)(&to.Format), "format", "", "format of plain records: csv, postgres, mysql or dynamodb; by default JSON or CSV")
+	flags.Uint64Var(&to.HeaderLine, "header-line", 0, "number of the line with a table's header (default: search the first 20 lines)")
+	flags.StringVar(&m.separator, "separator", "", "what separates the cells of CSV: ',', ';', '|' or tab; by default the header shows it")
+	flags.StringVar(&to.FirstColumn, "first-column", "", "name for a table's first column if the header has none, or - to omit that column")
 	flags.StringVar(&m.zone, "timezone", "", "time zone of dates that have none, such as UTC, Europe/Berlin or +01:00")
 }
 
 // checkMapping returns an error for a wrong template, and for flags that do not fit together.
 func (m *importation) checkMapping(cmd *cobra.Command) error {
 	to := &m.options.Mapping
-	for _, name := range []string{"key", "row", "value", "map", "ttl", "expires", "format"} {
+	for _, name := range []string{"key", "row", "value", "map", "ttl", "expires", "format", "header-line", "separator", "first-column"} {
 		flag := cmd.Flags().Lookup(name)
 		text := flag.Value.String()
 		switch err := jsonl.Template(text).Check(); {
@@ -48,7 +52,22 @@ func (m *importation) checkMapping(cmd *cobra.Command) error {
 	case to.TTL != "" && to.Expires != "":
 		return errors.New("--ttl and --expires both specify when a key expires; use one of them")
 	}
-	return to.Format.Check()
+	return errors.Join(to.Format.Check(), m.loadSeparator())
+}
+
+// loadSeparator parses --separator.
+func (m *importation) loadSeparator() error {
+	to := &m.options.Mapping
+	switch text := strings.NewReplacer("tab", "\t", `\t`, "\t").Replace(m.separator); {
+	case text == "":
+	case to.Format != "" && to.Format != jsonl.CSV:
+		return fmt.Errorf("--separator is for CSV, but --format is %s", to.Format)
+	case len(text) != 1 || !strings.Contains(jsonl.Separators, text):
+		return fmt.Errorf("--separator is %q; it must be ',', ';', '|' or tab", m.separator)
+	default:
+		to.Separator = text[0]
+	}
+	return nil
 }
 
 // loadZone looks up --timezone.

@@ -18,11 +18,12 @@ import (
 // restoration has the flags of dynamo restore.
 type restoration struct {
 	remote.Node
-	prefix          string
-	database0       string
-	database        int
-	replace, dryRun bool
-	skipGuarded     bool
+	choice
+	prefix      string
+	database0   string
+	database    int
+	dryRun      bool
+	skipGuarded bool
 }
 
 // newRestore returns the command dynamo restore.
@@ -34,11 +35,13 @@ func newRestore() *cobra.Command {
 		Long: `Restore a backup into a cluster, without interrupting clients. The cluster may
 differ from the original in size, nodes and storage engine. Name a backup and
 the later ones that are based on it, in the order in which they were made. With
-- the backup is read from standard input.
+- a single full backup is read from standard input.
 
-Only keys that do not exist are written. With --replace, keys whose values
-differ from the backup get its values. Keys that are not in the backup stay, and
-values that have expired since then are skipped. In another cluster, the
+Keys that do not exist are written. If a key exists with other values or another
+expiry, the command leaves it, names it, and exits with 9. Repeat the command
+with --replace to give such keys the values of the backup, or with --keep to
+accept them. Counters, sets and maps are not merged. Keys that are not in the
+backup stay, and values that have expired are skipped. In another cluster, the
 versions of all guarded keys continue far above those of the backup's cluster.
 --replace also replaces locks that clients hold, unless you add --skip-guarded.
 
@@ -58,7 +61,7 @@ If the command is interrupted, run it again to continue.`,
 	cmd.Flags().StringVar(&r.prefix, "prefix", "", "restore only keys that begin with this text")
 	cmd.Flags().IntVar(&r.database, "db", 0, "restore only this database; 100 has the ordinary keys and the rows, and so has 0 if the backup has no guarded keys there (default: all)")
 	registerDatabase0(cmd, &r.database0)
-	cmd.Flags().BoolVar(&r.replace, "replace", false, "also replace the values of keys that differ from the backup")
+	r.register(cmd)
 	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "only count the keys, and change nothing")
 	cmd.Flags().BoolVar(&r.skipGuarded, "skip-guarded", false, "omit guarded keys")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -68,7 +71,7 @@ If the command is interrupted, run it again to continue.`,
 		case r.database != 0 && r.database != kvstore.RedisOrdinary && r.skipGuarded:
 			return cli.Usagef(cmd, "database %d has only guarded keys; omit --skip-guarded", r.database)
 		}
-		if err := cmp.Or(checkDatabases(cmd, r.database, r.database0), checkStdin(cmd, args)); err != nil {
+		if err := cmp.Or(cli.Exit(cli.ExitUsage, r.check()), checkDatabases(cmd, r.database, r.database0), checkStdin(cmd, args)); err != nil {
 			return err
 		}
 		return r.run(cmd, args)
@@ -102,12 +105,19 @@ func (r *restoration) run(cmd *cobra.Command, paths []string) error {
 	}
 	err = errors.Join(err, cli.PrintResult(cmd, r.JSON, result, r.text(result)))
 	switch damaged, failed := len(result.Damage)+result.MoreDamage, len(result.Failed)+result.MoreFailed; {
+	case errors.Is(err, backup.ErrJoined):
+		return &cli.Error{
+			Code: cli.ExitUsage, Err: fmt.Errorf("standard input: %w, and was not read", err),
+			Hint: "Name the files as arguments, and add --replace. Keys that only the first backup has remain in the cluster.",
+		}
 	case err != nil:
 		return transferError(err, "run the same command again to continue")
 	case damaged > 0:
 		return cli.Exitf(cli.ExitDamaged, "%s of the backup damaged; the keys there are missing", cli.Plural(damaged, "part"))
 	case failed > 0:
 		return cli.Exitf(cli.ExitNotDone, "%s not restored", cli.Plural(failed, "key"))
+	case result.Different > 0:
+		return r.judge(result.Different, result.DifferentKeys)
 	case r.JSON || result.Written+result.Present+result.Expired > 0:
 	case o.Database != nil:
 		return cli.Printf(cmd, "the backup has no matching keys in database %d\n", r.database)
@@ -133,22 +143,11 @@ func ofWriting(p *cli.Progress, part string, dryRun bool) func(keys uint64, read
 func (r *restoration) text(result *backup.Restoration) string {
 	var b cli.Page
 	listWritten(&b, result.Written, r.dryRun, result.Datacentre)
-	if r.replace {
-		listCount(&b, result.Present, "not changed: same values as in the backup")
-	} else {
-		listCount(&b, result.Present, "not changed: already exists; --replace replaces values that differ")
-	}
+	listCount(&b, result.Present-result.Different, "not changed: same values as in the backup")
+	listDifferent(&b, result.Different, result.DifferentKeys)
 	listCount(&b, result.Expired, "left out: all values have expired since the backup")
 	listSome(&b, result.Failed, result.MoreFailed, backup.MaxFailed, func(f *backup.FailedKey) {
-		where := ""
-		if f.Database != 0 {
-			where = fmt.Sprintf(" in database %d", f.Database)
-		}
-		key := f.Name().Key
-		if key.IsRow() {
-			where = fmt.Sprintf(", row %q", key.SortKey())
-		}
-		b.Linef("%q%s: %s", key.Name(), where, f.Message)
+		b.Linef("%s: %s", keyText(&f.ListedKey), f.Message)
 	})
 	listDamage(&b, &result.Damages)
 	return b.String()

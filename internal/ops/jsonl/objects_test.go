@@ -20,16 +20,20 @@ func summary(file string) string {
 		return err.Error()
 	}
 	var all []string
-	s := newSplitter(text)
+	s := newLines(text)
 	for s.limit = 1000; ; {
 		object, err := s.next()
+		if errors.As(err, new(rowError)) {
+			all = append(all, fmt.Sprint(s.line, ":bad"))
+			continue
+		}
 		if err != nil {
 			if !errors.Is(err, io.EOF) {
 				all = append(all, fmt.Sprint(s.line, ":", err))
 			}
 			return strings.Join(all, " ")
 		}
-		r, _ := new(placement).parse(object, now, nil)
+		r, _, _ := new(placement).parse(object, now, nil)
 		all = append(all, fmt.Sprint(s.line, ":", r.Key))
 	}
 }
@@ -69,7 +73,9 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"UTF-16 big-endian":  {inUTF16("\ufeff"+lines, binary.BigEndian), "1:a 2:😀"},
 		"gzip":               {gzipped(a+"\n") + gzipped(b), "1:a 2:😀"},
 		"many escapes":       {`{"key":"a","value":"` + strings.Repeat(`\u0000`, 900) + `"}`, "1:a"},
-		"invalid JSON":       {"{'key':'a'}\n" + b, "1: 2:😀"},
+		"invalid JSON":       {"{'key':'a'}\n" + b, "1:bad 2:😀"},
+		"a missing quote":    {`{"key":"a,"value":1}` + "\r\n" + `{"key":"a}` + "\n" + b, "1:bad 2:bad 3:😀"},
+		"invalid elements":   {"[\n{'a':[{},{}]},\n" + b + "\n]\n{,}", "2:bad 3:😀 5:bad"},
 	} {
 		if got := summary(tt[0]); got != tt[1] {
 			t.Errorf("%s: %q; want %q", name, got, tt[1])
@@ -88,10 +94,11 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		{"[" + a + ",\n", "1:a 2:the array lacks its ]"},
 		{"[[" + a + "]]", `1:"[{`},
 		{a + "\n" + b[:10], "1:a 2:the object is not closed, so"},
-		{a[:len(a)-1] + "\n" + b, "1:the object is not closed before the next one"},
-		{"{\"key\":\"a\nb\"}", "1:a string is not closed on its line"},
-		{`{"key":` + strings.Repeat("[", maxDepth), "1:the object is nested more than 100 levels deep"},
-		{`{"key":"` + strings.Repeat("k", 1000), "1:the object has more than 1000 bytes"},
+		{a[:len(a)-1] + "\n" + b, "1:it is not valid JSON: invalid character '{'"},
+		{"{\"key\":\"a\nb\"}", `1:it is not valid JSON: invalid character '\n' in string`},
+		{"{siblings:[\n" + a + "\n]}", "1:it is not valid JSON"},
+		{"[{,}," + a + "]\n", "1:it is not valid JSON"},
+		{`{"key":"` + strings.Repeat("k", 2000), "1:the object has more than 1000 bytes"},
 	} {
 		if got := summary(tt[0]); !strings.HasPrefix(got, tt[1]) {
 			t.Errorf("%.50q: %q; want %q", tt[0], got, tt[1])

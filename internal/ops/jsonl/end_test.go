@@ -1,0 +1,60 @@
+package jsonl
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+)
+
+// exportOf returns the lines of an export of three keys, whose reading ends with an error.
+func exportOf(t *testing.T, unmarked bool, failure error) []string {
+	var out strings.Builder
+	e, err := Export(&ExportOptions{Unmarked: unmarked, Progress: func(backup.Progress) {}, Read: func(each func(*backup.Block) error) (int, error) {
+		for _, key := range []string{"a", "b", "c"} {
+			if err := each(&backup.Block{Records: []backup.Record{{Key: kvstore.NewKey(key), Values: []backup.Value{{Data: []byte("v")}}}}}); err != nil {
+				return 0, err
+			}
+		}
+		return 0, failure
+	}}, &out)
+	if !errors.Is(err, failure) || e.Bytes != int64(out.Len()) {
+		t.Fatalf("%+v, %v for %q", e, err, out.String())
+	}
+	return slices.Collect(strings.Lines(out.String()))
+}
+
+func TestExportProvesItsEnd(t *testing.T) {
+	whole, old := exportOf(t, false, nil), exportOf(t, true, nil)
+	if len(whole) != 3 || old[2] != `{"key":"c","value":"v"}`+"\n" {
+		t.Fatalf("the exports have %q and %q", whole, old)
+	}
+	for name, tt := range map[string]struct {
+		lines    []string
+		complete bool
+	}{
+		"whole":                 {whole, true},
+		"in another order":      {slices.Concat(whole[2:], whole[:2]), true},
+		"joined":                {slices.Concat(whole, old, whole), true},
+		"of an older release":   {old, true},
+		"interrupted":           {exportOf(t, false, errors.New("no quorum")), false},
+		"without its end":       {whole[:2], false},
+		"without its start":     {whole[1:], false},
+		"joined with a cut one": {slices.Concat(whole[:1], whole), false},
+	} {
+		var all tally
+		for _, line := range tt.lines {
+			_, counted, err := new(placement).parse([]byte(line), now, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			all.add(counted)
+		}
+		if err := all.check(); (err == nil) != tt.complete {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
