@@ -884,6 +884,8 @@ export interface components {
              */
             ended: number;
             failed: components["schemas"]["FailedKey"][];
+            /** @description the present keys whose values or expiry differ from the backup. Nodes of release 0.9 omit it. */
+            different_keys?: components["schemas"]["DifferentKey"][];
         };
         /** @description The body of /v1/overview. */
         Overview: {
@@ -1636,6 +1638,26 @@ export interface components {
             /** @description "unknown" if the key may have been written, and otherwise empty. */
             outcome?: string;
         };
+        /** @description A key that has kept other values than those of the backup. */
+        DifferentKey: {
+            key?: string;
+            /**
+             * Format: byte
+             * @description in place of `key`, if it is not UTF-8.
+             */
+            key_base64?: string;
+            /** @description the sort key, if `key` is the name of a collection. */
+            row?: string;
+            /**
+             * Format: byte
+             * @description in place of `row`, if it is not UTF-8.
+             */
+            row_base64?: string;
+            /** @description of a guarded key. */
+            database?: number;
+            /** @description the values are the same, except that they expire earlier than in the backup. */
+            expires_earlier?: boolean;
+        };
         /** @description A change in the cluster that a node has noticed. */
         Event: {
             /**
@@ -1940,6 +1962,7 @@ export type GuardedValue = components['schemas']['GuardedValue'];
 export type Content = components['schemas']['Content'];
 export type Dot = components['schemas']['Dot'];
 export type FailedKey = components['schemas']['FailedKey'];
+export type DifferentKey = components['schemas']['DifferentKey'];
 export type Event = components['schemas']['Event'];
 export type Report = components['schemas']['Report'];
 export type BusyKey = components['schemas']['BusyKey'];
