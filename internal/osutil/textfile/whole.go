@@ -41,3 +41,16 @@ func CheckEnd(text string) (proven bool, err error) {
 	}
 	return proven, nil
 }
+
+// DecodeWhole is Decode for a file whose missing lines would silently get defaults. It also refuses one that is truncated or empty.
+func DecodeWhole(content []byte) (string, error) {
+	text, err := Decode(content)
+	if err != nil {
+		return "", err
+	}
+	if strings.TrimSpace(text) == "" {
+		return "", errors.New("the file is empty; copy it again, or write the line '" + LastLine + "' into it if that is intended")
+	}
+	_, err = CheckEnd(text)
+	return text, err
+}

@@ -69,7 +69,7 @@ func TestReadProfile(t *testing.T) {
 	t.Setenv("USERPROFILE", home)
 	const utf16 = "\xff\xfea\x00d\x00d\x00r\x00:\x00 \x00a\x00"
 	for text, want := range map[string]Profile{
-		"":                             {},
+		"# end of file":                {},
 		"\ufeffaddr: a:1\r\ntls-ca:\n": {"addr": "a:1"},
 		utf16:                          {"addr": "a"},
 		"tls-ca: ~/ca.pem":             {"tls-ca": filepath.Join(home, "ca.pem")},
@@ -84,6 +84,7 @@ func TestReadProfile(t *testing.T) {
 		"addr: a:1\naddr: b:1":                 "already defined",
 		"tls-ca: \xe4.pem":                     "UTF-8",
 		"addr: a:1\n---\ntls-ca: ca.pem":       "a second document",
+		"":                                     "the file is empty",
 		"secret: x":                            `has the setting "secret"`,
 		strings.Repeat("#", maxProfileBytes+1): "more than 65536 bytes",
 	} {

@@ -56,11 +56,8 @@ func ReadProfile(path string) (Profile, error) {
 
 // parseProfile returns the settings in a file. Without its last lines, a profile could turn TLS off or name another cluster.
 func parseProfile(content []byte) (Profile, error) {
-	text, err := textfile.Decode(content)
+	text, err := textfile.DecodeWhole(content)
 	if err != nil {
-		return nil, err
-	}
-	if _, err := textfile.CheckEnd(text); err != nil {
 		return nil, err
 	}
 	var p Profile

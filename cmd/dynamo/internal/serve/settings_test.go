@@ -163,6 +163,7 @@ func TestFaultsOfFileAndEnvironment(t *testing.T) {
 		{"a tab at the begin", "\tn: 1\n", "", []string{"line 1: the line begins with a tab"}},
 		{"a tab below", "n: 1\njoin:\n- a:1\n\t- b:2\n", "", []string{"line 4: the line begins with a tab"}},
 		{"two documents", "n: 1\n---\nr: 1\n", "", []string{"line 3: a second document"}},
+		{"a failed copy", "", "", []string{"the file is empty"}},
 		{"another code page", "n: 1\nzone: Z\xfcrich\n", "", []string{"line 2: the text is not UTF-8"}},
 		{"UTF-16 without a mark", "n\x00:\x00 \x001\x00", "", []string{"save it as UTF-8"}},
 		{"another file", strings.Repeat("# a log\n", maxSettingsBytes/8+1), "", []string{"more than 1048576 bytes"}},
@@ -240,7 +241,7 @@ func TestTextFormats(t *testing.T) {
 			}
 		})
 	}
-	for _, empty := range []string{"", "\n", "# nothing\n", "---\n"} {
+	for _, empty := range []string{"# nothing\n", "---\n"} {
 		if _, _, err := loaded(t, "--config", writeConfig(t, empty)); err != nil {
 			t.Errorf("the file %q: %v", empty, err)
 		}

@@ -48,11 +48,8 @@ func readFile(path string) ([]setting, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := textfile.Decode(raw)
+	text, err := textfile.DecodeWhole(raw)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	if _, err := textfile.CheckEnd(text); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	root, err := parseSettings(text)
@@ -87,7 +84,7 @@ func parseSettings(text string) (*yamlv3.Node, error) {
 	in := yamlv3.NewDecoder(strings.NewReader(text))
 	var doc yamlv3.Node
 	if err := in.Decode(&doc); errors.Is(err, io.EOF) {
-		return &doc, nil // the file is empty or has only comments
+		return &doc, nil // the file has only comments
 	} else if err != nil {
 		return nil, explainYAML(err, text)
 	}
