@@ -63,6 +63,8 @@ func TestRecords(t *testing.T) {
 		`{"di":7}`:                      `line 1: the field "id" is missing`,
 		"a,b\n1,2":                      `is a header with the columns ["id"]; line 1 is "a,b"`,
 		"id,a\n1,2\nTotal,2":            `line 3: the row begins with "Total"`,
+		"id;a\nx;1,5\ny;2\nSum;3,5":     `line 4: the row begins with "Sum"`,
+		"id,a\nBP,1\nEni,2\nTotal,4":    `{"key":"{Total}"`,
 		"id,a\n1.0,2":                   `line 2: the column "id" has "1.0"`,
 		"id,a,a\n":                      `line 1: two columns are named "a"`,
 		"Title\n\nid,a\n1,\"x\ny\"\n,z": `line 6: the field "id" is empty`,

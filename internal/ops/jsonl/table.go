@@ -14,9 +14,8 @@ import (
 const notUTF8 = `it is not UTF-8; save the file as "CSV UTF-8"`
 
 var (
-	// totalLabel matches the first cell of a row with totals, and pointZero an integer that was saved as a fraction.
-	totalLabel = regexp.MustCompile(`(?i)^((grand |sub)?totals?|sum):?$`)
-	pointZero  = regexp.MustCompile(`^-?\d+[.,]0+$`)
+	// pointZero matches an integer that was saved as a fraction.
+	pointZero = regexp.MustCompile(`^-?\d+[.,]0+$`)
 	// notAName matches a cell that is unlikely in a header: a number, a date, a path or an address.
 	notAName  = regexp.MustCompile(`^[-+]?\d|^/|@|://`)
 	rowNumber = regexp.MustCompile(`^\d*$`)
@@ -32,7 +31,7 @@ type table struct {
 	inKey    []string // the columns of the key and the sort key
 	header   uint64   // its line
 	nextLine uint64   // the line after the latest row with content
-	numbered bool     // the first cell of the previous row was a number
+	totals   totals
 }
 
 // ambiguity is the error of a table that can be read in two ways. No row after it may be imported.
@@ -201,11 +200,9 @@ func (t *table) checkWidth(cells []string) error {
 
 // checkKey returns an error if a row would probably get a key that nobody has meant.
 func (t *table) checkKey(cells []string) error {
-	first := trim(cells[0])
-	if t.numbered && totalLabel.MatchString(first) {
-		return fmt.Errorf("the row begins with %s, so it seems to have totals; remove it", quote(first))
+	if !t.rows.format.isDump() && t.totals.isTotal(cells) {
+		return fmt.Errorf("the row begins with %s, so it seems to have totals; remove it", quote(trim(cells[0])))
 	}
-	t.numbered = !t.rows.format.isDump() && decimal.MatchString(first)
 	for _, name := range t.inKey {
 		if i := indexOf(t.columns, name); i >= 0 && i < len(cells) && pointZero.MatchString(trim(cells[i])) {
 			return fmt.Errorf("the column %s has %s; save it as an integer, or use a string in JSON if the key needs the fraction", quote(name), quote(cells[i]))
