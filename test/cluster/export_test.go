@@ -134,7 +134,7 @@ func TestPipesAreReadToTheEnd(t *testing.T) {
 	node, dir := startNodes(t, 3)[0], t.TempDir()
 	node.run(dir, "dynamo put a 1 && dynamo put b 1 && dynamo backup full.bak && dynamo put b 2 && dynamo backup monday.bak --since full.bak")
 	for command, want := range map[string]string{
-		"dynamo export | head -n 1 | dynamo import":         "the last line of the export is missing",
+		"dynamo export | head -n 1 | dynamo import":         "the end of the export is missing",
 		"dynamo export | tail -n 1 | dynamo import":         `"total" says 2 lines, but it has 1`,
 		"cat full.bak monday.bak | dynamo restore -":        "another backup follows",
 		"cat full.bak monday.bak | dynamo backup --check -": "another backup follows",

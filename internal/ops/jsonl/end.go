@@ -10,6 +10,8 @@ import (
 // ErrIncomplete is wrapped by the error for an input that is not the whole of an export. Its lines were imported.
 var ErrIncomplete = errors.New("may be incomplete")
 
+const moreField = `"more":true`
+
 // marker writes the lines of an export, and adds the fields that prove its end. The last line gets the number of all lines as
 // "total", and each other line gets "more":true. So it holds back one line.
 type marker struct {
@@ -22,14 +24,19 @@ type marker struct {
 
 // add takes the next line, which the caller must not change afterwards.
 func (m *marker) add(line []byte) error {
-	err := m.write(`"more":true`)
+	err := m.write(moreField)
 	m.held = line
 	m.lines++
 	return err
 }
 
-// end writes the last line. It must not be called after an error.
-func (m *marker) end() error { return m.write(fmt.Sprintf(`"total":%d`, m.lines)) }
+// end writes the last line. An export that may lack keys gets no total, so that its import does not pass for complete.
+func (m *marker) end(complete bool) error {
+	if !complete {
+		return m.write(moreField)
+	}
+	return m.write(fmt.Sprintf(`"total":%d`, m.lines))
+}
 
 // write writes the held line, if there is one, with a further field.
 func (m *marker) write(field string) error {
@@ -59,7 +66,7 @@ func (t *tally) check() error {
 	case t.lines == t.total:
 		return nil
 	case t.total == 0:
-		return fmt.Errorf("%w: the last line of the export is missing, so it was interrupted, truncated or filtered", ErrIncomplete)
+		return fmt.Errorf("%w: the end of the export is missing, so it was interrupted, truncated or filtered, or made while nodes were down", ErrIncomplete)
 	}
 	return fmt.Errorf(`%w: the field "total" says %d lines, but it has %d`, ErrIncomplete, t.total, t.lines)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 )
 
-// exportOf returns the lines of an export of three keys, whose reading ends with an error.
-func exportOf(t *testing.T, unmarked bool, failure error) []string {
+// exportOf returns the lines of an export of three keys, whose reading has this result.
+func exportOf(t *testing.T, unmarked bool, partial int, failure error) []string {
 	var out strings.Builder
 	e, err := Export(&ExportOptions{Unmarked: unmarked, Progress: func(backup.Progress) {}, Read: func(each func(*backup.Block) error) (int, error) {
 		for _, key := range []string{"a", "b", "c"} {
@@ -19,7 +19,7 @@ func exportOf(t *testing.T, unmarked bool, failure error) []string {
 				return 0, err
 			}
 		}
-		return 0, failure
+		return partial, failure
 	}}, &out)
 	if !errors.Is(err, failure) || e.Bytes != int64(out.Len()) {
 		t.Fatalf("%+v, %v for %q", e, err, out.String())
@@ -28,7 +28,7 @@ func exportOf(t *testing.T, unmarked bool, failure error) []string {
 }
 
 func TestExportProvesItsEnd(t *testing.T) {
-	whole, old := exportOf(t, false, nil), exportOf(t, true, nil)
+	whole, old := exportOf(t, false, 0, nil), exportOf(t, true, 0, nil)
 	if len(whole) != 3 || old[2] != `{"key":"c","value":"v"}`+"\n" {
 		t.Fatalf("the exports have %q and %q", whole, old)
 	}
@@ -40,7 +40,8 @@ func TestExportProvesItsEnd(t *testing.T) {
 		"in another order":      {slices.Concat(whole[2:], whole[:2]), true},
 		"joined":                {slices.Concat(whole, old, whole), true},
 		"of an older release":   {old, true},
-		"interrupted":           {exportOf(t, false, errors.New("no quorum")), false},
+		"interrupted":           {exportOf(t, false, 0, errors.New("no quorum")), false},
+		"from too few owners":   {exportOf(t, false, 1, nil), false},
 		"without its end":       {whole[:2], false},
 		"without its start":     {whole[1:], false},
 		"joined with a cut one": {slices.Concat(whole[:1], whole), false},

@@ -61,7 +61,7 @@ func Export(o *ExportOptions, to io.Writer) (e Exported, err error) {
 		return out.Flush()
 	})
 	if err == nil {
-		err = cmp.Or(lines.end(), out.Flush())
+		err = cmp.Or(lines.end(e.Partial == 0), out.Flush())
 	}
 	e.Bytes = lines.bytes
 	return e, err
