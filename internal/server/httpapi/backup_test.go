@@ -50,7 +50,7 @@ func TestBackupRefusals(t *testing.T) {
 		{"POST", "/v1/restore", "", 400, "not a backup block"},
 		{"POST", "/v1/restore", block + "x", 400, "1 bytes follow the block"},
 		{"POST", "/v1/restore", large, 413, "the limit for a request"},
-		{"POST", "/v1/restore", block, 200, `{"written":0,"present":0,"ended":0,"failed":[]}`},
+		{"POST", "/v1/restore", block, 200, `{"written":0,"present":0,"ended":0,"failed":[],"different_keys":[]}`},
 	} {
 		w := call(t, f, tt.method, tt.target, tt.body)
 		if w.Code != tt.status || !strings.Contains(w.Body.String(), tt.want) {

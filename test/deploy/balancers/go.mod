@@ -8,6 +8,7 @@ require github.com/dynamo-kv/dynamo v0.0.0
 require (
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	golang.org/x/sys v0.48.0 // indirect
+	golang.org/x/text v0.42.0 // indirect
 	google.golang.org/grpc v1.85.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )

@@ -82,8 +82,8 @@ interrupted, run it again: nothing is duplicated.
 
 A bad line, such as one with an unknown field or with the key of an earlier one,
 is listed with its number and cause. The other lines are imported, and the exit
-code is 2. The command stops at the 1000th bad line. It also stops at invalid JSON
-if it cannot tell where the next object begins.
+code is 2. The command stops at the 1000th bad line. It also stops at invalid
+JSON if it cannot tell where the next object begins.
 --dry-run finds bad lines before anything is written.
 
 To find repeated keys, the command uses a temporary file of up to 100 bytes per

@@ -167,7 +167,7 @@ func TestFaultsOfFileAndEnvironment(t *testing.T) {
 		{"another code page", "n: 1\nzone: Z\xfcrich\n", "", []string{"line 2: the text is not UTF-8"}},
 		{"UTF-16 without a mark", "n\x00:\x00 \x001\x00", "", []string{"save it as UTF-8"}},
 		{"another file", strings.Repeat("# a log\n", maxSettingsBytes/8+1), "", []string{"more than 1048576 bytes"}},
-		{"the environment", "", "many", []string{"the environment", "weight", `"many"`}},
+		{"the environment", "# nothing", "many", []string{"the environment", "weight", `"many"`}},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
