@@ -18,10 +18,6 @@ func (b *buffer) add(c byte) {
 	b.tail = append(b.tail, c)
 }
 
-func (b *buffer) size() int { return len(b.full)*bufferBytes + len(b.tail) }
-
-func (b *buffer) last() byte { return b.tail[len(b.tail)-1] }
-
 // take empties the buffer and returns its text, which is valid until the next call of add.
 func (b *buffer) take() []byte {
 	defer b.reset()

@@ -65,13 +65,16 @@ If the command is interrupted, run it again to continue.`,
 	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "only count the keys, and change nothing")
 	cmd.Flags().BoolVar(&r.skipGuarded, "skip-guarded", false, "omit guarded keys")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := r.check(); err != nil {
+			return cli.Usage(cmd, err)
+		}
 		switch {
 		case slices.Contains(args, ""):
 			return cli.Usagef(cmd, "a file name is empty")
 		case r.database != 0 && r.database != kvstore.RedisOrdinary && r.skipGuarded:
 			return cli.Usagef(cmd, "database %d has only guarded keys; omit --skip-guarded", r.database)
 		}
-		if err := cmp.Or(cli.Exit(cli.ExitUsage, r.check()), checkDatabases(cmd, r.database, r.database0), checkStdin(cmd, args)); err != nil {
+		if err := cmp.Or(checkDatabases(cmd, r.database, r.database0), checkStdin(cmd, args)); err != nil {
 			return err
 		}
 		return r.run(cmd, args)
