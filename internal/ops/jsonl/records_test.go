@@ -63,6 +63,8 @@ func TestRecords(t *testing.T) {
 		`{"di":7}`:                      `line 1: the field "id" is missing`,
 		"a,b\n1,2":                      `is a header with the columns ["id"]; line 1 is "a,b"`,
 		"id,a\n1,2\nTotal,2":            `line 3: the row begins with "Total"`,
+		"id;a\nx;1,5\ny;2\nSum;3,5":     `line 4: the row begins with "Sum"`,
+		"id,a\nBP,1\nEni,2\nTotal,4":    `{"key":"{Total}"`,
 		"id,a\n1.0,2":                   `line 2: the column "id" has "1.0"`,
 		"id,a,a\n":                      `line 1: two columns are named "a"`,
 		"Title\n\nid,a\n1,\"x\ny\"\n,z": `line 6: the field "id" is empty`,
@@ -97,7 +99,7 @@ func TestTimes(t *testing.T) {
 		`"expires":"2030-01-02 01:00:00+00"`, `"expires":"2030-01-02 06:30:00.000000+05:30"`, `"expires":"2030-01-02 01:00:00 UTC"`,
 		`"expires":"2030-01-02T00:00:00.000"`, `"expires":"2030-01-02"`, `"expires":1893546000.0`, `"expires":1893546000000`,
 	} {
-		r, err := new(placement).parse([]byte(`{"key":1,"value":1,`+field+`}`), now, FixedZone("-01"))
+		r, _, err := new(placement).parse([]byte(`{"key":1,"value":1,`+field+`}`), now, FixedZone("-01"))
 		if err != nil || r.Values[0].Expires != now.Add(25*time.Hour).UnixNano() {
 			t.Errorf("%s: %v, %v", field, r.Values, err)
 		}

@@ -25,7 +25,7 @@ func Enclose(lines []byte) []byte {
 // Other lines may follow LastLine, because shells and earlier releases append them there.
 func CheckEnd(text string) (proven bool, err error) {
 	announced := false
-	for line := range strings.FieldsFuncSeq(strings.TrimPrefix(text, "\ufeff"), func(r rune) bool { return r == '\n' || r == '\r' }) {
+	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
 		switch strings.TrimSpace(line) {
 		case "":
 		case LastLine:
@@ -40,4 +40,17 @@ func CheckEnd(text string) (proven bool, err error) {
 		return false, ErrCut
 	}
 	return proven, nil
+}
+
+// DecodeWhole is Decode for a file whose missing lines would silently get defaults. It also refuses one that is truncated or empty.
+func DecodeWhole(content []byte) (string, error) {
+	text, err := Decode(content)
+	if err != nil {
+		return "", err
+	}
+	if strings.TrimSpace(text) == "" {
+		return "", errors.New("the file is empty; copy it again, or write the line '" + LastLine + "' into it if that is intended")
+	}
+	_, err = CheckEnd(text)
+	return text, err
 }
