@@ -43,19 +43,20 @@ export class Controls {
     if (node) {
       const shown = [ids, node.id, node.state, node.cut, node.clock, node.slowDisk, node.hasSnapshot];
       update(byId("node", HTMLElement), shown, () => this.drawFaults(node, ids));
+      if (this.player.problem) choose(byId("clock", HTMLSelectElement), node.clock ?? "0s");
     }
-    const problem = byId("problem", HTMLElement);
-    setText(problem, this.player.problem);
-    problem.hidden = !this.player.problem;
   }
 
-  private request(verb: string): void {
+  private async request(verb: string): Promise<void> {
     const field = (id: string) => JSON.stringify(byId(id, HTMLInputElement).value);
     const choice = (id: string) => byId(id, HTMLSelectElement).value;
     const quorum = choice("quorum") === "2" ? "" : `${verb === "get" ? "r" : "w"}=${choice("quorum")}`;
     const value = verb === "put" ? field("value") : "";
-    this.player.key = "";
-    void this.player.act([verb, choice("client"), this.selected, field("key"), value, quorum, choice("strict")].join(" "));
+    const action = [verb, choice("client"), this.selected, field("key"), value, quorum, choice("strict")].join(" ");
+    const accepted = await this.player.act(action);
+    if (!accepted || !this.player.key) return;
+    this.player.key = ""; // shows the key of this request
+    await this.player.run({ command: "view" });
   }
 
   private drawFaults(node: NodeState, ids: string[]): Child {

@@ -52,6 +52,11 @@ func TestPictures(t *testing.T) {
 		p.press("#forward")
 	}
 	save(p, "tour")
+	p.press("#step-9")
+	p.WaitText(node("n2"), "suspected")
+	p.press("#play")
+	p.typeLine("kill n1; kill n2")
+	save(p, "phi-and-refusal")
 	p.press("#tab-challenges")
 	p.press("#solve")
 	p.waitEnd()

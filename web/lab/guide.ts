@@ -2,6 +2,7 @@
 
 import { byId, type Child, el, fill } from "../shared/dom.ts";
 import { update } from "../shared/render.ts";
+import type { Name } from "./address.ts";
 import type { Player } from "./player.ts";
 import type { Content, Rule, View } from "./protocol.ts";
 
@@ -27,17 +28,37 @@ export class Guide {
     this.drawTabs();
   }
 
+  /** Returns the step of the tour that a fragment of the address names, if it does. */
+  stepAt(fragment: string): number | undefined {
+    const step = fragment ? this.content.tour.findIndex((_, i) => fragment === fragmentOf(i)) : 0;
+    return step < 0 ? undefined : step;
+  }
+
   /** Plays a step of the tour. */
-  async playStep(step: number): Promise<void> {
+  async playStep(step: number, name: Name = { fragment: fragmentOf(step) }): Promise<void> {
     const scene = this.content.tour[step];
     if (!scene) return;
+    this.tab = "tour";
     this.step = step;
     this.drawTabs();
-    await this.player.play("load", scene.script, scene.routine);
+    await this.player.play("load", scene.script, scene.routine, name);
   }
 
   draw({ off = [] }: View): void {
     for (const { bug } of this.content.rules) byId(`rule-${bug}`, HTMLInputElement).checked = !off.includes(bug);
+    this.drawCompare();
+  }
+
+  /** The comparison needs a run that turns the rule of the challenge off. */
+  private drawCompare(): void {
+    const off = `off ${this.content.challenges[this.challenge]?.bug}`;
+    byId("compare", HTMLButtonElement).disabled = !this.player.script.split("\n").includes(off);
+  }
+
+  /** Plays the present run again, without the actions that switch a rule. */
+  private playWithRule(bug: string): Promise<void> {
+    const lines = this.player.script.split("\n").filter((line) => line !== `off ${bug}` && line !== `on ${bug}`);
+    return this.player.play("load", lines.join("\n"), this.player.routine);
   }
 
   private show(tab: string): void {
@@ -55,6 +76,7 @@ export class Guide {
     for (const tab of Object.keys(tabs)) byId(tab, HTMLElement).hidden = tab !== this.tab;
     update(byId("tour", HTMLElement), this.step, () => this.drawTour());
     update(byId("challenges", HTMLElement), this.challenge, () => this.drawChallenge());
+    this.drawCompare();
   }
 
   private drawTour(): Child {
@@ -100,7 +122,9 @@ export class Guide {
         { class: "row" },
         button("try", "Try it", () => this.player.begin(nodes, `off ${bug}`), { class: "primary" }),
         button("solve", "Play a solution", () => this.player.play("load", `nodes ${nodes}; off ${bug}; ${steps}`)),
-        button("compare", "The same with the rule on", () => this.player.play("load", `nodes ${nodes}; ${steps}`)),
+        button("compare", "The same with the rule on", () => this.playWithRule(bug), {
+          title: "Replay your attempt, or the solution, with the rule on",
+        }),
       ),
     ];
   }
@@ -121,6 +145,10 @@ export class Guide {
       rules.map((rule, i) => [rule.group !== rules[i - 1]?.group && el("h2", {}, rule.group), drawRule(rule)]),
     ];
   }
+}
+
+function fragmentOf(step: number): string {
+  return `#step=${step + 1}`;
 }
 
 function button(id: string, label: string, onclick: () => unknown, attributes = {}): HTMLButtonElement {

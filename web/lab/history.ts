@@ -9,6 +9,7 @@ export class History {
   private readonly player: Player;
   private readonly list = byId("actions", HTMLOListElement);
   private readonly link = byId("link", HTMLAnchorElement);
+  private readonly drop = byId("drop", HTMLButtonElement);
 
   constructor(player: Player, usage: string[]) {
     this.player = player;
@@ -16,13 +17,14 @@ export class History {
     const line = byId("line", HTMLInputElement);
     byId("script", HTMLFormElement).onsubmit = async (event) => {
       event.preventDefault();
-      await player.act(line.value);
-      if (!player.problem) line.value = "";
+      if (await player.act(line.value)) line.value = "";
     };
+    this.drop.onclick = () => player.run({ command: "drop" });
   }
 
   draw({ actions = [], done }: View): void {
     this.link.href = this.player.link;
+    this.drop.disabled = done === actions.length;
     const drawAll = () =>
       actions.length === 0
         ? el("li", { class: "muted" }, "Nothing yet. Send a request, or break a node.")

@@ -2,6 +2,7 @@
 
 import "./lab.css";
 import { byId } from "../shared/dom.ts";
+import { setText } from "../shared/render.ts";
 import { Controls } from "./controls.ts";
 import { Disks } from "./disks.ts";
 import { Guide, showAllControls } from "./guide.ts";
@@ -30,7 +31,9 @@ async function start(): Promise<void> {
     for (const part of parts) part.draw(view);
     stage.draw(view, controls.selected);
     drawVerdict(view, player, content.rules);
+    drawProblem(player.problem);
   };
+  byId("dismiss", HTMLButtonElement).onclick = () => player.run({ command: "view" });
   byId("new", HTMLButtonElement).onclick = () => player.begin(Number(byId("size", HTMLSelectElement).value));
   byId("show-all", HTMLButtonElement).onclick = () => {
     showAllControls();
@@ -38,16 +41,23 @@ async function start(): Promise<void> {
   };
 
   await player.start(content.commit);
-  const openLink = async () => {
-    if (location.hash.length <= 1) return;
+  const openAddress = async () => {
+    const name = { fragment: location.hash, visited: true };
+    const step = guide.stepAt(name.fragment);
+    if (step !== undefined) return guide.playStep(step, name);
     showAllControls();
-    await player.play("open", location.hash);
+    await player.play("open", name.fragment, false, name);
   };
-  window.onhashchange = openLink;
-  await guide.playStep(0); // it stays if the link is wrong
-  await openLink();
+  window.onhashchange = openAddress;
+  await guide.playStep(0, { fragment: "", visited: true }); // it stays if the link is wrong
+  if (location.hash) await openAddress();
   byId("loading", HTMLElement).hidden = true;
   for (const element of document.querySelectorAll("main, #start-over")) element.removeAttribute("hidden");
+}
+
+function drawProblem(problem: string): void {
+  setText(byId("problem", HTMLElement), problem);
+  byId("refusal", HTMLElement).hidden = !problem;
 }
 
 function showFailure(error: unknown): void {

@@ -1,5 +1,6 @@
 // Talks to the simulator, and lets time pass.
 
+import { Address, type Name } from "./address.ts";
 import type { Command, Reply, Request, View } from "./protocol.ts";
 
 /** The most real time that one frame stands for, in milliseconds. A slower machine shows a slower cluster. */
@@ -25,6 +26,7 @@ export class Player {
   onFailure: (error: Error) => void = () => {};
 
   private readonly worker = new Worker("worker.js");
+  private readonly address = new Address();
   /** Who waits for the answers of the worker, the oldest first. */
   private readonly waiting: ((reply: Reply) => void)[] = [];
   private lastFrame = 0;
@@ -41,26 +43,28 @@ export class Player {
     requestAnimationFrame((now) => this.frame(now));
   }
 
+  /** The whole run, with one action on each line. */
+  get script(): string {
+    return new URLSearchParams(this.link.split("#")[1]).get("actions") ?? "";
+  }
+
   /** Begins with a new cluster and plays a script, or a link, to its end. */
-  async play(command: "load" | "open", text: string, routine = false): Promise<void> {
+  async play(command: "load" | "open", text: string, routine = false, name?: Name): Promise<void> {
     this.key = "";
     this.routine = routine;
-    await this.run({ command, text }, "playing");
+    await this.run({ command, text }, "playing", name);
     this.pausesAtEnd = true;
   }
 
   /** Begins with a new cluster, executes actions, and lets the time run on. */
   async begin(nodes: number, actions = ""): Promise<void> {
     this.key = "";
-    this.pausesAtEnd = false;
-    await this.run({ command: "load", text: `nodes ${nodes}` }, "paused");
-    await this.run({ command: "do", text: actions }, "playing");
+    await this.run({ command: "do", text: `nodes ${nodes}; seed 1; ${actions}` }, "playing");
   }
 
-  /** Executes actions now. A cluster that the visitor has paused stays so. */
-  async act(text: string): Promise<void> {
-    this.pausesAtEnd = false;
-    await this.run({ command: "do", text }, this.mode === "paused" ? "paused" : "playing");
+  /** Executes actions now, and reports whether the cluster has accepted them. A cluster that the visitor has paused stays so. */
+  act(text: string): Promise<boolean> {
+    return this.run({ command: "do", text }, this.mode === "paused" ? "paused" : "playing");
   }
 
   /** Pauses, or goes on. From the end of a script it goes on without an end. */
@@ -69,14 +73,20 @@ export class Player {
     await this.run({ command: "view" }, this.mode === "playing" ? "paused" : "playing");
   }
 
-  /** Executes a command of the visitor, and then changes to a mode, if one is given. */
-  async run(command: Command, mode?: Mode): Promise<void> {
+  /** Executes a command of the visitor, and then changes to a mode, if one is given. It returns false after a refusal. */
+  async run(command: Command, mode?: Mode, name?: Name): Promise<boolean> {
     document.body.setAttribute("aria-busy", "true");
     const reply = await this.send(command);
     this.problem = reply.problem ?? "";
-    this.mode = mode ?? this.mode;
+    const accepted = !reply.problem || !!reply.new; // a link from another commit is played with a warning
+    if (accepted) this.mode = mode ?? this.mode;
+    if (accepted && command.command === "do") this.pausesAtEnd = false;
+    // A wrong link begins no run, but it has an entry. It stays there to be corrected, until the visitor changes the run.
+    if (reply.new || name?.visited) this.address.begin(`#${reply.link}`, name);
     if (this.waiting.length === 0) document.body.removeAttribute("aria-busy");
     this.show(reply);
+    this.address.write();
+    return accepted;
   }
 
   private frame(now: number): void {
@@ -87,7 +97,9 @@ export class Player {
     if (this.mode !== "playing") return;
     void this.send({ command: "play", milliseconds, speed: this.speed }).then((reply) => {
       if (reply.view?.over || (reply.view?.atEnd && this.pausesAtEnd)) this.mode = "ended";
+      const hasNews = outcomeOf(reply.view) !== outcomeOf(this.view);
       this.show(reply);
+      if (hasNews || this.mode === "ended") this.address.write();
     });
   }
 
@@ -95,6 +107,7 @@ export class Player {
     if (!view) return;
     this.view = view;
     this.link = new URL(`#${link}`, location.href).href;
+    this.address.note(`#${link}`);
     this.onView(view);
   }
 
@@ -106,4 +119,9 @@ export class Player {
     this.worker.postMessage(message);
     return new Promise((resolve) => this.waiting.push(resolve));
   }
+}
+
+/** Returns what has come of the actions so far, as text to compare. */
+function outcomeOf(view: View | undefined): string {
+  return JSON.stringify([view?.actions, view?.findings]);
 }

@@ -4,7 +4,7 @@ export type Command =
   | { command: "load" | "open" | "do"; text: string }
   | { command: "play"; milliseconds: number; speed: number }
   | { command: "goto"; actions: number }
-  | { command: "view" | "forward" | "back" | "finish" };
+  | { command: "view" | "forward" | "back" | "finish" | "drop" };
 
 /** key and routine say what the view of the reply shows. */
 export type Request = Command & { key: string; routine: boolean };
@@ -13,6 +13,8 @@ export interface Reply {
   view?: View;
   /** The part of the link to this run that follows "#". */
   link?: string;
+  /** The command has started a new cluster. */
+  new?: boolean;
   problem?: string;
 }
 
@@ -50,6 +52,7 @@ export interface NodeState {
   cut?: string[];
   suspectedBy?: string[];
   deadFor?: string[];
+  phi?: number[];
 }
 
 export interface Message {

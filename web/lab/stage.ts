@@ -62,7 +62,11 @@ export class Stage {
     update(this.drawing.below, cuts, () => this.drawLinks(view.nodes));
     const messages = [...(view.messages ?? []), ...(view.arrived ? [view.arrived] : [])];
     const named = messages.length <= maxNamedMessages && view.load.rate === 0;
-    update(this.drawing.above, messages, () => messages.map((message) => this.drawMessage(message, named)));
+    update(this.drawing.above, [messages, view.nodes.map(describePhi)], () => [
+      view.nodes.map((node) => this.drawPhi(node)),
+      messages.map((message) => this.drawMessage(message, named)),
+    ]);
+    byId("about-phi", HTMLElement).hidden = !this.player.routine;
 
     const time = byId("time", HTMLElement);
     setText(time, `${view.seconds.toFixed(3)} s`);
@@ -83,6 +87,12 @@ export class Stage {
       }),
     );
     return [...links, svg("g", { class: "clients" }, svg("circle", { r: clientRadius }), svg("text", {}, "clients"))];
+  }
+
+  private drawPhi(node: NodeState): SVGElement | undefined {
+    if (!node.phi) return undefined;
+    const { x, y } = this.centre(node.id);
+    return svg("text", { class: "phi", "data-of": node.id, x, y: y - this.drawing.nodeRadius - 15 }, describePhi(node));
   }
 
   /** Draws a message between the edges of its sender and its receiver. One that is lost fades on its way. */
@@ -126,6 +136,14 @@ function describe(node: NodeState): ClusterNode {
     caption: caption.slice(0, 2).join(", ") || plural(node.keys, "key"),
     badge: node.hints > 0 ? plural(node.hints, "hint") : "",
   };
+}
+
+/** Returns the range of the values that the peers compute, such as "phi 4.1–5.3". */
+function describePhi({ phi }: NodeState): string {
+  if (!phi) return "";
+  const format = (value: number) => (value < 100 ? value.toFixed(1) : "100+"); // phi has no upper limit
+  const ends = new Set([Math.min(...phi), Math.max(...phi)].map(format));
+  return `phi ${[...ends].join("–")}`;
 }
 
 function describeMoment({ arrived, over }: View): string {

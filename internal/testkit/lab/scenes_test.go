@@ -45,6 +45,9 @@ func facts(v *View) (all []string) {
 	}
 	for _, n := range v.Nodes {
 		all = append(all, fmt.Sprintf("%s is dead for %d", n.ID, len(n.DeadFor)), fmt.Sprintf("%s is suspected: %v", n.ID, n.SuspectedBy != nil))
+		for _, phi := range n.Phi {
+			all = append(all, fmt.Sprintf("%s has phi %.0f.", n.ID, phi))
+		}
 	}
 	for _, c := range v.Key.Copies {
 		var values []string
@@ -67,7 +70,7 @@ func TestTour(t *testing.T) {
 		{"n1 has cart [], hints for [n3]", "1 by a fallback", "hint Apply n1>n3", "n3 has cart [n4:1=tea]", "n1 has cart [], hints for []"},
 		{"n5 has cart [n4:2=milk]", "n5 has cart [n4:1=tea]", "request Apply n4>n5", "n5 has cart [n4:2=milk]"},
 		{"n5 has cart [n4:1=tea]", "n5 has cart []", "tree Bucket", "n5 has cart [n4:1=tea]"},
-		{"gossip Gossip", "n2 is suspected: true", "n2 is dead for 4", "n2 is dead for 0"},
+		{"gossip Gossip", "n2 has phi 2.", "n2 is suspected: true", "n2 has phi 7.", "n2 is dead for 4", "n2 is dead for 0", "n2 has phi 0."},
 		{"n5 has cart [n4:2=]", "not found", "forget Forget n4>", "n5 has cart []"},
 	}
 	if len(Tour()) != len(want) {

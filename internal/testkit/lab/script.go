@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -50,7 +51,7 @@ func Parse(text string) (*Script, error) {
 
 func (s *Script) addLine(words []string) (err error) {
 	name, argument := strings.ToLower(words[0]), strings.Join(words[1:], " ")
-	if (name == "nodes" || name == "seed") && len(s.actions) > 0 {
+	if choosesCluster(words) && len(s.actions) > 0 {
 		return fmt.Errorf("%s must come before all other actions", name)
 	}
 	switch name {
@@ -73,6 +74,33 @@ func (s *Script) addLine(words []string) (err error) {
 		}
 	}
 	return err
+}
+
+// choosesCluster reports whether a line is "nodes" or "seed".
+func choosesCluster(words []string) bool {
+	return strings.EqualFold(words[0], "nodes") || strings.EqualFold(words[0], "seed")
+}
+
+// upTo returns a copy of the script that ends at a position.
+func (s *Script) upTo(at position) Script {
+	return Script{nodes: s.nodes, seed: s.seed, actions: slices.Clone(s.actions[:at.done]), tail: at.since}
+}
+
+// continueWith adds the part of another script that follows a position.
+func (s *Script) continueWith(other *Script, from position) error {
+	s.tail -= from.since // this part of the other script's next wait has passed
+	for _, a := range other.actions[from.done:] {
+		s.tail += a.after
+		if err := s.add(a); err != nil {
+			return err
+		}
+	}
+	s.tail += other.tail
+	// The last wait may have reached the limit already. It becomes shorter, or the visitor could not add a wait before it.
+	if s.tail -= max(0, s.length()-maxLength); s.tail < 0 {
+		return fmt.Errorf("the later actions would come after %s, which is the limit; remove them first", formatDuration(maxLength))
+	}
+	return nil
 }
 
 // add adds an action at the end.

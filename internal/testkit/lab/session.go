@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 )
 
 const (
@@ -23,7 +21,7 @@ const (
 
 // Session plays a script, and moves through it in both directions.
 type Session struct {
-	// Routine says whether routine messages, such as gossip, are shown and count as steps.
+	// Routine says whether routine messages, such as gossip, are shown and count as steps. Phi is shown with them.
 	Routine bool
 
 	script *Script
@@ -37,40 +35,92 @@ func NewSession(s *Script) *Session { return &Session{script: s, world: newWorld
 // Script returns the script, with all that has happened and all that is still to come.
 func (s *Session) Script() *Script { return s.script }
 
-// Do puts actions at the present position, in place of those that were still to come, and executes them up to the
-// first wait. It returns an error if the cluster refuses one, or if the text is wrong; that changes nothing.
+// Do inserts the actions of a line at the present position, and executes them up to the first wait. The actions that
+// were still to come follow them. A line that begins with "nodes" or "seed" starts a new cluster, with a new Script.
+//
+// If the text is wrong, or the cluster would refuse one of its actions, Do returns an error and changes nothing.
 func (s *Session) Do(text string) error {
-	w := s.world
-	if w.isOver() {
-		return fmt.Errorf("the cluster has run for %s, which is the limit; go back, or begin with a new one", formatDuration(maxLength))
-	}
 	lines, err := split(text)
 	if err != nil {
 		return err
 	}
-	next := *s.script
-	next.actions, next.tail = slices.Clone(next.actions[:w.at.done]), w.at.since
+	fresh := &Script{nodes: s.script.nodes, seed: s.script.seed}
+	rest := lines
+	for ; len(rest) > 0 && choosesCluster(rest[0]); rest = rest[1:] {
+		if err := fresh.addLine(rest[0]); err != nil {
+			return err
+		}
+	}
+	if slices.ContainsFunc(rest, choosesCluster) {
+		return errors.New("nodes and seed start a new cluster, so they must come first in the line")
+	}
+	if len(rest) == len(lines) {
+		return s.insert(lines)
+	}
+	next := NewSession(fresh)
+	if err := next.insert(rest); err != nil {
+		return err
+	}
+	s.script, s.world, s.spare = next.script, next.world, nil
+	return nil
+}
+
+// insert does the work of Do for a running cluster.
+func (s *Session) insert(lines [][]string) error {
+	if s.world.isOver() {
+		return fmt.Errorf("the cluster has run for %s, which is the limit; go back, or begin with a new one", formatDuration(maxLength))
+	}
+	old, at := *s.script, s.world.at
+	next := old.upTo(at)
 	for _, words := range lines {
 		if err := next.addLine(words); err != nil {
 			return err
 		}
 	}
-	if next.nodes != s.script.nodes || next.seed != s.script.seed {
-		return errors.New("the nodes and the seed of a running cluster cannot change; begin with a new one")
+	end := len(next.actions)
+	if err := next.continueWith(&old, at); err != nil {
+		return err
 	}
+
+	// Only a run shows whether the cluster accepts the actions, so they all run now, even those after a wait.
 	*s.script = next
-	bug.Set(w.off...)
-	for i := w.at.done; i < len(next.actions) && next.actions[i].after == w.at.since && !w.isOver(); i++ {
-		if w.execute(&next.actions[i]); w.results[i].refused {
+	if err := s.try(end); err != nil {
+		*s.script = old
+		s.moveTo(at)
+		return err
+	}
+	for at.done < end && next.actions[at.done].after == at.since {
+		at = position{done: at.done + 1}
+	}
+	s.moveTo(at)
+	return nil
+}
+
+// try runs the script until it has executed a number of actions. It stops with an error at the first refused one.
+func (s *Session) try(actions int) error {
+	w := s.world
+	first := w.at.done
+	for i := first; i < actions; i++ {
+		w.run(position{done: i + 1}, never)
+		text := s.script.actions[i].text
+		switch {
+		case w.at.done == i:
+			return fmt.Errorf("%q would come after %s, which is the limit of a cluster", text, formatDuration(maxLength))
+		case w.results[i].refused && actions-first == 1:
 			return errors.New(w.results[i].Text)
+		case w.results[i].refused:
+			return fmt.Errorf("no action of the line was executed, because the cluster would refuse %q: %s", text, w.results[i].Text)
 		}
 	}
 	return nil
 }
 
+// DropLater removes all that is still to come from the script.
+func (s *Session) DropLater() { *s.script = s.script.upTo(s.world.at) }
+
 // Play moves on by the virtual time that passes at a speed in some real time. Speed 0 is automatic: slow while
-// messages are under way, and fast during long waits. Play may move less far, and it stops at the end of the script.
-// From there on it makes the script longer.
+// messages are under way, real time while a shown phi rises, and fast during long waits. Play may move less far, and it
+// stops at the end of the script. From there on it makes the script longer.
 func (s *Session) Play(elapsed time.Duration, speed float64) {
 	w, events := s.world, 0
 	automatic, busy := speed == 0 && w.load.Rate == 0, w.isBusy()
@@ -97,6 +147,8 @@ func (s *Session) automaticSpeed() float64 {
 		return 1
 	case w.isBusy():
 		return slowMotion
+	case s.Routine && w.isPhiRising():
+		return 1
 	case w.at.done < len(s.script.actions):
 		wait = s.script.actions[w.at.done].after
 	case w.at.since == wait:

@@ -66,34 +66,79 @@ func TestLinkReplaysASession(t *testing.T) {
 	}
 }
 
-func TestActionReplacesTheFuture(t *testing.T) {
-	s := start(t, "kill n1; wait 1s; kill n2; wait 1s")
-	s.GoTo(1)
-	if err := s.Do("kill n3; kill n9"); err == nil || len(s.View("").Actions) != 2 {
-		t.Errorf("a wrong action returns %v, and leaves %q", err, s.Script())
-	}
-	if err := s.Do("kill n3"); err != nil || s.Script().String() != "nodes 5\nseed 1\nkill n1\nkill n3" {
-		t.Errorf("got %v and %q", err, s.Script())
+func TestLaterActionsStay(t *testing.T) {
+	for text, want := range map[string]string{
+		"kill n3":                    "kill n1; wait 400ms; kill n3; wait 600ms; kill n2; wait 1s",
+		"wait 2s":                    "kill n1; wait 3s; kill n2; wait 1s",
+		"kill n3; wait 2s; start n3": "kill n1; wait 400ms; kill n3; wait 2s; start n3; wait 600ms; kill n2; wait 1s",
+		";":                          "kill n1; wait 1s; kill n2; wait 1s",
+	} {
+		s := start(t, "kill n1; wait 1s; kill n2; wait 1s")
+		s.moveTo(position{1, 400 * time.Millisecond})
+		if err := s.Do(text); err != nil || s.Script().String() != start(t, want).Script().String() || s.View("").Seconds != 0.4 {
+			t.Errorf("%q: got %v and %q at %v s", text, err, s.Script(), s.View("").Seconds)
+		}
 	}
 }
 
-func TestRefusedActions(t *testing.T) {
+func TestDropLater(t *testing.T) {
+	s := start(t, "kill n1; wait 59m; kill n2; wait 1m")
+	s.GoTo(1)
+	if err := s.Do("wait 30s"); err != nil || s.Script().length() != maxLength {
+		t.Errorf("a wait that fits before the last action returns %v, and leaves %q", err, s.Script())
+	}
+	if err := s.Do("wait 2m"); err == nil || !strings.Contains(err.Error(), "remove them") {
+		t.Errorf("a wait that moves an action beyond the limit returns %v", err)
+	}
+	if s.DropLater(); s.Do("wait 2m") != nil || s.Script().String() != "nodes 5\nseed 1\nkill n1\nwait 2m" {
+		t.Errorf("the script is %q", s.Script())
+	}
+}
+
+func TestRefusalChangesNothing(t *testing.T) {
 	var keys strings.Builder
 	for i := range sim.MaxKeys + 1 {
 		fmt.Fprintf(&keys, "get bob n1 k%d;", i)
 	}
+	const script = "nodes 3; put alice n1 cart tea; wait 1s; get bob n2 cart; wait 100ms"
+	s := start(t, script)
+	s.moveTo(position{1, 500 * time.Millisecond})
+	view, link := s.View(""), s.Script().Link("")
 	for text, want := range map[string]string{
-		"kill n1; kill n1":         "n1 is off already",
-		"start n1":                 "n1 runs already",
-		"revert n1":                "n1 has no snapshot",
-		"pause n1 1s; pause n1 1s": "paused already",
-		"wipe n1; wipe n2":         "W=2 protects against one lost disk",
-		"nodes 4":                  "cannot change",
-		keys.String():              "64 keys",
+		"kill n1; kill n1":             `refuse "kill n1": n1 is off already`,
+		"kill n1; wait 100ms; kill n1": "n1 is off already",
+		"kill n1; kill n9":             "no node",
+		"start n1":                     "n1 runs already",
+		"revert n1":                    "n1 has no snapshot",
+		"pause n1 1s; pause n1 1s":     "paused already",
+		"wipe n1; wipe n2":             "W=2 protects against one lost disk",
+		"kill n1; nodes 4":             "must come first",
+		"nodes 9":                      "no number from 3 to 7",
+		"nodes 4; start n4":            "n4 runs already",
+		keys.String():                  "64 keys",
 	} {
-		if err := start(t, "nodes 3").Do(text); err == nil || !strings.Contains(err.Error(), want) {
+		if err := s.Do(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.40q: got %v, want %q", text, err, want)
 		}
+		if !reflect.DeepEqual(s.View(""), view) || s.Script().Link("") != link {
+			t.Fatalf("%.40q leaves %q and\n%+v", text, s.Script(), s.View(""))
+		}
+	}
+	if s.Finish(); !reflect.DeepEqual(s.View(""), finish(t, script)) {
+		t.Errorf("after the refusals, the run ends with\n%+v", s.View(""))
+	}
+}
+
+func TestNodesAndSeedStartANewCluster(t *testing.T) {
+	s := start(t, "kill n1; wait 1s")
+	s.Finish()
+	for _, text := range []string{"nodes 3", "SEED 7; kill n2; wait 1s; start n2"} {
+		if err := s.Do(text); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if s.Finish(); !reflect.DeepEqual(s.View(""), finish(t, "nodes 3; seed 7; kill n2; wait 1s; start n2")) {
+		t.Errorf("the script is %q", s.Script())
 	}
 }
 

@@ -54,6 +54,7 @@ type Node struct {
 	Cut         []string  `json:"cut,omitempty"`
 	SuspectedBy []id.Node `json:"suspectedBy,omitempty"`
 	DeadFor     []id.Node `json:"deadFor,omitempty"`
+	Phi         []float64 `json:"phi,omitempty"` // what each running peer computes for it; only with Session.Routine
 }
 
 // Message is a message under way.
@@ -135,7 +136,11 @@ func (s *Session) View(key string) *View {
 		Findings: w.findings(), Checked: w.checkedAt > 0 && w.checkedAt == w.at.done, LostWithDisks: c.LostWithDisks(),
 	}
 	for i := range nodes {
-		v.Nodes = append(v.Nodes, describeNode(&nodes[i], nodes))
+		node := describeNode(&nodes[i], nodes)
+		if s.Routine {
+			node.Phi = c.Phi(i)
+		}
+		v.Nodes = append(v.Nodes, node)
 	}
 	for p := range ring.Partition(c.Layout().Partitions()) {
 		v.Partitions = append(v.Partitions, c.Layout().Owners(p)[0])

@@ -6,10 +6,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/membership"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
 )
+
+// unusualPhi is above the phi of a healthy node.
+const unusualPhi = 1
 
 // position is a moment of a script. All events up to and including this moment have happened.
 type position struct {
@@ -59,6 +63,17 @@ func (w *world) run(to position, stop func() bool) {
 func never() bool { return false }
 
 func (w *world) isOver() bool { return w.cluster.Now() >= maxLength }
+
+// isPhiRising reports whether a node has been silent for unusually long, and a peer does not take it for dead yet.
+func (w *world) isPhiRising() bool {
+	isRising := func(phi float64) bool { return phi >= unusualPhi && phi < membership.DefaultDeadPhi }
+	for node := range w.script.nodes {
+		if slices.ContainsFunc(w.cluster.Phi(node), isRising) {
+			return true
+		}
+	}
+	return false
+}
 
 // step executes the next action if it is due. Otherwise it moves to the next event, but not beyond the next action or
 // a position.

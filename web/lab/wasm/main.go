@@ -18,6 +18,7 @@ import (
 type reply struct {
 	View    *lab.View `json:"view,omitempty"`
 	Link    string    `json:"link,omitempty"`
+	New     bool      `json:"new"`
 	Problem string    `json:"problem,omitempty"`
 }
 
@@ -38,12 +39,17 @@ func main() {
 // handle executes a request, and returns the reply as JSON.
 func (s *server) handle(request js.Value) string {
 	var r reply
+	var before *lab.Script
+	if s.session != nil {
+		before = s.session.Script()
+	}
 	if err := s.execute(request); err != nil {
 		r.Problem = err.Error()
 	}
 	if s.session != nil {
 		s.session.Routine = request.Get("routine").Bool()
 		r.View, r.Link = s.session.View(request.Get("key").String()), s.session.Script().Link(s.commit)
+		r.New = s.session.Script() != before
 	}
 	text, err := json.Marshal(r)
 	if err != nil {
@@ -69,6 +75,8 @@ func (s *server) execute(request js.Value) error {
 	switch command {
 	case "do":
 		return s.session.Do(request.Get("text").String())
+	case "drop":
+		s.session.DropLater()
 	case "play":
 		s.session.Play(time.Duration(request.Get("milliseconds").Float()*float64(time.Millisecond)), request.Get("speed").Float())
 	case "forward":
