@@ -36,6 +36,11 @@ const (
 	peakLength = 10 * time.Second
 )
 
+// keyPrefix begins all keys of the command. The keys of YCSB and of the jobs have names that an application could have
+// chosen too, so they get the name of this program in front. It is the same in each run, because --phase run and --clean
+// must find the keys of earlier runs.
+const keyPrefix = "dynamo-bench:"
+
 // benchmark has the flags of dynamo bench.
 type benchmark struct {
 	workload, op, distribution string
@@ -75,9 +80,9 @@ func newBench() *cobra.Command {
 		Short: "Run a benchmark on a cluster",
 		Long: `Write keys, run a workload on them and measure it. --addr names nodes of the
 cluster. With --self the command starts its own cluster, with processes on this
-machine, and removes it afterwards. Without --self it overwrites the keys
-user000000000000 and following, or with --job keys that begin with bench:. They
-stay there, unless you use --clean.
+machine, and removes it afterwards. It writes and deletes only its own keys,
+which begin with dynamo-bench:. They stay in a running cluster for later runs,
+unless you use --clean.
 
 Without --rate each caller sends its next request when it has an answer (closed
 loop). This measures the highest throughput. With --rate requests are due at
@@ -234,6 +239,7 @@ func (b *benchmark) checkLoad() error {
 		return err
 	}
 	b.load.Workload, b.load.Distribution = w, w.Distribution
+	b.load.Prefix = keyPrefix + bench.DefaultPrefix
 	if b.distribution != "" {
 		b.load.Distribution, err = keys.Parse(b.distribution)
 	}
@@ -256,7 +262,8 @@ func (b *benchmark) checkJob(f *pflag.FlagSet) error {
 	}
 	usual := job.Options()
 	b.job, b.protocol = &job, protocolRedis
-	b.load.Workload, b.load.Prefix, b.load.JSON = usual.Workload, usual.Prefix, usual.JSON
+	b.load.Workload, b.load.JSON = usual.Workload, usual.JSON
+	b.load.Prefix = keyPrefix + strings.TrimPrefix(usual.Prefix, "bench:")
 	if b.distribution == "" {
 		b.load.Distribution = usual.Distribution
 	}

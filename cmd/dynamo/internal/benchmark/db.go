@@ -54,7 +54,7 @@ func (b *benchmark) connect(ctx context.Context) (load *bench.Load, disconnect f
 		return bench.NewJob(db, *b.job, b.load), db.Close, nil
 	case protocolHTTP:
 		db := httpkv.New(b.addrs, b.load.Callers, b.load.Timeout, b.secure.User)
-		if err := db.Get(ctx, "user"); err != nil && !errors.Is(err, bench.ErrNotFound) {
+		if err := db.Get(ctx, b.load.Prefix); err != nil && !errors.Is(err, bench.ErrNotFound) {
 			db.Close()
 			return nil, nil, err
 		}
