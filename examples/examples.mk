@@ -28,6 +28,7 @@ examples-check: ## run the examples in Python and JavaScript, compare their outp
 		output=$$($(MAKE) --silent --no-print-directory example NAME=$$name DYNAMO_ADDR=); \
 		echo "$$output" | diff -u examples/testdata/$${name#*/}.txt -; \
 	done
+	@$(GO) test -tags long,curl -count=1 ./examples/internal/withcluster
 	@cd examples/python && .tools/bin/ruff check --no-cache */main.py && .tools/bin/ruff format --no-cache --diff */main.py
 	@cd examples/python && PYTHONPATH=.tools:../../clients/python python3 -m mypy --cache-dir .tools/cache */main.py
 	@cd examples/javascript && npm run --silent check

@@ -5,6 +5,9 @@ package main
 import (
 	"errors"
 	"fmt"
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/examples/internal/demotest"
 )
 
 func Example_embedded() {
@@ -38,3 +41,5 @@ func Example_client() {
 	//   the phone adds bread, and the laptop removes milk
 	//   the set has [bread tea]
 }
+
+func TestOnlyOwnKeysChange(t *testing.T) { demotest.CheckOwnKeys(t, run) }

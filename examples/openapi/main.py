@@ -5,18 +5,21 @@ import os
 from http import HTTPStatus
 from io import BytesIO
 from typing import TypeVar
+from uuid import uuid4
 
 from dynamo_client import Client, models
-from dynamo_client.api.counters import add_to_counter, delete_counter
-from dynamo_client.api.guarded import delete_guarded, put_guarded
+from dynamo_client.api.counters import add_to_counter
+from dynamo_client.api.guarded import put_guarded
 from dynamo_client.api.monitoring import get_status
 from dynamo_client.api.rows import get_range, put_row
-from dynamo_client.api.sets import change_set, delete_set, get_set
+from dynamo_client.api.sets import change_set, get_set
 from dynamo_client.api.ttl import get_ttl
 from dynamo_client.api.values import get_value, list_keys, put_value, run_batch
 from dynamo_client.types import UNSET, File, Response, Unset
 
 T = TypeVar("T")
+
+PREFIX = f"example/{uuid4()}/"  # new keys in each run
 
 
 def check(answer: Response[T]) -> Response[T]:
@@ -40,7 +43,7 @@ def value(text: str) -> File:
 
 def merge_siblings(db: Client) -> None:
     """Let two clients change the same cart, and merge what they have written."""
-    key = "example/cart"
+    key = PREFIX + "cart"
     first = check(put_value.sync_detailed(key, client=db, body=value("milk"), overwrite=True))
     seen = first.headers["Dynamo-Context"]
     for cart in ("milk,bread", "milk,eggs"):
@@ -57,8 +60,7 @@ def merge_siblings(db: Client) -> None:
 
 def count(db: Client) -> None:
     """Add to a counter that expires."""
-    key = "example/visits"
-    check(delete_counter.sync_detailed(key, client=db))
+    key = PREFIX + "visits"
     change = models.CounterChange(add=42)
     added = add_to_counter.sync_detailed(key, client=db, body=change, ttl="30m")
     visits = body(models.Counter, added).value
@@ -68,8 +70,7 @@ def count(db: Client) -> None:
 
 def collect(db: Client) -> None:
     """Change a set."""
-    key = "example/basket"
-    check(delete_set.sync_detailed(key, client=db))
+    key = PREFIX + "basket"
     for change in (
         models.SetChange(add=["tea", "milk"]),
         models.SetChange(add=["bread"], remove=["milk"]),
@@ -80,8 +81,7 @@ def collect(db: Client) -> None:
 
 def reserve(db: Client) -> None:
     """Let two clients try to create the same guarded key."""
-    key = "example/seat"
-    check(delete_guarded.sync_detailed(key, client=db))
+    key = PREFIX + "seat"
     for name in ("Ann", "Bob"):
         answer = put_guarded.sync_detailed(key, client=db, body=value(name), if_none_match="*")
         if answer.status_code == HTTPStatus.PRECONDITION_FAILED:
@@ -93,7 +93,7 @@ def reserve(db: Client) -> None:
 
 def put_and_list(db: Client) -> None:
     """Write several keys in one request, and list them with their values."""
-    prefix = "example/user/"
+    prefix = PREFIX + "user/"
     puts = [
         models.BatchRequest(models.BatchRequestOp.PUT, prefix + key, value=name, overwrite=True)
         for key, name in {"1": "Ann", "2": "Bob"}.items()
@@ -108,7 +108,9 @@ def put_and_list(db: Client) -> None:
     while True:
         answer = list_keys.sync_detailed(client=db, prefix=prefix, values=True, cursor=cursor)
         page = body(models.KeyPage, answer)
-        users += [f"{entry.key}={v.value}" for entry in page.keys for v in entry.values or []]
+        for entry in page.keys:
+            name = str(entry.key).removeprefix(PREFIX)
+            users += [f"{name}={v.value}" for v in entry.values or []]
         if not (cursor := page.cursor):
             break
     print("users:", sorted(users))
@@ -116,7 +118,7 @@ def put_and_list(db: Client) -> None:
 
 def read_rows(db: Client) -> None:
     """Write two rows, and read them with the latest one first."""
-    inbox = "example/inbox"
+    inbox = PREFIX + "inbox"
     for day in ("2030-01-30", "2030-01-31"):
         check(put_row.sync_detailed(inbox, client=db, row=day, body=value("hi"), overwrite=True))
     page = body(models.RowPage, get_range.sync_detailed(inbox, client=db, reverse=True))

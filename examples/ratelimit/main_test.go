@@ -62,3 +62,7 @@ func checkLimiter(t *testing.T, db demo.DB, allow allowFunc) {
 		t.Errorf("the counter expires in %v (%v); want one to two windows", left, err)
 	}
 }
+
+func TestOnlyOwnKeysChange(t *testing.T) {
+	demotest.CheckOwnKeys(t, func(addr string) error { return demo.Run(addr, run) })
+}

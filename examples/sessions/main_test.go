@@ -158,3 +158,7 @@ func testConcurrent(t *testing.T, nodes []*dynamo.Node, open opener) {
 		t.Errorf("the session is %s; want %s, with a node in last", got, want)
 	}
 }
+
+func TestOnlyOwnKeysChange(t *testing.T) {
+	demotest.CheckOwnKeys(t, func(addr string) error { return demo.Run(addr, run) })
+}

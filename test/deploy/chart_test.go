@@ -368,6 +368,10 @@ func (o *objects) checkTest(t *testing.T) {
 	var steps []string
 	for _, c := range slices.Concat(o.test.Spec.InitContainers, o.test.Spec.Containers) {
 		steps = append(steps, c.Name)
+		isUID := func(e corev1.EnvVar) bool { return e.Name == "POD_UID" && e.ValueFrom.FieldRef.FieldPath == "metadata.uid" }
+		if !strings.Contains(c.Args[1], "$(POD_UID)") || !slices.ContainsFunc(c.Env, isUID) {
+			t.Errorf("%s uses the key %s, which an application could have", c.Name, c.Args[1])
+		}
 		run(t, nil, append(c.Args, "--help")...)
 		if !slices.Contains(c.Env, corev1.EnvVar{Name: "DYNAMO_ADDR", Value: "kv.db.svc:7171"}) || len(c.VolumeMounts) != len(o.test.Spec.Volumes) {
 			t.Errorf("%s has %+v and %+v", c.Name, c.Env, c.VolumeMounts)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 	"github.com/dynamo-kv/dynamo/internal/server/openapi"
+	"github.com/dynamo-kv/dynamo/internal/testkit/ownkeys"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
@@ -73,7 +74,8 @@ func fill(t *testing.T, n *procs.Node) {
 // The example runs with a client that is generated without warnings, and passes the type checker and the linter.
 func TestGeneratedClient(t *testing.T) {
 	t.Parallel()
-	url, dir := "http://"+startCluster(t)[0].Addr, t.TempDir()
+	addr := startCluster(t)[0].Addr
+	url, dir := "http://"+addr, t.TempDir()
 	example, rules := abs(t, "../../examples/openapi/main.py"), abs(t, "../../examples/python/pyproject.toml")
 	tool(t, dir, nil, "openapi-python-client", "generate", "--url", url+openapi.Path, "--meta", "none", "--fail-on-warning",
 		"--config", abs(t, "../../examples/openapi/generator.yaml"))
@@ -81,11 +83,11 @@ func TestGeneratedClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // the second run finds the keys of the first
+	ownkeys.Check(t, addr, func() {
 		if diff := cmp.Diff(string(want), tool(t, dir, []string{"DYNAMO_URL=" + url}, "python3", example)); diff != "" {
 			t.Errorf("the example prints (-want +got):\n%s", diff)
 		}
-	}
+	})
 	tool(t, dir, nil, "mypy", "--config-file", rules, "--follow-imports", "silent", "--cache-dir", abs(t, ".tools/cache"), example)
 	tool(t, dir, nil, "ruff", "check", "--no-cache", "--config", rules, example)
 	tool(t, dir, nil, "ruff", "format", "--no-cache", "--diff", "--config", rules, example)

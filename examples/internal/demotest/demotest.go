@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/examples/internal/demo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/ownkeys"
 )
 
 // Cluster starts three nodes that run until the end of the test.
@@ -37,6 +38,17 @@ func Client(t *testing.T, node *dynamo.Node) *client.Client {
 	}
 	t.Cleanup(c.Close)
 	return c
+}
+
+// CheckOwnKeys checks that an example changes only keys that it has created. run gets the address of a node.
+func CheckOwnKeys(t *testing.T, run func(addr string) error) {
+	t.Helper()
+	addr := Cluster(t)[0].Addr()
+	ownkeys.Check(t, addr, func() {
+		if err := run(addr); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 // Script calls a function of a shell script, and returns its output and its exit code. Codes above 1 are errors.
