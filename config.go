@@ -319,7 +319,7 @@ type Config struct {
 	// Logger receives the node's log. nil discards it. Requests and event loops call its
 	// handler, which must not block: one that writes to a pipe or a network needs a bounded
 	// queue. If the handler has a method Dropped() uint64, the metrics show its result.
-	Logger *slog.Logger
+	Logger *slog.Logger `json:"-"`
 }
 
 // AdmissionConfig limits background work: delivering hints, comparing and repairing replicas,

@@ -51,6 +51,11 @@ type Node struct {
 // testHandle has an unexported name, so that the field in Node has one too.
 type testHandle = testaccess.Handle
 
+// MarshalJSON returns an error, because a Node is only a handle.
+func (*Node) MarshalJSON() ([]byte, error) {
+	return nil, errors.New("it is a handle, and has no data; encode its Status")
+}
+
 // NewNode returns a node that is not started. It checks its arguments, and reads no files except those
 // with certificates or the secret.
 //

@@ -52,6 +52,11 @@ type Client struct {
 	closed  bool
 }
 
+// MarshalJSON returns an error, because a Client is only a handle.
+func (*Client) MarshalJSON() ([]byte, error) {
+	return nil, errors.New("it is a handle, and has no data; encode its addresses")
+}
+
 // New returns a client of the cluster that the nodes at addrs belong to. It asks them for
 // the cluster's topology, and returns when one has answered or when ctx ends. If ctx has
 // no deadline, New waits for 15 seconds at most. After that

@@ -3,7 +3,10 @@ package store_test
 import (
 	"encoding/json"
 	"errors"
+	"log/slog"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -36,5 +39,36 @@ func TestMalformedJSONIsRefused(t *testing.T) {
 				t.Errorf("%s is accepted as a %T", text, to)
 			}
 		}
+	}
+}
+
+func TestHandlesFailToEncode(t *testing.T) {
+	s := calls.New(&scripted{}, time.Second, time.Second)
+	for _, handle := range []any{
+		s.Counter("k"), *s.Counter("k"), s.Set("k"), s.Map("k"), s.Expiry("k"), s.Guarded("k"), s.Collection("c"), s.NewSession(1000), new(store.Lock),
+	} {
+		if text, err := json.Marshal(struct{ Field any }{handle}); err == nil {
+			t.Errorf("a %T is encoded as %s", handle, text)
+		}
+	}
+}
+
+func TestErrorsKeepTheirKindInJSON(t *testing.T) {
+	failure := &store.Error{Op: "put", Kind: store.ErrTimeout, Outcome: store.Unknown}
+	text, err := json.Marshal(store.Wrote{Err: failure})
+	var back struct{ Err struct{ Op, Kind, Outcome string } }
+	if err := errors.Join(err, json.Unmarshal(text, &back)); err != nil {
+		t.Fatal(err)
+	}
+	if back.Err.Op != "put" || back.Err.Kind != store.ErrTimeout.Error() || back.Err.Outcome != "unknown" {
+		t.Errorf("the error is encoded as %s", text)
+	}
+	if json.Unmarshal(text, new(store.Wrote)) == nil || json.Unmarshal(text, &struct{ Err store.Error }{}) == nil {
+		t.Errorf("%s is decoded, although errors.Is could not find its kind", text)
+	}
+	var log strings.Builder
+	slog.New(slog.NewJSONHandler(&log, nil)).Info("failed", "error", failure)
+	if !strings.Contains(log.String(), `"error":"dynamo: put: `) {
+		t.Errorf("the error is logged as %s", &log)
 	}
 }
