@@ -9,13 +9,13 @@ MAX_TTL = 36_500 * 86_400  # seconds
 HASHED = "#sha256:"
 
 
-def stored_key(prefix: str, name: str) -> str:
-    """Returns the key for a name, which is hashed if the nodes would not take it."""
+def stored_key(prefix: str, name: str, owner: str = "") -> str:
+    """Returns the key for a name. One that the nodes would not take is replaced by `owner` and its hash."""
     key = prefix + name
     # A visitor who chooses the hash of a long name as a name must not reach that entry.
     if _fits(key) and not name.startswith(HASHED):
         return key
-    return prefix + HASHED + sha256(key.encode("utf-8", "surrogatepass")).hexdigest()
+    return prefix + owner + HASHED + sha256(key.encode("utf-8", "surrogatepass")).hexdigest()
 
 
 def _fits(key: str) -> bool:

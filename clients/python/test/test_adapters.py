@@ -6,17 +6,22 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from hashlib import sha256
+from secrets import token_hex
+from typing import Any
 from unittest.mock import patch
 from uuid import uuid4
+from warnings import catch_warnings
 
 from django.contrib.sessions.backends.base import UpdateError
-from django.core.cache import CacheHandler
+from django.core.cache import CacheHandler, CacheKeyWarning
 from django.core.exceptions import ImproperlyConfigured
 from django.test import override_settings
 from django_settings import configure_django
+from limits import parse
+from limits.strategies import FixedWindowRateLimiter
 from nodes import ADDRESSES, PATIENT
 
-from dynamo_kv import Client, Map, NotFoundError, RequestReport
+from dynamo_kv import Client, DynamoError, InvalidRequestError, Map, NotFoundError, RequestReport
 from dynamo_kv.django.cache import DynamoCache
 from dynamo_kv.django.sessions import SessionStore
 from dynamo_kv.limits import DynamoStorage
@@ -174,6 +179,61 @@ class AdaptersTest(unittest.TestCase):
         for first, second in (plain, named), (named, named), (plain, {**plain, "KEY_PREFIX": "pages"}):
             with override_settings(CACHES={"default": first, "pages": second}):
                 self.assertEqual(len(CacheHandler().all()), 2)
+
+    def test_cache_with_a_key_function_needs_its_own_prefix(self) -> None:
+        plain = {"BACKEND": "dynamo_kv.django.cache.DynamoCache", "LOCATION": ADDRESSES}
+        pages = {**plain, "KEY_PREFIX": "pages", "KEY_FUNCTION": lambda key, *_: key}
+        with override_settings(CACHES={"default": plain, "pages": pages}):
+            self.assertRaisesRegex(ImproperlyConfigured, "default, pages", CacheHandler().all)
+        cache = DynamoCache(ADDRESSES, {**pages, "OPTIONS": {"prefix": self.prefix, **PATIENT}})
+        cache.set("k", 1)
+        cache.clear()
+        self.assertIsNone(cache.get("k"))
+
+    def test_cache_clears_only_its_key_prefix(self) -> None:
+        self.enterContext(catch_warnings(action="ignore", category=CacheKeyWarning))
+        entries = {"k": 1, "k" * 3000: 2}
+        for guarded in True, False:
+            options = {"prefix": self.prefix, "guarded": guarded, **PATIENT}
+            names = ["", "site", "site:pages", "sit."]
+            caches = [DynamoCache(ADDRESSES, {"KEY_PREFIX": name, "OPTIONS": options}) for name in names]
+            for cache in caches:
+                cache.set_many(entries)
+                cache.set("k", 3, version=2)
+            while caches:
+                cleared = caches.pop(0)
+                cleared.clear()
+                self.assertEqual([cleared.get_many(entries), cleared.get("k", version=2)], [{}, None])
+                self.assertEqual([cache.get_many(entries) for cache in caches], [entries] * len(caches))
+
+    def test_cache_reads_the_entries_of_earlier_releases(self) -> None:
+        self.db.guarded(self.prefix + "site:1:n").put("7")
+        cache = DynamoCache(ADDRESSES, {"KEY_PREFIX": "site", "OPTIONS": {"prefix": self.prefix, **PATIENT}})
+        self.assertEqual(cache.get("n"), 7)
+
+    def test_two_storages_share_only_the_count_of_the_same_limit(self) -> None:
+        first, second = (FixedWindowRateLimiter(self.storage()) for _ in range(2))
+        self.assertTrue(first.hit(parse("1/hour"), "login", "ada"))
+        others = [("1/hour", "search"), ("1/day", "login"), ("1/hour", "login")]
+        self.assertEqual([second.hit(parse(n), scope, "ada") for n, scope in others], [True, True, False])
+
+    def test_window_below_a_millisecond_is_refused(self) -> None:
+        window: Any = 0.0005
+        self.assertRaisesRegex(InvalidRequestError, "seconds", self.storage().incr, "k", window)
+
+    def test_cache_takes_a_timeout_below_a_millisecond_as_over(self) -> None:
+        cache = self.cache()
+        cache.set("k", "old")
+        cache.set("k", "new", 0.0005)
+        self.assertIsNone(cache.get("k"))
+
+    def test_sessions_and_limits_log_nothing(self) -> None:
+        session = SessionStore()
+        session["large"] = token_hex(2 << 20)
+        with self.assertNoLogs(level="INFO"), self.assertRaises(DynamoError) as raised:
+            self.storage().incr("secret", 3600)
+            session.save()
+        self.assertNotIn(str(session.session_key), str(raised.exception))
 
     def test_limit_has_a_fixed_window(self) -> None:
         storage = self.storage()

@@ -1,5 +1,7 @@
 """Tests of the client's calls with real nodes."""
 
+import asyncio
+import json
 import unittest
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
@@ -9,6 +11,7 @@ from uuid import uuid4
 from nodes import ADDRESSES, PATIENT
 
 from dynamo_kv import Client, InvalidRequestError
+from dynamo_kv.asyncio import Client as AsyncClient
 
 
 class CallsTest(unittest.TestCase):
@@ -24,6 +27,21 @@ class CallsTest(unittest.TestCase):
             self.assertTrue(self.db.guarded(self.key).get().version)
         guarded.put("v")
         self.assertEqual(self.db.guarded(self.key).get().value, b"v")
+
+    def test_writes_copy_their_values_before_they_wait(self) -> None:
+        buffer: Any = bytearray(b"old")
+
+        async def write() -> None:
+            async with AsyncClient(ADDRESSES, **PATIENT) as db:
+                calls = db.put(self.key, buffer), db.guarded(self.key).put(buffer)
+                writes = asyncio.gather(*calls, db.map(self.key + "/map").put("field", buffer))
+                # It runs when each write has reached its first wait, where the caller could cancel it.
+                asyncio.get_running_loop().call_soon(buffer.reverse)
+                await writes
+
+        asyncio.run(write())
+        stored = [self.db.get(self.key).value, self.db.guarded(self.key).get().value]
+        self.assertEqual([*stored, *self.db.map(self.key + "/map").get().values()], [b"old"] * 3)
 
     def test_update_keeps_the_expiry_of_the_newest_sibling(self) -> None:
         expires = datetime.now(UTC) + timedelta(hours=2)
@@ -63,6 +81,23 @@ class CallsTest(unittest.TestCase):
         ]
         for call in calls:
             self.assertRaisesRegex(InvalidRequestError, "seconds", call)
+
+    def test_handles_and_results_fail_to_encode_as_json(self) -> None:
+        db, key = self.db, self.key
+        handles = [db, db.counter(key), db.set(key), db.map(key), db.guarded(key), db.collection(key)]
+        for value in *handles, db.lock(key), db.get(key), db.guarded(key).get():
+            self.assertRaises(TypeError, json.dumps, value)
+
+    def test_context_survives_json(self) -> None:
+        self.db.put(self.key, "old")
+        self.db.put(self.key, "new", context=json.loads(json.dumps(self.db.get(self.key).context)))
+        self.assertEqual(self.db.get(self.key).siblings, [b"new"])
+
+    def test_numbers_are_exact(self) -> None:
+        large, counter = 2**53 + 1, self.db.counter(self.key)
+        self.assertEqual([counter.add(large), counter.get(), counter.hit(3600, 2).count - 2], [large] * 3)
+        self.assertEqual(self.db.map(self.key + "/map").add("n", large), large)
+        self.assertEqual(self.db.guarded(self.key).add(large), large)
 
     def test_empty_selector_deletes_nothing(self) -> None:
         rows = self.db.collection(self.key)

@@ -5,7 +5,7 @@ import { type ClientOptions, Cluster } from "./cluster.js";
 import { Collection } from "./collection.js";
 import { Guarded } from "./guarded.js";
 import { acquire, type Lock, type LockOptions } from "./lock.js";
-import { type KeyOrder, unordered } from "./order.js";
+import { unordered } from "./order.js";
 import { Store } from "./store.js";
 import { type Limits, type Options, pathOf, type Request, requestOf } from "./wire.js";
 
@@ -86,9 +86,9 @@ export class Database extends Store {
     await this.cluster.call(requestOf("GET", "/health", options, { available: options.guarded ? "all" : "ordinary" }));
   }
 
-  /** @internal Returns the client's order, and a client that ignores it. An adapter's call takes one turn for all its requests. */
-  forAdapter(): { order: KeyOrder; db: Database } {
-    return { order: this.cluster.order, db: new Database(new Batcher(this.cluster, unordered), this.contexts) };
+  /** @internal Returns the cluster, and a client that ignores its order. An adapter's call takes one turn for all its requests. */
+  forAdapter(): { cluster: Cluster; db: Database } {
+    return { cluster: this.cluster, db: new Database(new Batcher(this.cluster, unordered), this.contexts) };
   }
 
   async *#names(request: Request, list: "keys" | "collections", field: string): AsyncGenerator<string, void> {

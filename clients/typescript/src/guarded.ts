@@ -3,6 +3,7 @@ import { type Data, snapshot, toText } from "./bytes.js";
 import { backoff, type Cluster } from "./cluster.js";
 import { ConditionFailedError } from "./errors.js";
 import { digitsOf, numberOf } from "./numbers.js";
+import { Opaque } from "./opaque.js";
 import type { Access } from "./order.js";
 import { sleep } from "./runtime.js";
 import { UpdateExpiry, type UpdateOptions } from "./update.js";
@@ -38,7 +39,7 @@ export function guardedValue(reply: Reply): GuardedValue {
 }
 
 /** A linearizable key. Its writes are not retried once they may be stored. */
-export class Guarded {
+export class Guarded extends Opaque {
   /** For the order of calls. */
   readonly #name: string;
 
@@ -46,6 +47,7 @@ export class Guarded {
     private readonly cluster: Cluster,
     private readonly key: GuardedKey,
   ) {
+    super();
     this.#name = `${key.path}?db=${key.db ?? 1}`;
   }
 

@@ -2,6 +2,7 @@ import { uniqueId } from "./bytes.js";
 import { backoff, type Cluster } from "./cluster.js";
 import { aborted, ConditionFailedError, LockedError, LockLostError, UnavailableError } from "./errors.js";
 import { type GuardedKey, type GuardedValue, guardedRequest, guardedValue } from "./guarded.js";
+import { Opaque } from "./opaque.js";
 import { sleep } from "./runtime.js";
 import type { Request } from "./wire.js";
 
@@ -119,7 +120,7 @@ export async function acquire(cluster: Cluster, key: GuardedKey, options: LockOp
 }
 
 /** An acquired lock, which renews itself until it is released. */
-export class Lock {
+export class Lock extends Opaque {
   /** The fencing token. Renewals do not change it. */
   readonly token: bigint;
   readonly #lease: Lease;
@@ -130,6 +131,7 @@ export class Lock {
   readonly signal: AbortSignal = this.#lost.signal;
 
   constructor(lease: Lease) {
+    super();
     this.token = lease.version;
     this.#lease = lease;
     this.#renewing = this.#renew();

@@ -3,6 +3,7 @@ import type { Batcher } from "./batcher.js";
 import { type Data, snapshot, uniqueId } from "./bytes.js";
 import type { Cluster } from "./cluster.js";
 import { BatchError, DynamoError } from "./errors.js";
+import { Opaque } from "./opaque.js";
 import { type Operation, singleRequest } from "./operation.js";
 import { type Access, nameOf } from "./order.js";
 import { type Result, resultOf } from "./results.js";
@@ -33,7 +34,7 @@ const PUT = ["ttlMs", "expires", ...DELETE];
 const SESSION_KEYS = 2000; // about as many as a session of the Go client has
 
 /** The operations that ordinary keys and the rows of a collection share. */
-export class Store {
+export class Store extends Opaque {
   protected readonly cluster: Cluster;
 
   constructor(
@@ -42,6 +43,7 @@ export class Store {
     protected readonly contexts: Map<string, string> | undefined,
     private readonly collectionName?: Data,
   ) {
+    super();
     this.cluster = batcher.cluster;
   }
 

@@ -2,6 +2,7 @@ import { check, type None, READ, WRITE } from "./arguments.js";
 import { type Data, toBase64, toText, uniqueId } from "./bytes.js";
 import type { Cluster } from "./cluster.js";
 import { digitsOf, numberOf } from "./numbers.js";
+import { Opaque } from "./opaque.js";
 import type { Access, Order } from "./order.js";
 import { type ContentJson, fieldsOf, membersOf } from "./results.js";
 import { duration, type Options, type Reply, type Request, requestOf, type WriteOptions } from "./wire.js";
@@ -35,12 +36,14 @@ export interface Hit {
   ttlMs: number;
 }
 
-class Handle {
+class Handle extends Opaque {
   constructor(
     private readonly cluster: Cluster,
     private readonly order: Order,
     private readonly place: Place,
-  ) {}
+  ) {
+    super();
+  }
 
   protected call(
     method: Request["method"],

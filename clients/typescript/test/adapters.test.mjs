@@ -167,3 +167,23 @@ test("Keyv logs no key", async (t) => {
   await new KeyvStore(db, { prefix: t.name }).set("session-id", "x".repeat(2 << 20));
   assert.match(String(warn.mock.calls[0].arguments), /^(?!.*session-id).*not cached/);
 });
+
+test("sessions and limits log nothing, and the error of a session lacks its ID", async (t) => {
+  const logs = /** @type {const} */ (["log", "warn", "error"]).map((level) => t.mock.method(console, level, () => {}));
+  await new RateLimitStore(db, { prefix: `${t.name}/limit/` }).increment("session-id");
+  const saving = sessions(t.name)("set", "session-id", { cookie: {}, large: "x".repeat(2 << 20) });
+  await assert.rejects(saving, (error) => !String(error).includes("session-id"));
+  assert.deepEqual(
+    logs.flatMap((log) => log.mock.calls),
+    [],
+  );
+});
+
+test("a session store copies the session before set returns", async ({ name }) => {
+  const call = sessions(name);
+  const session = { cookie: {}, user: "ada" };
+  const saving = call("set", "id", session);
+  session.user = "bob";
+  await saving;
+  assert.equal((await call("get", "id")).user, "ada");
+});

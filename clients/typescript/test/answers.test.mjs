@@ -11,6 +11,8 @@ import Keyv from "keyv";
 
 const failure = (code, outcome = "not_written") => ({ error: { code, outcome, message: "" } });
 
+let clusters = 0;
+
 /** Returns a client that gets these statuses and bodies, and the requests that it has sent. */
 function serve(...answers) {
   const sent = [];
@@ -21,7 +23,7 @@ function serve(...answers) {
     return new Response(`${JSON.stringify(body)}\n`, { status, headers });
   };
   const urlsWith = (text) => sent.map(({ url }) => url.includes(text));
-  return { db: new Client("db.invalid", { fetch, timeoutMs: 60_000 }), sent, urlsWith };
+  return { db: new Client(`db${++clusters}.invalid`, { fetch, timeoutMs: 60_000 }), sent, urlsWith };
 }
 
 test("a put keeps its ID and an unknown outcome", async () => {
@@ -165,7 +167,20 @@ test("two stores share a prefix only if the program names it", () => {
     create(db, { prefix: "shared/" });
     create(db, { prefix: "shared/" });
     create(serve().db);
+
+    const fetch = () => assert.fail("a new store sends nothing");
+    const [first, second] = ["a.invalid,b.invalid", "http://B.invalid:7171"].map((addresses) => new Client(addresses, { fetch }));
+    create(first);
+    assert.throws(() => create(second), /own prefix/);
+    first.close();
+    create(second);
   }
+});
+
+test("handles fail to encode as JSON", () => {
+  const { db } = serve();
+  const handles = ["counter", "set", "map", "expiry", "guarded", "collection"].map((kind) => db[kind]("k"));
+  for (const handle of [db, db.session(), ...handles]) assert.throws(() => JSON.stringify({ handle }), /is a handle/);
 });
 
 test("namespaces keep Keyvs apart", () => {

@@ -1,8 +1,9 @@
 """The two kinds of keys in which the cache can keep its entries. A `ttl` of None means for ever."""
 
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
+from typing import Any
 
 from .. import (
     BatchError,
@@ -72,8 +73,8 @@ class GuardedKeys:
             return True
         return False
 
-    def clear(self, prefix: str) -> None:
-        for key in self._client.guarded_keys(prefix):
+    def clear(self, prefix: str, is_own: Callable[[Any], object]) -> None:
+        for key in filter(is_own, self._client.guarded_keys(prefix)):
             self._client.guarded(key).delete()
 
 
@@ -150,5 +151,5 @@ class OrdinaryKeys:
         self._client.delete(key)
         return existed
 
-    def clear(self, prefix: str) -> None:
-        self._client.delete_many(self._client.keys(prefix, confirm_deletes=True))
+    def clear(self, prefix: str, is_own: Callable[[Any], object]) -> None:
+        self._client.delete_many(filter(is_own, self._client.keys(prefix, confirm_deletes=True)))

@@ -2,6 +2,7 @@
 
 import logging
 import pickle
+import re
 from collections.abc import Iterable
 from typing import Any
 
@@ -11,10 +12,15 @@ from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache
 from django.core.exceptions import ImproperlyConfigured
 
 from .. import DynamoError
-from .._adapters import MAX_TTL, stored_key
+from .._adapters import HASHED, MAX_TTL, stored_key
 from .._wire import MIN_TTL
 from ._clients import client_for
 from ._keys import REFUSALS, GuardedKeys, OrdinaryKeys
+
+KEY_SETTINGS = {
+    "KEY_PREFIX": "",
+    "VERSION": 1,
+}  # the parts of a key that come from the settings, with defaults
 
 
 def _encode(value: object) -> bytes:
@@ -39,11 +45,17 @@ def _addresses(location: str | Iterable[str]) -> set[str]:
     return {address.strip() for address in (location.split(",") if isinstance(location, str) else location)}
 
 
-def _key_settings(params: dict[str, Any]) -> object:
-    """Returns the settings that decide where a cache keeps the entry for a key."""
-    options = params.get("OPTIONS", {})
-    of_django = params.get("KEY_PREFIX", ""), params.get("VERSION", 1), params.get("KEY_FUNCTION")
-    return options.get("prefix"), options.get("guarded", True), of_django
+def _may_share_keys(a: dict[str, Any], b: dict[str, Any]) -> bool:
+    """Reports whether two caches on the same nodes can have the same key, or clear each other."""
+    places = [
+        (options.get("prefix"), options.get("guarded", True))
+        for options in (a.get("OPTIONS", {}), b.get("OPTIONS", {}))
+    ]
+    if places[0] != places[1]:
+        return False
+    if a.get("KEY_FUNCTION") or b.get("KEY_FUNCTION"):
+        return True  # a function can return any key
+    return all(a.get(name, default) == b.get(name, default) for name, default in KEY_SETTINGS.items())
 
 
 def _refuse_shared_keys(backend: str, location: str | Iterable[str], params: dict[str, Any]) -> None:
@@ -53,7 +65,7 @@ def _refuse_shared_keys(backend: str, location: str | Iterable[str], params: dic
         for alias, other in (settings.CACHES if settings.configured else {}).items()
         if other.get("BACKEND") == backend
         and _addresses(other.get("LOCATION", "")) & _addresses(location)
-        and _key_settings(other) == _key_settings(params)
+        and _may_share_keys(other, params)
     ]
     if len(aliases) > 1:
         raise ImproperlyConfigured(
@@ -75,6 +87,9 @@ class DynamoCache(BaseCache):
             raise ValueError("the prefix must not be empty, because clear() deletes all keys that have it")
         kind = GuardedKeys if options.pop("guarded", True) else OrdinaryKeys
         self._keys = kind(client_for(location, options))
+        self._has_key_function = bool(params.get("KEY_FUNCTION"))
+        # All keys of this cache have this text after the prefix.
+        self._owner = f"{self.key_prefix}:" if self.key_prefix and not self._has_key_function else ""
 
     def get(self, key: Any, default: Any = None, version: int | None = None) -> Any:
         return self.get_many([key], version).get(key, default)
@@ -149,10 +164,18 @@ class DynamoCache(BaseCache):
         return self._keys.delete(self._name(key, version))
 
     def clear(self) -> None:
-        self._keys.clear(self._prefix)
+        """Deletes all versions of the keys, but leaves those with another KEY_PREFIX."""
+        start = self._prefix + self._owner
+        if self._has_key_function:  # its keys can have any form
+            self._keys.clear(start, lambda _: True)
+            return
+        # Django's keys are KEY_PREFIX:VERSION:KEY. The version tells the prefix "site" from "site:pages".
+        version = rf"(-?\d+|{re.escape(str(self.version))})"
+        plain = re.escape(f"{self._prefix}{self.key_prefix}") + f":{version}:"
+        self._keys.clear(start, re.compile(f"{plain}|{re.escape(start + HASHED)}").match)
 
     def _name(self, key: Any, version: int | None) -> str:
-        return stored_key(self._prefix, self.make_and_validate_key(key, version))
+        return stored_key(self._prefix, self.make_and_validate_key(key, version), self._owner)
 
     def _ttl(self, timeout: float | None) -> float | None:
         ttl = self.default_timeout if timeout is DEFAULT_TIMEOUT else timeout

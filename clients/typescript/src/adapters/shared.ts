@@ -1,7 +1,8 @@
 import { hex, toBytes } from "../bytes.js";
 import type { Database, ListOptions } from "../client.js";
+import type { Cluster } from "../cluster.js";
 import type { DynamoError } from "../errors.js";
-import { type Access, type KeyOrder, nameOf } from "../order.js";
+import { type Access, nameOf } from "../order.js";
 import type { Limits } from "../wire.js";
 
 // The limits of the nodes.
@@ -10,49 +11,64 @@ export const MAX_TTL_MS = 36_500 * 86_400_000;
 
 const HASHED = "#sha256:";
 
-/** For each client, the default prefixes that its stores use. */
-const defaultsInUse = new WeakMap<KeyOrder, Set<string>>();
+/** A default prefix that a store uses. */
+interface Claim {
+  prefix: string;
+  /** The host and port of each address of its client. */
+  hosts: string[];
+  /** Is aborted when that client is closed. */
+  ended: AbortSignal;
+}
+
+/** The claims of all clients of this process. */
+const claims = new Set<Claim>();
 
 /** The keys of an adapter. */
 export class Keys {
   /** Sends its calls at once, so use it inside of `inTurn`. */
   readonly db: Database;
-  readonly #order: KeyOrder;
-  #claimed: string | undefined;
+  readonly #cluster: Cluster;
+  #claim: Claim | undefined;
 
   constructor(client: Database, prefix: string) {
     if (typeof client?.forAdapter !== "function") throw new TypeError("the first argument must be a Client of dynamo-kv");
     if (!prefix) throw new TypeError("the prefix must not be empty, because clearing the store deletes all keys that have it");
-    const { db, order } = client.forAdapter();
+    const { db, cluster } = client.forAdapter();
     this.db = db;
-    this.#order = order;
+    this.#cluster = cluster;
   }
 
   /**
    * Notes the prefix of this store if the program has not chosen it, and takes undefined otherwise.
-   * It throws if another store of the client has got the same one, because they would mix their entries.
+   * It throws if another store has got the same one on the same nodes, because they would mix their entries.
    */
   claimDefault(prefix: string | undefined): void {
-    if (prefix === this.#claimed) return;
-    const inUse = defaultsInUse.get(this.#order) ?? new Set();
-    defaultsInUse.set(this.#order, inUse);
-    if (prefix && inUse.has(prefix)) {
-      const advice = "give each store its own prefix, or name the same prefix if they should share their keys";
-      throw new TypeError(`another store of this client uses the default prefix "${prefix}"; ${advice}`);
+    if (this.#claim) claims.delete(this.#claim);
+    if (!prefix) return;
+    const hosts = this.#cluster.nodes.map((node) => node.url.host);
+    for (const other of claims) {
+      if (other.ended.aborted) {
+        claims.delete(other);
+      } else if (other.prefix === prefix && other.hosts.some((host) => hosts.includes(host))) {
+        const advice =
+          "give each store its own prefix, name the same prefix if they should share their keys, or close its client";
+        throw new TypeError(`another store uses the default prefix "${prefix}" on these nodes; ${advice}`);
+      }
     }
-    if (this.#claimed) inUse.delete(this.#claimed);
-    if (prefix) inUse.add(prefix);
-    this.#claimed = prefix;
+    this.#claim = { prefix, hosts, ended: this.#cluster.closing };
+    claims.add(this.#claim);
   }
 
   /** Runs the requests of a call when the earlier writes of its key have ended. `work` gets the key as the nodes store it. */
   inTurn<T>(prefix: string, name: string, access: Access, work: (key: string, limits: Limits) => Promise<T>): Promise<T> {
-    return this.#order.run([nameOf(prefix + name)], access, {}, async (limits) => work(await storedKey(prefix, name), limits));
+    return this.#cluster.order.run([nameOf(prefix + name)], access, {}, async (limits) =>
+      work(await storedKey(prefix, name), limits),
+    );
   }
 
   /** Lists the stored keys with a prefix, when their earlier writes have ended. */
   async list(prefix: string, options?: ListOptions): Promise<string[]> {
-    await this.#order.awaitPrefix(prefix);
+    await this.#cluster.order.awaitPrefix(prefix);
     const keys = new Set<string>(); // a list can repeat a key
     for await (const key of this.db.keys(prefix, options)) keys.add(key);
     return [...keys];
