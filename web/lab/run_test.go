@@ -134,12 +134,15 @@ func TestAddressHoldsTheRun(t *testing.T) {
 	p.WaitText("#tour", lab.Tour()[3].Title)
 
 	p.press("#show-all")
-	p.press("#finish")
+	p.choose("speed", "1000")
+	p.waitEnd()
+	p.choose("speed", "1")
 	p.typeLine("nodes 4; seed 7; put alice n4 cart milk")
 	p.WaitText(latestAction, "acknowledged")
 	if got := p.script(); !strings.HasPrefix(got, "nodes 4; seed 7; put alice n4 cart milk; wait ") {
 		t.Errorf("the address has the run %q, which ends before the answer", got)
 	}
+	p.WaitText("#promised", "milk is on 3 disks")
 	p.press("#play")
 	want := p.Text("#time") + p.value(fingerprint)
 	p.reload()
