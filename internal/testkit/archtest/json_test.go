@@ -36,7 +36,7 @@ func TestPublicTypesAreNotLostInJSON(t *testing.T) {
 // exportData returns a function that opens the compiled types of some packages.
 func exportData(t *testing.T, packages []string) importer.Lookup {
 	t.Helper()
-	args := append([]string{"list", "-export", "-f", "{{.Export}}"}, packages...)
+	args := append([]string{"list", "-tags", "untested_go_version", "-export", "-f", "{{.Export}}"}, packages...)
 	out, err := exec.CommandContext(t.Context(), "go", args...).Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
