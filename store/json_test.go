@@ -56,7 +56,9 @@ func TestHandlesFailToEncode(t *testing.T) {
 func TestErrorsKeepTheirKindInJSON(t *testing.T) {
 	failure := &store.Error{Op: "put", Kind: store.ErrTimeout, Outcome: store.Unknown}
 	text, err := json.Marshal(store.Wrote{Err: failure})
-	var back struct{ Err struct{ Op, Kind, Outcome string } }
+	var back struct {
+		Err struct{ Op, Kind, Outcome string }
+	}
 	if err := errors.Join(err, json.Unmarshal(text, &back)); err != nil {
 		t.Fatal(err)
 	}

@@ -368,7 +368,9 @@ func (o *objects) checkTest(t *testing.T) {
 	var steps []string
 	for _, c := range slices.Concat(o.test.Spec.InitContainers, o.test.Spec.Containers) {
 		steps = append(steps, c.Name)
-		isUID := func(e corev1.EnvVar) bool { return e.Name == "POD_UID" && e.ValueFrom.FieldRef.FieldPath == "metadata.uid" }
+		isUID := func(e corev1.EnvVar) bool {
+			return e.Name == "POD_UID" && e.ValueFrom.FieldRef.FieldPath == "metadata.uid"
+		}
 		if !strings.Contains(c.Args[1], "$(POD_UID)") || !slices.ContainsFunc(c.Env, isUID) {
 			t.Errorf("%s uses the key %s, which an application could have", c.Name, c.Args[1])
 		}
