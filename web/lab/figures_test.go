@@ -57,6 +57,12 @@ func TestPictures(t *testing.T) {
 	p.waitEnd()
 	p.WaitText("#verdict", "tea is lost")
 	save(p, "lost")
+	p.press("#tab-tour")
+	p.press("#step-9")
+	p.WaitText(node("n2"), "suspected")
+	p.press("#play")
+	p.typeLine("kill n1; kill n2")
+	save(p, "phi-and-refusal")
 
 	p = visit(t, "", browser.Options{Width: 390, Height: 844, Dark: true})
 	p.waitEnd()
