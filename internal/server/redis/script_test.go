@@ -103,7 +103,11 @@ func TestRefusals(t *testing.T) {
 			if !refused {
 				continue
 			}
-			prefix := "-ERR " + strings.ToUpper(name) + " is not supported: "
+			code := "-ERR "
+			if strings.HasPrefix(name, "flush") {
+				code = "-UNSUPPORTED "
+			}
+			prefix := code + strings.ToUpper(name) + " is not supported: "
 			if got := c.do(name); !strings.HasPrefix(got, prefix) || len(got) < len(prefix)+20 {
 				t.Errorf("%s: %s", name, got)
 			}

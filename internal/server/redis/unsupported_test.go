@@ -49,7 +49,7 @@ func TestOperatorSeesRefusals(t *testing.T) {
 	var c *client
 	for _, n := range nodes[1:] {
 		c = connectGuarded(t, n)
-		c.play([]step{{"FLUSHDB", "-ERR …"}, {"private", "-ERR …"}, {`EVAL "redis.pcall('keys', 'private') return 1" 1 k`, ":1"}})
+		c.play([]step{{"FLUSHDB", "-UNSUPPORTED …"}, {"private", "-ERR …"}, {`EVAL "redis.pcall('keys', 'private') return 1" 1 k`, ":1"}})
 	}
 	pages := wantInPage(t, nodes[0], "/v1/status?all=true", `"command":"FLUSHDB","reason":"flush","helps":"database"`, `"count":2`) +
 		wantInPage(t, nodes[0], "/v1/overview", "the Redis command KEYS was refused 1 time", c.conn.LocalAddr().String()+" in database 1") +

@@ -110,5 +110,9 @@ func (w Where) Advice() string {
 
 // Refusal returns the error line of a database that lacks the command.
 func (c *Command) Refusal() string {
-	return "ERR " + strings.ToUpper(c.Name) + " is not supported: " + c.WhyNot + c.Where.Advice()
+	code := "ERR"
+	if c.Name == "flushdb" || c.Name == "flushall" { // they cannot fail in Redis, so callers do not look at the reply
+		code = refusal.Loud
+	}
+	return code + " " + strings.ToUpper(c.Name) + " is not supported: " + c.WhyNot + c.Where.Advice()
 }

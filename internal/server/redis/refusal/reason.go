@@ -27,6 +27,10 @@ const (
 // UseGuarded is the advice for what only guarded keys can do.
 const UseGuarded = "use a database with guarded keys, such as 1 (SELECT 1, or redis://host:port/1)"
 
+// Loud is the error code for refusals that libraries would otherwise hide. phpredis returns false for the code ERR, and throws an
+// exception only for other codes. Laravel ignores that result, so it would report a flushed cache or a queued job.
+const Loud = "UNSUPPORTED"
+
 // Info describes a reason to operators.
 type Info struct {
 	Name   string // for metrics and JSON

@@ -143,8 +143,8 @@ func (r *run) parse(args [][]byte) (c onekey.Command, line string) {
 	switch {
 	case !ok:
 		r.env.Effects.Refuse(strings.ToLower(string(syntax.Shorten(args[0]))), refusal.InScript)
-		return c, fmt.Sprintf("ERR Unknown Redis command called from script: '%s'; "+
-			"scripts have TIME, PUBLISH and the commands for strings, sets, sorted sets and hashes", syntax.Shorten(args[0]))
+		return c, fmt.Sprintf("%s Unknown Redis command called from script: '%s'; "+
+			"scripts have TIME, PUBLISH and the commands for strings, sets, sorted sets and hashes", refusal.Loud, syntax.Shorten(args[0]))
 	case !syntax.HasArity(args, spec.Arity):
 		return c, "ERR Wrong number of args calling Redis command from script"
 	}
