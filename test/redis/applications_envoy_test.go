@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
-	"sync"
 	"testing"
 )
 
@@ -53,38 +51,7 @@ func startEnvoy(t *testing.T, redisAddr string) scenario {
 
 // askEnvoy sends concurrent requests of a user to all services, and counts the statuses of their responses.
 func askEnvoy(t *testing.T, services []string, user string, requests int) map[int]int {
-	const callers = 12
+	b := newBrowser(t)
 	body := fmt.Sprintf(`{"domain": "shop", "descriptors": [{"entries": [{"key": "user", "value": %q}]}]}`, user)
-	statuses := make([]int, requests)
-	var running sync.WaitGroup
-	for caller := range callers {
-		running.Go(func() {
-			for i := caller; i < requests; i += callers {
-				statuses[i] = postForStatus(t, services[i%len(services)], body)
-			}
-		})
-	}
-	running.Wait()
-	counts := map[int]int{}
-	for _, status := range statuses {
-		counts[status]++
-	}
-	return counts
-}
-
-// postForStatus sends a request, and returns the status of its response, or 0. Any goroutine may call it.
-func postForStatus(t *testing.T, target, body string) int {
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, target, strings.NewReader(body))
-	if err != nil {
-		t.Error(err)
-		return 0
-	}
-	request.Close = true
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		t.Error(err)
-		return 0
-	}
-	_ = response.Body.Close()
-	return response.StatusCode
+	return together(requests, func(i int) int { return b.post(services[i%len(services)], http.Header{}, body, nil) })
 }

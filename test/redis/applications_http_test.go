@@ -29,32 +29,44 @@ type browser struct {
 }
 
 func newBrowser(t *testing.T) browser {
-	cookies, err := cookiejar.New(nil)
-	must(t, err)
+	cookies, _ := cookiejar.New(nil) // it never fails
 	return browser{t, &http.Client{Jar: cookies, Timeout: 3 * time.Minute, Transport: &http.Transport{DisableKeepAlives: true}}}
 }
 
-// post sends a request, decodes the JSON of its response into reply, and returns the status.
+// post sends a request, decodes the JSON of its response into reply unless that is nil, and returns the status. Any goroutine may
+// call it: after an error it marks the test as failed, and returns 0.
 func (b browser) post(target string, header http.Header, body string, reply any) (status int) {
 	b.t.Helper()
+	status, text, err := b.send(target, header, body)
+	if err == nil && reply != nil {
+		err = json.Unmarshal(text, reply)
+	}
+	if err != nil {
+		b.t.Errorf("%s answers %d with %s: %v", target, status, text, err)
+		return 0
+	}
+	return status
+}
+
+func (b browser) send(target string, header http.Header, body string) (status int, text []byte, err error) {
 	request, err := http.NewRequestWithContext(b.t.Context(), http.MethodPost, target, strings.NewReader(body))
-	must(b.t, err)
+	if err != nil {
+		return 0, nil, err
+	}
 	request.Header = header
 	response, err := b.client.Do(request)
-	must(b.t, err)
-	text, err := io.ReadAll(response.Body)
-	must(b.t, errors.Join(err, response.Body.Close()))
-	if err := json.Unmarshal(text, reply); err != nil {
-		b.t.Fatalf("%s answers %d with %s: %v", target, response.StatusCode, text, err)
+	if err != nil {
+		return 0, nil, err
 	}
-	return response.StatusCode
+	text, err = io.ReadAll(response.Body)
+	return response.StatusCode, text, errors.Join(err, response.Body.Close())
 }
 
 var liteLLM = application{
 	start: startLiteLLM,
 	want: []string{
-		"a new key: [200 200 200 200 200 429 429 429 429 429 429 429]",
-		"the key of the first round: [429 429]",
+		"a new key: map[200:5 429:7]",
+		"the key of the first round: map[429:2]",
 		"the second proxy has the cached response of the first: true",
 	},
 }
@@ -90,16 +102,15 @@ func startLiteLLM(t *testing.T, redisAddr string) scenario {
 		status = b.post("http://"+proxy+"/v1/chat/completions", header, body, &reply)
 		return status, reply.ID
 	}
-	alternate := func(key string, requests int) (statuses []int) {
-		for i := range requests {
+	askBoth := func(key string, requests int) map[int]int {
+		return together(requests, func(i int) int {
 			status, _ := ask(proxies[i%2], key, fmt.Sprint(key, i))
-			statuses = append(statuses, status)
-		}
-		return statuses
+			return status
+		})
 	}
 	return func(round string) []string {
-		newKey := alternate(round, 12)
-		oldKey := alternate(firstRound, 2)
+		newKey := askBoth(round, 12)
+		oldKey := askBoth(firstRound, 2)
 
 		// A proxy caches a response after it has sent it. Each question is new, or the second proxy would cache its own response.
 		cached := false
@@ -126,27 +137,31 @@ var mediaWiki = application{
 		"edit: Success", "read: <p>Version 2\n</p>",
 		"edit: Success", "read: <p>Version 3\n</p>",
 		"edit: ratelimited", "read: <p>Version 3\n</p>",
-		"guess: wrongpassword", "guess: wrongpassword", "guess: login-throttled",
+		"concurrent guesses: map[wrongpassword:6]", "one more guess: login-throttled",
+		"concurrent visits: map[true <p>Version 3\n</p>:4]",
 		"logged in since the first round: true",
 	},
 }
 
 const wikiPassword = "correct horse battery"
 
-// startMediaWiki installs a wiki with SQLite, and serves it with PHP's web server. Each request has a new connection to Redis.
+// startMediaWiki installs a wiki with SQLite, and serves it with two of PHP's web servers. Each request has a new connection to Redis.
 func startMediaWiki(t *testing.T, redisAddr string) scenario {
-	code, folder, addr := installed("debian/usr/share/mediawiki"), t.TempDir(), freeAddrs(t, 1)[0]
+	code, folder, addrs := installed("debian/usr/share/mediawiki"), t.TempDir(), freeAddrs(t, 2)
+	sites := []string{"http://" + addrs[0], "http://" + addrs[1]}
 	run(t, serverCommand(t, nil, "php", code+"/maintenance/install.php", "--dbtype", "sqlite", "--dbpath", folder, "--confpath", folder,
-		"--server", "http://"+addr, "--scriptpath", "", "--skins", "Vector", "--pass", wikiPassword, "Wiki", "Admin"),
+		"--server", sites[0], "--scriptpath", "", "--skins", "Vector", "--pass", wikiPassword, "Wiki", "Admin"),
 		"MW_CONFIG_FILE="+folder+"/LocalSettings.php")
 	settings, err := filepath.Abs("applications/mediawiki.php")
 	must(t, err)
 	env := []string{"MW_CONFIG_FILE=" + settings, "WIKI=" + folder, "REDIS_ADDR=" + redisAddr}
-	awaitListener(t, startServer(t, "MediaWiki", serverCommand(t, env, "php", "-d", "opcache.enable_cli=1", "-S", addr, "-t", code)), addr)
+	for _, addr := range addrs {
+		awaitListener(t, startServer(t, "MediaWiki", serverCommand(t, env, "php", "-d", "opcache.enable_cli=1", "-S", addr, "-t", code)), addr)
+	}
 
 	users := map[string]wikiUser{}
 	return func(round string) []string {
-		user := wikiUser{newBrowser(t), "http://" + addr, "User " + round}
+		user := wikiUser{newBrowser(t), sites[0], "User " + round}
 		users[round] = user
 		results := []string{
 			"create an account: " + user.createAccount(),
@@ -156,11 +171,17 @@ func startMediaWiki(t *testing.T, redisAddr string) scenario {
 		for version := 1; version <= 4; version++ {
 			results = append(results, "edit: "+user.edit(round, fmt.Sprint("Version ", version)), "read: "+user.read(round))
 		}
-		for range 3 {
-			stranger := wikiUser{newBrowser(t), user.site, user.name}
-			results = append(results, "guess: "+stranger.logIn("wrong"))
+		guess := func(i int) string { return wikiUser{newBrowser(t), sites[i%2], user.name}.logIn("wrong") }
+		visit := func(i int) string {
+			tab := wikiUser{user.browser, sites[i%2], user.name}
+			return fmt.Sprint(tab.isLoggedIn(), " ", tab.read(round))
 		}
-		return append(results, fmt.Sprint("logged in since the first round: ", users[firstRound].isLoggedIn()))
+		// MediaWiki checks and counts in two steps, so concurrent guesses could exceed the limit with Redis too. These only
+		// reach it, and a lost count would allow one more.
+		return append(results,
+			fmt.Sprint("concurrent guesses: ", together(6, guess)), "one more guess: "+guess(0),
+			fmt.Sprint("concurrent visits: ", together(4, visit)),
+			fmt.Sprint("logged in since the first round: ", users[firstRound].isLoggedIn()))
 	}
 }
 
@@ -227,9 +248,9 @@ func (u wikiUser) read(page string) string {
 var rspamd = application{
 	start: startRspamd,
 	want: []string{
-		"Ann: no action", "Ann: no action", "Ann: no action", `Ann: soft reject Ratelimit "sender" exceeded`,
-		"Bob: no action", "Bob: no action", `Bob: soft reject Ratelimit "recipient" exceeded`,
-		`Ann of the first round: soft reject Ratelimit "sender" exceeded`,
+		"Ann: map[no action:12]", `Ann: map[soft reject Ratelimit "sender" exceeded:4]`,
+		"Bob: map[no action:8]", `Bob: map[soft reject Ratelimit "recipient" exceeded:4]`,
+		`Ann of the first round: map[soft reject Ratelimit "sender" exceeded:4]`,
 	},
 }
 
@@ -258,24 +279,29 @@ func startRspamd(t *testing.T, redisAddr string) scenario {
 		servers = append(servers, addr)
 	}
 
-	b, mails := newBrowser(t), 0
-	scan := func(sender, recipient string) string {
-		mails++
-		header := http.Header{"From": {sender + "@example.org"}, "Rcpt": {recipient + "@example.org"}}
-		var reply struct {
-			Action, Error string
-			Messages      map[string]string
-		}
-		b.post("http://"+servers[mails%2]+"/checkv2", header, "Subject: Lunch\r\n\r\nAt noon?\r\n", &reply)
-		return strings.TrimSpace(reply.Action + reply.Error + " " + reply.Messages["smtp_message"])
+	// send scans some mails from each of four senders with the same name at once. Each sender has one recipient.
+	const senders = 4
+	b := newBrowser(t)
+	send := func(mails int, sender, recipient string) string {
+		return fmt.Sprint(together(senders*mails, func(i int) string {
+			suffix := fmt.Sprint(i/mails, "@example.org")
+			header := http.Header{"From": {sender + suffix}, "Rcpt": {recipient + suffix}}
+			var reply struct {
+				Action, Error string
+				Messages      map[string]string
+			}
+			b.post("http://"+servers[i%2]+"/checkv2", header, "Subject: Lunch\r\n\r\nAt noon?\r\n", &reply)
+			return strings.TrimSpace(reply.Action + reply.Error + " " + reply.Messages["smtp_message"])
+		}))
 	}
-	return func(round string) (results []string) {
-		for range 4 {
-			results = append(results, "Ann: "+scan("ann-"+round, "carl-"+round))
+	// Rspamd checks and counts in two steps, so concurrent mails could exceed a limit with Redis too. These only reach it, and a
+	// lost count would allow one more.
+	return func(round string) []string {
+		ann, bob, carl := "ann-"+round, "bob-"+round, "carl-"+round
+		return []string{
+			"Ann: " + send(3, ann, carl), "Ann: " + send(1, ann, carl),
+			"Bob: " + send(2, bob, carl), "Bob: " + send(1, bob, carl),
+			"Ann of the first round: " + send(1, "ann-"+firstRound, "dora-"+round),
 		}
-		for range 3 {
-			results = append(results, "Bob: "+scan("bob-"+round, "carl-"+round))
-		}
-		return append(results, "Ann of the first round: "+scan("ann-"+firstRound, "dora-"+round))
 	}
 }

@@ -72,8 +72,7 @@ func (a application) runWithCluster(t *testing.T) {
 	a.checkRound(t, play, firstRound)
 
 	// Applications hide errors. A node forgets its refusals when it is killed, so look at them first.
-	eventually.Reaches(t, "the expected refusals in the status", func() []string { return refusalsAtAnyNode(t, nodes) },
-		func(shown []string) bool { return slices.Equal(shown, a.refused) })
+	awaitRefusals(t, nodes, a.refused)
 
 	for _, n := range nodes {
 		must(t, n.Kill())
@@ -216,6 +215,7 @@ var hocuspocus = application{
 		"Bob types: shown: true, saved: true",
 		"the database has: Hello world",
 		"Ann moves her cursor: shown: true",
+		"both type at once: the same 22 words: true, overlapping saves: 0",
 		"Ann types in the old document: shown: true, saved: true",
 		"Bob types in the old document: shown: true, saved: true",
 	},

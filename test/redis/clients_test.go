@@ -8,9 +8,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
@@ -48,22 +50,57 @@ type clientProgram struct {
 	refused []string // what dynamo status shows afterwards; libraries hide errors
 }
 
-// compare runs the program with a Redis, and with three nodes that have the default settings.
-func (p clientProgram) compare(t *testing.T) {
-	t.Run("Redis", func(t *testing.T) { p.run(t, slices.Repeat(startLoadRedis(t).addrs, 3), "WITH_REDIS=1") })
+// compare runs the program with a Redis and with a cluster.
+func (p clientProgram) compare(t *testing.T) { compareWithRedis(t, p.refused, p.run) }
+
+// compareWithRedis calls use with three addresses of one Redis, and then with those of three nodes that have the default settings.
+// The nodes must report exactly the given refusals.
+func compareWithRedis(t *testing.T, refused []string, use func(t *testing.T, addrs []string)) {
+	t.Run("Redis", func(t *testing.T) {
+		t.Setenv("WITH_REDIS", "1")
+		use(t, slices.Repeat(startLoadRedis(t).addrs, 3))
+	})
 	t.Run("cluster", func(t *testing.T) {
+		t.Setenv("WITH_REDIS", "")
 		nodes := startDefaultCluster(t)
 		awaitGuardedKeys(t, nodes)
-		p.run(t, nodes.Addrs(), "WITH_REDIS=")
-		eventually.Reaches(t, "the expected refusals in the status", func() []string { return refusalsAtAnyNode(t, nodes) },
-			func(shown []string) bool { return slices.Equal(shown, p.refused) })
+		use(t, nodes.Addrs())
+		awaitRefusals(t, nodes, refused)
 	})
 }
 
-func (p clientProgram) run(t *testing.T, addrs []string, variable string) {
+// awaitRefusals waits until dynamo status shows exactly the wanted refusals.
+func awaitRefusals(t *testing.T, nodes procs.Cluster, want []string) {
+	t.Helper()
+	eventually.Reaches(t, "the expected refusals in the status", func() []string { return refusalsAtAnyNode(t, nodes) },
+		func(shown []string) bool { return slices.Equal(shown, want) })
+}
+
+// together makes the calls with the numbers below count from twelve goroutines, and counts their results.
+func together[T comparable](count int, call func(i int) T) map[T]int {
+	const callers = 12
+	results := make([]T, count)
+	var running sync.WaitGroup
+	for caller := range callers {
+		running.Go(func() {
+			for i := caller; i < count; i += callers {
+				results[i] = call(i)
+			}
+		})
+	}
+	running.Wait()
+	counts := map[T]int{}
+	for _, result := range results {
+		counts[result]++
+	}
+	return counts
+}
+
+func (p clientProgram) run(t *testing.T, addrs []string) {
+	const javaCallers = "-Djava.util.concurrent.ForkJoinPool.common.parallelism=12" // of parallel streams, even on few cores
 	words := map[string][]string{
 		".py": {"python3"}, ".js": {"node"}, ".rb": {"ruby"}, ".php": {"php"},
-		".java": {"java", "-XX:TieredStopAtLevel=1", "-cp", os.Getenv("REDIS_CLIENTS") + "/java/*"},
+		".java": {"java", "-XX:TieredStopAtLevel=1", javaCallers, "-cp", os.Getenv("REDIS_CLIENTS") + "/java/*"},
 	}[filepath.Ext(p.path)]
 	words = append(words, p.path)
 	for _, addr := range addrs {
@@ -71,7 +108,7 @@ func (p clientProgram) run(t *testing.T, addrs []string, variable string) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	run(t, exec.CommandContext(ctx, words[0], words[1:]...), append(clientEnvironment(t), variable)...)
+	run(t, exec.CommandContext(ctx, words[0], words[1:]...), clientEnvironment(t)...)
 }
 
 // clientEnvironment returns the variables with which Python and Node.js find the clients.

@@ -83,6 +83,9 @@ func TestDefaultOptionsWithRedis(t *testing.T) {
 	logging.Disable()
 	for _, downAfter := range []time.Duration{time.Second, 5 * time.Second} {
 		t.Run(fmt.Sprint("down after ", downAfter), func(t *testing.T) {
+			if downAfter > time.Second && !testing.Verbose() {
+				t.Skip("this case only adds figures, which make redis-defaults prints")
+			}
 			addrs := freeAddrs(t, 6)
 			servers, sentinels := addrs[:3], addrs[3:]
 			master := startRedisAt(t, servers[0], "repl-diskless-sync-delay 0")

@@ -11,10 +11,11 @@ import (
 )
 
 // TestGoRedis uses the database with go-redis, in the plain configuration.
-func TestGoRedis(t *testing.T) {
-	ctx := t.Context()
-	db := redis.NewClient(&redis.Options{Addr: startCluster(t)})
-	defer func() { _ = db.Close() }()
+func TestGoRedis(t *testing.T) { compareWithRedis(t, nil, useGoRedis) }
+
+func useGoRedis(t *testing.T, addrs []string) {
+	ctx, nodes := t.Context(), connectAll(t, addrs)
+	db := nodes[0]
 
 	// Strings, which may expire after some time
 	check(t, "OK")(db.Set(ctx, "greeting", "hello", time.Minute).Result())
@@ -59,10 +60,28 @@ func TestGoRedis(t *testing.T) {
 		t.Errorf("the keys are %v", found)
 	}
 
-	// A lock, and a copy. go-redis always names the database of a copy.
-	check(t, true)(db.SetNX(ctx, "lock", "mine", time.Minute).Result())
-	check(t, false)(db.SetNX(ctx, "lock", "yours", time.Minute).Result())
+	// go-redis always names the database of a copy.
 	check[int64](t, 1)(db.Copy(ctx, "user:1", "user:4", 0, false).Result())
+
+	// Concurrent clients of all nodes get different numbers, and only one gets a lock.
+	numbers := together(60, func(i int) int64 { return nodes[i%len(nodes)].Incr(ctx, "id").Val() })
+	if len(numbers) != 60 || numbers[0] > 0 {
+		t.Errorf("60 increments have returned %v", numbers)
+	}
+	locked := together(12, func(i int) bool { return nodes[i%len(nodes)].SetNX(ctx, "lock", i, time.Hour).Val() })
+	if locked[true] != 1 {
+		t.Errorf("the lock has %d holders", locked[true])
+	}
+}
+
+// connectAll returns a client with the default options for each address.
+func connectAll(t *testing.T, addrs []string) (clients []*redis.Client) {
+	for _, addr := range addrs {
+		db := redis.NewClient(&redis.Options{Addr: addr})
+		t.Cleanup(func() { _ = db.Close() })
+		clients = append(clients, db)
+	}
+	return clients
 }
 
 // check returns a function that checks a reply.

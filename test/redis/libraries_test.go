@@ -2,6 +2,7 @@ package redis
 
 import (
 	"errors"
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -35,8 +36,11 @@ func refusalsInStatus(t *testing.T, addr string) (shown []string) {
 }
 
 // TestLockOfSeveralKeys uses bsm/redislock, which takes all keys of a lock in one script.
-func TestLockOfSeveralKeys(t *testing.T) {
-	ctx, locks := t.Context(), redislock.New(connect(t, "tcp", startCluster(t), 0))
+func TestLockOfSeveralKeys(t *testing.T) { compareWithRedis(t, nil, useRedisLock) }
+
+func useRedisLock(t *testing.T, addrs []string) {
+	ctx, nodes := t.Context(), connectAll(t, addrs)
+	locks := redislock.New(nodes[0])
 	mine, err := locks.ObtainMulti(ctx, []string{"a", "b"}, time.Hour, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -49,5 +53,13 @@ func TestLockOfSeveralKeys(t *testing.T) {
 	}
 	if _, err := locks.ObtainMulti(ctx, []string{"c", "b"}, time.Hour, nil); err != nil {
 		t.Errorf("after the release: %v", err)
+	}
+
+	results := together(12, func(i int) error {
+		_, err := redislock.New(nodes[i%len(nodes)]).ObtainMulti(ctx, []string{fmt.Sprint("own", i), "shared"}, time.Hour, nil)
+		return err
+	})
+	if results[nil] != 1 || results[redislock.ErrNotObtained] != 11 {
+		t.Errorf("concurrent locks with a shared key end with %v; want one holder", results)
 	}
 }

@@ -37,11 +37,11 @@ func TestLoad(t *testing.T) {
 	// The JVM's optimizing compiler would take CPU time from the servers for longer than the warm-up.
 	java := startLoadProgram(t, "java", "-XX:TieredStopAtLevel=1", "-cp", os.Getenv("REDIS_CLIENTS")+"/java/*", "libraries/Load.java")
 	node := startLoadProgram(t, "node", "libraries/load.js")
-	unordered := []string{"--redis-unordered", "1"}
+	unordered := []string{"--redis-unordered", "0"}
 	for _, c := range []loadCase{
 		{name: "gateway-unordered", library: "gateway", program: java, settings: unordered, check: checkLimits},
 		{name: "gateway", library: "gateway", program: java, check: checkLimits},
-		{name: "nest-unordered", library: "nest", program: node, settings: unordered, check: checkLimits},
+		{name: "nest", library: "nest", program: node, check: checkLimits},
 		{name: "redisson-limiter", library: "redisson-limiter", program: java, check: checkLimits},
 		{name: "redisson-lock", library: "redisson-lock", program: java, check: checkLocks},
 	} {

@@ -8,18 +8,17 @@ import (
 
 	"github.com/go-redsync/redsync/v4"
 	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
-	"github.com/redis/go-redis/v9"
 )
 
 // TestRedlock takes locks with redsync, a client for Redlock. The whole cluster is its only instance.
-func TestRedlock(t *testing.T) {
-	db := redis.NewClient(&redis.Options{Addr: startCluster(t)})
-	defer func() { _ = db.Close() }()
-	locks := redsync.New(goredis.NewPool(db))
+func TestRedlock(t *testing.T) { compareWithRedis(t, nil, useRedsync) }
 
+func useRedsync(t *testing.T, addrs []string) {
+	nodes := connectAll(t, addrs)
 	var holders atomic.Int32
 	var callers sync.WaitGroup
-	for range 16 {
+	for i := range 16 {
+		locks := redsync.New(goredis.NewPool(nodes[i%len(nodes)]))
 		callers.Go(func() {
 			lock := locks.NewMutex("job", redsync.WithExpiry(10*time.Minute), redsync.WithTries(10_000), redsync.WithRetryDelay(5*time.Millisecond))
 			if err := lock.LockContext(t.Context()); err != nil {

@@ -16,7 +16,7 @@ $wgMainStash = 'redis';
 
 // No window ends during a test.
 $wgRateLimits['edit'] = ['user' => [3, 86400]];
-$wgPasswordAttemptThrottle = [['count' => 2, 'seconds' => 86400]];
+$wgPasswordAttemptThrottle = [['count' => 6, 'seconds' => 86400]];
 
 $wgPingback = false;
 $wgUseInstantCommons = false;

@@ -1,10 +1,10 @@
 // Keeps sessions with the repository of Spring Session, and values with the cache of Spring Data Redis. It also tries the
 // queue of Redisson.
 
-import java.net.URI;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.redisson.Redisson;
 import org.redisson.config.Config;
 import org.springframework.data.redis.cache.RedisCacheConfiguration;
@@ -18,29 +18,34 @@ import org.springframework.session.data.redis.RedisSessionRepository;
 
 public class JavaFrameworks {
   public static void main(String[] args) {
-    var url = URI.create(args[0]);
-    var connections = new LettuceConnectionFactory(url.getHost(), url.getPort());
-    connections.start();
+    var nodes = Stream.of(args).map(LettuceConnectionFactory::createRedisConfiguration).map(LettuceConnectionFactory::new).toList();
+    nodes.forEach(LettuceConnectionFactory::start);
     try {
-      var db = new RedisTemplate<String, Object>();
-      db.setConnectionFactory(connections);
-      db.setKeySerializer(RedisSerializer.string());
-      db.setHashKeySerializer(RedisSerializer.string());
-      db.afterPropertiesSet();
+      IntStream.range(0, 12).parallel().forEach(i -> {
+        var db = template(nodes.get(i % nodes.size()));
+        logIn(new RedisSessionRepository(db), db);
+      });
 
-      IntStream.range(0, 6).parallel().forEach(i -> logIn(new RedisSessionRepository(db), db));
-
-      var settings = RedisCacheConfiguration.defaultCacheConfig().entryTtl(Duration.ofMinutes(1));
-      var cache = RedisCacheManager.builder(connections).cacheDefaults(settings).build().getCache("greetings");
-      check("hello", cache.get("ann", () -> "hello"));
-      check("hello", cache.get("ann", String.class));
-      cache.clear();
-      check(null, cache.get("ann"));
-      check(1L, IntStream.range(0, 30).parallel().filter(i -> cache.putIfAbsent("ann", "hello") == null).count());
+      var settings = RedisCacheConfiguration.defaultCacheConfig().entryTtl(Duration.ofMinutes(10));
+      var caches = nodes.stream().map(node -> RedisCacheManager.builder(node).cacheDefaults(settings).build().getCache("greetings")).toList();
+      check("hello", caches.get(0).get("ann", () -> "hello"));
+      check("hello", caches.get(1).get("ann", String.class));
+      caches.get(2).clear();
+      check(null, caches.get(0).get("ann"));
+      check(1L, IntStream.range(0, 30).parallel().filter(i -> caches.get(i % caches.size()).putIfAbsent("ann", "hello") == null).count());
     } finally {
-      connections.destroy();
+      nodes.forEach(LettuceConnectionFactory::destroy);
     }
     tryRedisson(args[0]);
+  }
+
+  static RedisTemplate<String, Object> template(LettuceConnectionFactory node) {
+    var db = new RedisTemplate<String, Object>();
+    db.setConnectionFactory(node);
+    db.setKeySerializer(RedisSerializer.string());
+    db.setHashKeySerializer(RedisSerializer.string());
+    db.afterPropertiesSet();
+    return db;
   }
 
   static void tryRedisson(String url) {

@@ -3,6 +3,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 
 import redis.clients.jedis.RedisClient;
 import redis.clients.jedis.params.ScanParams;
@@ -46,10 +47,14 @@ class Jedis {
                 cursor = page.getCursor();
             } while (!cursor.equals(ScanParams.SCAN_POINTER_START));
             check(Set.of("user:1", "user:2", "user:3"), found);
-
-            // Of concurrent callers, only one gets a lock.
-            check(1L, IntStream.range(0, 30).parallel().filter(i -> db.set("lock", "mine", SetParams.setParams().nx()) != null).count());
         }
+
+        // Concurrent clients of all nodes get different numbers, and only one gets a lock.
+        var nodes = Stream.of(args).map(RedisClient::create).toList();
+        var callers = IntStream.range(0, 30).mapToObj(i -> nodes.get(i % nodes.size())).toList();
+        check(30L, callers.parallelStream().map(node -> node.incr("id")).distinct().count());
+        check(1L, callers.parallelStream().filter(node -> node.set("lock", "mine", SetParams.setParams().nx()) != null).count());
+        nodes.forEach(RedisClient::close);
     }
 
     private static void check(Object want, Object got) {

@@ -7,8 +7,8 @@ const express = require("express");
 const session = require("express-session");
 const { createClient } = require("redis");
 
-async function main() {
-  const db = await createClient({ url: process.argv[2] }).connect();
+async function startServer(url) {
+  const db = await createClient({ url }).connect();
   const store = new RedisStore({ client: db });
 
   const app = express();
@@ -20,10 +20,18 @@ async function main() {
   app.get("/leave", (request, response) => request.session.destroy(() => response.json("bye")));
   const server = app.listen(0, "127.0.0.1");
   await once(server, "listening");
+  return { db, store, server };
+}
 
-  const newBrowser = () => {
+async function main() {
+  const servers = await Promise.all(process.argv.slice(2).map(startServer));
+  const { store } = servers[0];
+
+  // Each request of a browser goes to another server, and so to another node.
+  const newBrowser = (_, turn) => {
     let cookie;
     return async (path) => {
+      const { server } = servers[turn++ % servers.length];
       const response = await fetch(`http://127.0.0.1:${server.address().port}${path}`, { headers: cookie ? { cookie } : {} });
       cookie ??= response.headers.get("set-cookie").split(";")[0];
       return response.json();
@@ -37,8 +45,10 @@ async function main() {
   assert.deepEqual(await visitAll("/leave"), new Set(["bye"]));
   assert.equal(await store.length(), 0);
 
-  server.close();
-  await db.close();
+  for (const { db, server } of servers) {
+    server.close();
+    await db.close();
+  }
 }
 
 main();

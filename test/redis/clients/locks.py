@@ -1,4 +1,4 @@
-"""Uses the locks and transactions of redis-py from several threads."""
+"""Uses the locks and transactions of redis-py from several threads, through all nodes."""
 
 import os
 import sys
@@ -10,14 +10,15 @@ import redis
 
 CALLERS, CALLS = 8, 40
 
-db = redis.Redis.from_url(sys.argv[1], decode_responses=True)
+nodes = [redis.Redis.from_url(url, decode_responses=True) for url in sys.argv[1:]]
+db = nodes[0]
 raises = TestCase().assertRaisesRegex
 
 
-def together(call: Callable[[], int]) -> list[int]:
+def together(call: Callable[[redis.Redis], int]) -> list[int]:
     """Returns the results of CALLS calls from several threads, sorted."""
     with ThreadPoolExecutor(CALLERS) as pool:
-        return sorted(pool.map(lambda _: call(), range(CALLS)))
+        return sorted(pool.map(lambda i: call(nodes[i % len(nodes)]), range(CALLS)))
 
 
 # Only the holder of a lock can extend and release it.
@@ -39,7 +40,7 @@ mine.release()
 tokens: list[int] = []
 
 
-def count_with_lock() -> int:
+def count_with_lock(db: redis.Redis) -> int:
     with db.lock("job", timeout=600, sleep=0.005) as lock:
         if not os.environ["WITH_REDIS"]:
             holder, token = db.execute_command("GUARD.VERSION", "job")
@@ -62,4 +63,4 @@ def count_with_watch(pipe: redis.client.Pipeline) -> int:
     return n
 
 
-assert together(lambda: db.transaction(count_with_watch, "watched", value_from_callable=True)) == list(range(1, CALLS + 1))
+assert together(lambda db: db.transaction(count_with_watch, "watched", value_from_callable=True)) == list(range(1, CALLS + 1))

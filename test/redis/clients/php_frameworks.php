@@ -2,73 +2,81 @@
 // Tries PHP's own sessions with phpredis, the cache, sessions and job queue of Laravel, and the cache and
 // rate limiter of Symfony.
 
+use Symfony\Component\Cache\Adapter\RedisAdapter;
+
 foreach (['Cache', 'Queue', 'Redis', 'Session'] as $part) {
     require "Illuminate/$part/autoload.php";
 }
-require 'Symfony/Component/Cache/autoload.php';
-require 'Symfony/Component/RateLimiter/autoload.php';
+foreach (['Cache', 'Lock', 'RateLimiter'] as $part) {
+    require "Symfony/Component/$part/autoload.php";
+}
+require __DIR__ . '/../libraries/checks.php';
 
-function check($want, $got)
+function startSession(string $node): void
 {
-    if ($want !== $got) {
-        throw new Exception('got ' . json_encode($got) . ', want ' . json_encode($want));
-    }
+    ini_set('session.save_handler', 'redis');
+    ini_set('session.save_path', str_replace('redis:', 'tcp:', $node));
+    session_start();
 }
 
-ob_start();
-['host' => $host, 'port' => $port] = parse_url($argv[1]);
+function symfonyCache(string $node): RedisAdapter
+{
+    return new RedisAdapter(RedisAdapter::createConnection($node), 'app');
+}
 
-ini_set('session.save_handler', 'redis');
-ini_set('session.save_path', "tcp://$host:$port");
-session_start();
+// With its lock, a session counts all concurrent requests.
+check(range(1, CALLERS), together(function (string $node): int {
+    ini_set('redis.session.locking_enabled', '1');
+    ini_set('redis.session.lock_retries', '-1'); // by default, a request goes on without the lock after 20 ms
+    session_id('shared');
+    startSession($node);
+    $_SESSION['visits'] = ($_SESSION['visits'] ?? 0) + 1;
+    session_write_close();
+    return $_SESSION['visits'];
+}));
+
+check(range(1, CALLERS), together(fn (string $node) => laravelCache($node)->increment('n')));
+
+check(CALLERS, countWinners(function (string $node) use ($argv): bool {
+    $open = fn (string $node, ?string $id) => new Illuminate\Session\Store('app', new Illuminate\Session\CacheBasedSessionHandler(laravelCache($node), 10), $id);
+    $session = $open($node, null);
+    $session->put('user', getmypid());
+    $session->save();
+    $again = $open($argv[1], $session->getId());
+    $again->start();
+    return $again->get('user') === getmypid();
+}));
+
+check(3, countWinners(function (string $node): bool {
+    $limiters = new Symfony\Component\RateLimiter\RateLimiterFactory(
+        ['id' => 'login', 'policy' => 'fixed_window', 'limit' => 3, 'interval' => '1 hour'],
+        new Symfony\Component\RateLimiter\Storage\CacheStorage(symfonyCache($node)),
+        new Symfony\Component\Lock\LockFactory(new Symfony\Component\Lock\Store\RedisStore(RedisAdapter::createConnection($node)))
+    );
+    return $limiters->create('ann')->consume()->isAccepted();
+}));
+
+startSession($argv[1]);
 $_SESSION['user'] = 'ann';
 session_regenerate_id(true);
 session_write_close();
 $_SESSION = [];
-session_start();
+startSession($argv[2]);
 check(['user' => 'ann'], $_SESSION);
-session_write_close();
 
-ini_set('redis.session.locking_enabled', '1');
-session_start();
-$_SESSION['cart'] = 'tea';
-session_write_close();
-ini_set('redis.session.locking_enabled', '0');
-session_start();
-check(['user' => 'ann', 'cart' => 'tea'], $_SESSION);
-
-$app = new Illuminate\Container\Container();
-$redis = new Illuminate\Redis\RedisManager($app, 'phpredis', ['default' => ['host' => $host, 'port' => $port]]);
-$cache = new Illuminate\Cache\Repository(new Illuminate\Cache\RedisStore($redis));
+$cache = laravelCache($argv[1]);
 check('hello', $cache->remember('greeting', 60, fn () => 'hello'));
 check('hello', $cache->get('greeting'));
-check(1, $cache->increment('n'));
 check(true, $cache->forget('greeting'));
 
-$handler = new Illuminate\Session\CacheBasedSessionHandler($cache, 10);
-$session = new Illuminate\Session\Store('app', $handler);
-$session->put('user', 'ann');
-$session->save();
-$again = new Illuminate\Session\Store('app', $handler, $session->getId());
-$again->start();
-check('ann', $again->get('user'));
+// The queue ignores the reply to its script, so only an exception shows that the job is not stored.
+$queue = new Illuminate\Queue\RedisQueue(laravelRedis($argv[1]), 'default');
+$queue->setContainer(new Illuminate\Container\Container());
+checkRefused("'rpush'", fn () => $queue->push('Greet'));
+checkRefused("'lpop'", fn () => check(true, $queue->pop() !== null));
 
-// Without lists, push returns the ID of a job that is not stored.
-$queue = new Illuminate\Queue\RedisQueue($redis, 'default');
-$queue->setContainer($app);
-check(true, is_string($queue->push('Greet')));
-check((bool) getenv('WITH_REDIS'), $queue->pop() !== null);
-
-$pool = new Symfony\Component\Cache\Adapter\RedisAdapter(Symfony\Component\Cache\Adapter\RedisAdapter::createConnection($argv[1]), 'app');
+$pool = symfonyCache($argv[1]);
 check('hello', $pool->get('greeting', fn () => 'hello'));
 check('hello', $pool->get('greeting', fn () => 'other'));
 check(true, $pool->clear());
 check(false, $pool->hasItem('greeting'));
-
-$limiters = new Symfony\Component\RateLimiter\RateLimiterFactory(
-    ['id' => 'login', 'policy' => 'fixed_window', 'limit' => 3, 'interval' => '1 hour'],
-    new Symfony\Component\RateLimiter\Storage\CacheStorage($pool)
-);
-foreach ([true, true, true, false] as $accepted) {
-    check($accepted, $limiters->create('ann')->consume()->isAccepted());
-}

@@ -4,7 +4,8 @@
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
-import java.util.concurrent.CompletableFuture;
+import java.util.TreeSet;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 import org.redisson.Redisson;
@@ -32,6 +33,7 @@ public class Libraries {
       RedissonClient yours = redisson(urls.get(1));
       renewTwoLocks(mine, yours);
       wakeWaiter(mine, yours);
+      countWithLock(List.of(mine, yours));
       useRateLimiter(List.of(mine, yours));
       useTopic(mine, yours);
       System.exit(0); // the libraries have threads that do not end
@@ -83,6 +85,17 @@ public class Libraries {
     waiter.get(1, TimeUnit.MINUTES);
   }
 
+  // Each caller reads and writes a counter, which is right only if the callers take turns.
+  static void countWithLock(List<RedissonClient> clients) {
+    IntStream.range(0, REQUESTS).parallel().mapToObj(i -> clients.get(i % 2)).forEach(client -> {
+      RLock lock = client.getLock("d");
+      lock.lock(1, TimeUnit.HOURS);
+      client.getAtomicLong("count").set(client.getAtomicLong("count").get() + 1);
+      lock.unlock();
+    });
+    check((long) REQUESTS, clients.get(0).getAtomicLong("count").get());
+  }
+
   static void useRateLimiter(List<RedissonClient> clients) {
     check(true, clients.get(0).getRateLimiter("ann").trySetRate(RateType.OVERALL, LIMIT, Duration.ofHours(1)));
     check((long) LIMIT, IntStream.range(0, REQUESTS).parallel().filter(i -> clients.get(i % 2).getRateLimiter("ann").tryAcquire()).count());
@@ -93,10 +106,14 @@ public class Libraries {
   }
 
   static void useTopic(RedissonClient mine, RedissonClient yours) throws Exception {
-    var received = new CompletableFuture<String>();
-    yours.getTopic("news").addListener(String.class, (channel, text) -> received.complete(text));
-    mine.getTopic("news").publish("hello");
-    check("hello", received.get(1, TimeUnit.MINUTES));
+    var received = new LinkedBlockingQueue<Integer>();
+    yours.getTopic("news").addListener(Integer.class, (channel, number) -> received.add(number));
+    IntStream.range(0, REQUESTS).parallel().forEach(i -> (i % 2 == 0 ? mine : yours).getTopic("news").publish(i));
+    var numbers = new TreeSet<Integer>();
+    for (int i = 0; i < REQUESTS; i++) {
+      numbers.add(Objects.requireNonNull(received.poll(1, TimeUnit.MINUTES), "a message is missing"));
+    }
+    check(REQUESTS, numbers.size());
   }
 
   static void check(Object want, Object got) {

@@ -117,7 +117,7 @@ public class Load {
   }
 
   static Client gateway(Phase phase, String addr) {
-    var connections = new LettuceConnectionFactory(LettuceConnectionFactory.createRedisConfiguration("redis://" + addr + "/1"));
+    var connections = new LettuceConnectionFactory(LettuceConnectionFactory.createRedisConfiguration("redis://" + addr));
     connections.setEagerInitialization(true);
     connections.start();
     RedisScript<?> source = RedisScript.of(new ClassPathResource("META-INF/scripts/request_rate_limiter.lua"), List.class);
@@ -145,7 +145,7 @@ public class Load {
 
   static RedissonClient redisson(String addr) {
     var config = new Config();
-    config.useSingleServer().setAddress("redis://" + addr).setDatabase(1);
+    config.useSingleServer().setAddress("redis://" + addr);
     return Redisson.create(config);
   }
 

@@ -53,7 +53,7 @@ async function main() {
   for await (const line of createInterface({ input: process.stdin })) {
     /** @type {Phase} */
     const phase = JSON.parse(line);
-    const clients = phase.addrs.map((addr) => new Redis(`redis://${addr}/1`));
+    const clients = phase.addrs.map((addr) => new Redis(`redis://${addr}`));
     await Promise.all(clients.map((client) => client.ping()));
     console.log(JSON.stringify("started"));
     console.log(JSON.stringify(await run(phase, clients)));

@@ -38,9 +38,12 @@ async function checkLimit(name, allows) {
  * @param {Redis} db
  */
 async function askUpstash(db) {
+  /** Redis refuses a flag of Upstash's scripts. @param {string} script */
+  const adapt = (script) =>
+    process.env.WITH_REDIS ? script.replace("flags=allow-key-locking", "") : script;
   /** @type {(command: string) => (script: string, keys: string[], args: string[]) => unknown} */
   const method = (command) => (script, keys, args) =>
-    db.call(command, script, keys.length, ...keys, ...args);
+    db.call(command, adapt(script), keys.length, ...keys, ...args);
   /** @type {object} */
   const client = { eval: method("eval"), evalsha: method("evalsha") };
   const redis = /** @type {import("@upstash/ratelimit").RatelimitConfig["redis"]} */ (client);
@@ -49,8 +52,7 @@ async function askUpstash(db) {
 }
 
 async function useLimiters() {
-  // Redis refuses a flag of Upstash's scripts.
-  if (!process.env.WITH_REDIS) await checkLimit("Upstash", askUpstash);
+  await checkLimit("Upstash", askUpstash);
   await checkLimit("Nest's throttler", async (db) => {
     const storage = new ThrottlerStorageRedisService(db);
     return !(await storage.increment("ann", HOUR, LIMIT, HOUR, "default")).isBlocked;
@@ -64,10 +66,11 @@ async function useLimiters() {
 async function useSemaphores() {
   const options = { lockTimeout: HOUR, acquireAttemptsLimit: 1 };
   await checkLimit("redis-semaphore", (db) => new Semaphore(db, "s", LIMIT, options).tryAcquire());
-  const [mine, yours] = connectAll().map((db) => new Mutex(db, "job", options));
-  assert.deepEqual([await mine.tryAcquire(), await yours.tryAcquire()], [true, false]);
-  await mine.release();
-  assert.equal(await yours.tryAcquire(), true);
+  const locks = connectAll().map((db) => new Mutex(db, "job", options));
+  const taken = await Promise.all(locks.map((lock) => lock.tryAcquire()));
+  assert.deepEqual(taken.filter(Boolean), [true]);
+  await locks[taken.indexOf(true)].release();
+  assert.equal(await locks[taken.indexOf(false)].tryAcquire(), true);
 }
 
 // Each job reads and writes a counter, which is right only if the jobs of all nodes take turns.
@@ -89,9 +92,13 @@ async function useBottleneck() {
 }
 
 async function useKeyv() {
-  const cache = createKeyv(NODES[0]);
+  const caches = NODES.map((node) => createKeyv(node));
+  const cache = caches[0];
   await cache.setMany(["a", "b"].map((key) => ({ key, value: key, ttl: HOUR })));
   assert.deepEqual(await cache.getMany(["a", "b"]), ["a", "b"]);
+  await Promise.all(caches.map((c) => c.get("b"))); // connects them
+  const deleted = await Promise.all([...caches, ...caches].map((c) => c.delete("b")));
+  assert.deepEqual(deleted.filter(Boolean), [true]);
   await cache.clear();
   assert.equal(await cache.get("a"), undefined);
 }
@@ -106,12 +113,25 @@ async function startSocketServer(db) {
 }
 
 async function useSocketIO() {
-  const [here, there] = await Promise.all(connectAll().map(startSocketServer));
-  const browser = io(`http://127.0.0.1:${there.port}`);
-  browser.on("connect", () => here.server.emit("news", "hello"));
-  assert.equal(await new Promise((resolve) => browser.on("news", resolve)), "hello");
-  if (process.env.WITH_REDIS) return;
-  await assert.rejects(here.server.fetchSockets(), /PUBSUB is not supported/);
+  const servers = await Promise.all(connectAll().map(startSocketServer));
+  const browser = io(`http://127.0.0.1:${servers[0].port}`);
+  const sent = Array.from({ length: REQUESTS }, (_, i) => i);
+  browser.on("connect", () => {
+    for (const i of sent) servers[i % servers.length].server.emit("news", i);
+  });
+  const received = new Set();
+  await new Promise((resolve) => {
+    let count = 0;
+    browser.on("news", (i) => {
+      received.add(i);
+      if (++count === REQUESTS) resolve(count);
+    });
+  });
+  assert.deepEqual(received, new Set(sent));
+
+  const sockets = servers[1].server.fetchSockets();
+  if (process.env.WITH_REDIS) assert.equal((await sockets).length, 1);
+  else await assert.rejects(sockets, /PUBSUB is not supported/);
 }
 
 async function main() {

@@ -3,7 +3,7 @@
 
 declare(strict_types=1);
 
-use Illuminate\Cache\Repository;
+use Illuminate\Cache\RateLimiter;
 use Symfony\Component\Cache\Adapter\RedisAdapter;
 use Symfony\Component\Cache\Adapter\RedisTagAwareAdapter;
 use Symfony\Component\Lock\LockFactory;
@@ -13,17 +13,11 @@ use Symfony\Component\Lock\Store\RedisStore;
 foreach (['Illuminate/Cache', 'Illuminate/Redis', 'Symfony/Component/Cache', 'Symfony/Component/Lock'] as $part) {
     require "$part/autoload.php";
 }
+require __DIR__ . '/checks.php';
 
-function check(mixed $want, mixed $got): void
+function symfonyLock(string $node, string $name): LockInterface
 {
-    if ($want !== $got) {
-        throw new Exception('got ' . json_encode($got) . ', want ' . json_encode($want));
-    }
-}
-
-function symfonyLock(string $node): LockInterface
-{
-    return (new LockFactory(new RedisStore(RedisAdapter::createConnection($node))))->createLock('job', 600);
+    return (new LockFactory(new RedisStore(RedisAdapter::createConnection($node))))->createLock($name, 600, autoRelease: false);
 }
 
 function symfonyTags(string $node): RedisTagAwareAdapter
@@ -36,29 +30,24 @@ function countHits(RedisTagAwareAdapter $pool, array $names): int
     return count(array_filter(iterator_to_array($pool->getItems($names)), fn ($item) => $item->isHit()));
 }
 
-function laravelCache(string $node): Repository
-{
-    $settings = ['default' => ['url' => $node]];
-    $redis = new Illuminate\Redis\RedisManager(new Illuminate\Container\Container(), 'phpredis', $settings);
-    return new Repository(new Illuminate\Cache\RedisStore($redis));
-}
+check(1, countWinners(fn (string $node) => symfonyLock($node, 'race')->acquire()));
+check(1, countWinners(fn (string $node) => laravelCache($node)->lock('laravel-race', 600)->get()));
+check(1, countWinners(fn (string $node) => laravelCache($node)->add('once', 1, 600)));
 
-function countWords(string $text): array
-{
-    $counts = array_count_values(str_word_count($text, 1));
-    ksort($counts);
-    return $counts;
-}
+// Concurrent first hits of a window can reset the count, with Redis too.
+$hit = fn (string $node) => (new RateLimiter(laravelCache($node)))->hit('ann', 600);
+check([1, range(2, CALLERS + 1)], [$hit($argv[1]), together($hit)]);
 
-if ($argv[1] === 'compete') {
-    $factory = new LockFactory(new RedisStore(RedisAdapter::createConnection($argv[2])));
-    echo $factory->createLock('race', 600, autoRelease: false)->acquire() ? 'Symfony ' : '';
-    echo laravelCache($argv[2])->lock('laravel-race', 600)->get() ? 'Laravel ' : '';
-    exit;
-}
+// A tag keeps the items of concurrent writers.
+$tagged = together(function (string $node): string {
+    [$pool, $name] = [symfonyTags($node), 'offer' . getmypid()];
+    check(true, $pool->save($pool->getItem($name)->set('stale')->tag('offers')));
+    return $name;
+});
+$pool = symfonyTags($argv[1]);
+check([CALLERS, true, 0], [countHits($pool, $tagged), $pool->invalidateTags(['offers']), countHits($pool, $tagged)]);
 
-$nodes = array_slice($argv, 1);
-[$mine, $yours] = [symfonyLock($argv[1]), symfonyLock($argv[2])];
+[$mine, $yours] = [symfonyLock($argv[1], 'job'), symfonyLock($argv[2], 'job')];
 check([true, false, false], [$mine->acquire(), $yours->acquire(), $yours->acquireRead()]);
 $mine->refresh();
 $mine->release();
@@ -67,20 +56,11 @@ check([true, true, false], [$yours->acquireRead(), $mine->acquireRead(), $mine->
 $cache = laravelCache($argv[1]);
 $cache->putMany(['a' => 'x', 'b' => 'y'], 600);
 check(['a' => 'x', 'b' => 'y'], $cache->many(['a', 'b']));
-check([true, false], [$cache->add('once', 1, 600), $cache->add('once', 2, 600)]);
-check([true, false], [$cache->lock('lock', 600)->get(), $cache->lock('lock', 600)->get()]);
-$limiter = new Illuminate\Cache\RateLimiter($cache);
-check([1, 2, true], [$limiter->hit('ann', 600), $limiter->hit('ann', 600), $limiter->tooManyAttempts('ann', 2)]);
+check(true, (new RateLimiter($cache))->tooManyAttempts('ann', CALLERS));
 check([true, null], [$cache->flush(), $cache->get('a')]);
 
-// PHP has no threads, so a process for each request competes for a lock.
-$requests = array_map(fn (string $node) => popen(implode(' ', array_map('escapeshellarg', [PHP_BINARY, __FILE__, 'compete', $node])), 'r'), [...$nodes, ...$nodes]);
-check(['Laravel' => 1, 'Symfony' => 1], countWords(implode(array_map('stream_get_contents', $requests))));
-
-// In database 1, flush reports success and deletes nothing.
-$cache = laravelCache("$argv[2]/1");
-$cache->put('a', 'stale', 600);
-check([true, getenv('WITH_REDIS') ? null : 'stale'], [$cache->flush(), $cache->get('a')]);
+// Laravel's sample configuration has the cache in database 1. Its flush ignores the reply, so only an exception shows the refusal.
+checkRefused('FLUSHDB is not supported', fn () => laravelCache("$argv[2]/1")->flush());
 
 // The script that invalidates a tag finds its keys in a set, so it cannot declare them.
 [$writer, $invalidator] = [symfonyTags($argv[3]), symfonyTags($argv[1])];

@@ -2,9 +2,12 @@
 
 import asyncio
 import sys
+import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
+from typing import TypeVar
+from uuid import uuid4
 
 import aiocache
 import pyrate_limiter
@@ -17,12 +20,18 @@ from dogpile.cache.region import make_region
 NODES = sys.argv[1:]
 LIMIT, REQUESTS = 7, 30
 WINDOW = timedelta(days=10_000)  # so that no window ends during the test
+T = TypeVar("T")
+
+
+def together(call: Callable[[int], T]) -> list[T]:
+    """Makes concurrent calls, each with the index of a node, and returns their results."""
+    with ThreadPoolExecutor(6) as pool:
+        return list(pool.map(lambda i: call(i % len(NODES)), range(REQUESTS)))
 
 
 def check_limit(name: str, allows: Callable[[int], bool]) -> None:
     """Sends concurrent requests through all nodes, of which exactly LIMIT must pass."""
-    with ThreadPoolExecutor(6) as pool:
-        passed = sum(pool.map(lambda i: allows(i % len(NODES)), range(REQUESTS)))
+    passed = sum(together(allows))
     assert passed == LIMIT, f"{name} lets {passed} requests pass"
 
 
@@ -40,49 +49,65 @@ def use_throttled(algorithm: str) -> None:
 
 def use_pyrate_limiter() -> None:
     rates = [pyrate_limiter.Rate(LIMIT, pyrate_limiter.Duration.DAY)]
-    buckets = [pyrate_limiter.RedisBucket.init(rates, redis.Redis.from_url(u), "p") for u in NODES]
-    limiters = [pyrate_limiter.Limiter(bucket) for bucket in buckets]
-    passed = [limiters[i % len(NODES)].try_acquire("ann", blocking=False) for i in range(REQUESTS)]
-    assert passed == [i < LIMIT for i in range(REQUESTS)], passed
+    now = time.time_ns() // 1_000_000
+
+    # Each request has its own limiter, because a limiter refuses while another thread uses it.
+    def allows(i: int) -> bool:
+        bucket = pyrate_limiter.RedisBucket.init(rates, redis.Redis.from_url(NODES[i]), "p")
+        # The script does not count requests with a later time, so concurrent ones exceed the limit
+        # with Redis too, unless the clock stands still.
+        bucket.now = lambda: now
+        return bool(pyrate_limiter.Limiter(bucket).try_acquire("ann", blocking=False))
+
+    check_limit("pyrate-limiter", allows)
 
 
 def use_dogpile() -> None:
-    region = make_region().configure(
-        "dogpile.cache.redis",
-        arguments={
-            "url": NODES[0],
-            "redis_expiration_time": 600,
-            "distributed_lock": True,
-            "thread_local_lock": False,
-        },
-    )
-    region.set_multi({"a": 1, "b": 2})
-    assert region.get_multi(["a", "b"]) == [1, 2]
-    assert [region.get_or_create("c", lambda: 3), region.get_or_create("c", lambda: 4)] == [3, 3]
-    region.delete_multi(["a", "b"])
-    assert region.get("a") is NO_VALUE
+    settings = {"redis_expiration_time": 600, "distributed_lock": True, "thread_local_lock": False}
+    regions = [
+        make_region().configure("dogpile.cache.redis", arguments={"url": url, **settings})
+        for url in NODES
+    ]
+    regions[0].set_multi({"a": 1, "b": 2})
+    assert regions[1].get_multi(["a", "b"]) == [1, 2]
+    regions[2].delete_multi(["a", "b"])
+    assert regions[0].get("a") is NO_VALUE
+
+    # Only the holder of the lock creates the value.
+    values = together(lambda i: regions[i].get_or_create("c", uuid4))
+    assert len(set(values)) == 1, values
 
 
 async def use_aiocache() -> None:
-    async with aiocache.Cache.from_url(NODES[0]) as cache:
-        await cache.multi_set([("a", 1), ("b", 2)], ttl=600)
-        assert await cache.multi_get(["a", "b"]) == [1, 2]
-        await cache.clear()
-        assert await cache.add("a", 3)
+    caches = [aiocache.Cache.from_url(url) for url in NODES]
+    await caches[0].multi_set([("a", 1), ("b", 2)], ttl=600)
+    assert await caches[1].multi_get(["a", "b"]) == [1, 2]
+    await caches[2].clear()
+    adds = await asyncio.gather(*(c.add("a", 3) for c in caches * 4), return_exceptions=True)
+    assert adds.count(True) == 1, adds
+    numbers = await asyncio.gather(*(c.increment("n") for c in caches * 4))
+    assert sorted(numbers) == list(range(1, len(numbers) + 1)), numbers
+    await asyncio.gather(*(c.close() for c in caches))
 
 
 async def use_channels() -> None:
-    here, there = (RedisPubSubChannelLayer(hosts=[url]) for url in NODES[:2])
-    channel = await there.new_channel()
-    await there.group_add("room", channel)
-    message = {"type": "chat", "text": "hello"}
-    receiving = asyncio.ensure_future(there.receive(channel))
+    layers = [RedisPubSubChannelLayer(hosts=[url]) for url in NODES]
+    channel = await layers[0].new_channel()
+    await layers[0].group_add("room", channel)
+    receiving = asyncio.ensure_future(layers[0].receive(channel))
     while not receiving.done():  # group_add does not wait for the confirmation of SUBSCRIBE
-        await here.group_send("room", message)
+        await layers[1].group_send("room", {"type": "hello"})
         await asyncio.wait([receiving], timeout=1)
-    assert receiving.result() == message
-    await here.flush()
-    await there.flush()
+
+    sends = (layers[i % len(NODES)].group_send("room", {"n": i}) for i in range(REQUESTS))
+    await asyncio.gather(*sends)
+    numbers: list[int] = []
+    while len(numbers) < REQUESTS:
+        message = await asyncio.wait_for(layers[0].receive(channel), 60)
+        if "n" in message:
+            numbers.append(message["n"])
+    assert sorted(numbers) == list(range(REQUESTS)), numbers
+    await asyncio.gather(*(layer.flush() for layer in layers))
 
 
 for kind in throttled.RateLimiterType:
