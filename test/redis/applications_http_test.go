@@ -84,14 +84,16 @@ func startLiteLLM(t *testing.T, redisAddr string) scenario {
 		"LITELLM_LOCAL_MODEL_COST_MAP=true", "LITELLM_LOCAL_ANTHROPIC_BETA_HEADERS=true", "LITELLM_LOCAL_AUTOROUTER_PRESETS=true",
 		"LITELLM_LOCAL_BLOG_POSTS=true", "LITELLM_LOCAL_POLICY_TEMPLATES=true",
 	}
-	var proxies []string
-	for range 2 {
-		addr := freeAddrs(t, 1)[0]
+	proxies := freeAddrs(t, 2)
+	var starting []*procs.Process
+	for _, addr := range proxies {
 		host, port, err := net.SplitHostPort(addr)
 		must(t, err)
 		command := serverCommand(t, env, "python3", installed("python/bin/litellm"), "--config", "applications/litellm.yaml", "--host", host, "--port", port)
-		awaitListener(t, startServer(t, "LiteLLM", command), addr)
-		proxies = append(proxies, addr)
+		starting = append(starting, startServer(t, "LiteLLM", command))
+	}
+	for i, proxy := range starting {
+		awaitListener(t, proxy, proxies[i])
 	}
 
 	b := newBrowser(t)

@@ -161,7 +161,8 @@ func serverCommand(t *testing.T, env []string, name string, args ...string) *exe
 // awaitListener waits until a server accepts connections.
 func awaitListener(t *testing.T, server *procs.Process, addr string) {
 	t.Helper()
-	await(t, "a server at "+addr, func() error {
+	const patience = 10 * time.Minute // LiteLLM's start alone can take minutes on a busy machine
+	eventually.SucceedsWithin(t, patience, 100*time.Millisecond, "a server at "+addr, func() error {
 		must(t, server.Err())
 		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", addr)
 		if err != nil {

@@ -2,6 +2,8 @@ package redis
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -97,18 +99,35 @@ func together[T comparable](count int, call func(i int) T) map[T]int {
 }
 
 func (p clientProgram) run(t *testing.T, addrs []string) {
-	const javaCallers = "-Djava.util.concurrent.ForkJoinPool.common.parallelism=12" // of parallel streams, even on few cores
-	words := map[string][]string{
-		".py": {"python3"}, ".js": {"node"}, ".rb": {"ruby"}, ".php": {"php"},
-		".java": {"java", "-XX:TieredStopAtLevel=1", javaCallers, "-cp", os.Getenv("REDIS_CLIENTS") + "/java/*"},
-	}[filepath.Ext(p.path)]
-	words = append(words, p.path)
+	var words []string
+	if kind := filepath.Ext(p.path); kind == ".java" {
+		words = javaCommand(t, p.path, "-Djava.util.concurrent.ForkJoinPool.common.parallelism=12") // parallel streams on few cores
+	} else {
+		words = []string{map[string]string{".py": "python3", ".js": "node", ".rb": "ruby", ".php": "php"}[kind], p.path}
+	}
 	for _, addr := range addrs {
 		words = append(words, "redis://"+addr)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	run(t, exec.CommandContext(ctx, words[0], words[1:]...), clientEnvironment(t)...)
+}
+
+// javaCommand returns the words that run a Java program. It compiles each version of the source only once, because the tests start
+// some programs many times.
+func javaCommand(t *testing.T, path string, options ...string) []string {
+	t.Helper()
+	// The optimizing compiler would take more CPU time from the servers than it saves in these short programs.
+	const quickStart = "-XX:TieredStopAtLevel=1"
+	source, err := os.ReadFile(path)
+	must(t, err)
+	libraries := os.Getenv("REDIS_CLIENTS") + "/java/*"
+	classes := fmt.Sprintf("%s/classes/%x", os.Getenv("REDIS_CLIENTS"), sha256.Sum256(source))
+	name := strings.TrimSuffix(filepath.Base(path), ".java")
+	if _, err := os.Stat(filepath.Join(classes, name+".class")); err != nil {
+		run(t, exec.CommandContext(t.Context(), "javac", "-J"+quickStart, "-proc:none", "-cp", libraries, "-d", classes, path))
+	}
+	return slices.Concat([]string{"java", quickStart}, options, []string{"-cp", classes + ":" + libraries, name})
 }
 
 // clientEnvironment returns the variables with which Python and Node.js find the clients.
@@ -118,7 +137,7 @@ func clientEnvironment(t *testing.T) []string {
 	if modules == "" {
 		t.Fatal("REDIS_CLIENTS is not set: run make redis-check")
 	}
-	return []string{"PYTHONPATH=" + modules + "/python", "PYTHONDONTWRITEBYTECODE=1", "NODE_PATH=" + modules + "/node_modules"}
+	return []string{"PYTHONPATH=" + modules + "/python", "NODE_PATH=" + modules + "/node_modules"}
 }
 
 func TestRedisCLI(t *testing.T) {

@@ -128,7 +128,7 @@ func startDefaultClients(t *testing.T, sentinels []string) *counters {
 		{"python3", "defaults/count.py"},
 		{"node", "defaults/count.js", "ioredis"},
 		{"node", "defaults/count.js", "node-redis"},
-		{"java", "-XX:TieredStopAtLevel=1", "-cp", os.Getenv("REDIS_CLIENTS") + "/java/*", "defaults/Count.java"},
+		javaCommand(t, "defaults/Count.java"),
 		{"ruby", "defaults/count.rb"},
 		{"php", "defaults/count.php"},
 		{os.Getenv("REDIS_RS")},

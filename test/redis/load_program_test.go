@@ -43,9 +43,9 @@ type loadProgram struct {
 }
 
 // startLoadProgram starts a program, which ends with the test.
-func startLoadProgram(t *testing.T, name string, args ...string) *loadProgram {
+func startLoadProgram(t *testing.T, words ...string) *loadProgram {
 	t.Helper()
-	command := exec.CommandContext(t.Context(), name, args...)
+	command := exec.CommandContext(t.Context(), words[0], words[1:]...)
 	command.Env = append(command.Environ(), clientEnvironment(t)...)
 	command.Stderr = t.Output()
 	input, err := command.StdinPipe()

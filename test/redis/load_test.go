@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"math"
-	"os"
 	"testing"
 	"time"
 )
@@ -34,8 +33,7 @@ func TestLoad(t *testing.T) {
 	if *loadTime == 0 {
 		t.Skip("run make redis-load")
 	}
-	// The JVM's optimizing compiler would take CPU time from the servers for longer than the warm-up.
-	java := startLoadProgram(t, "java", "-XX:TieredStopAtLevel=1", "-cp", os.Getenv("REDIS_CLIENTS")+"/java/*", "libraries/Load.java")
+	java := startLoadProgram(t, javaCommand(t, "libraries/Load.java")...)
 	node := startLoadProgram(t, "node", "libraries/load.js")
 	unordered := []string{"--redis-unordered", "0"}
 	for _, c := range []loadCase{

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"maps"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -81,11 +80,10 @@ func (c *sentinelCluster) startClients(t *testing.T, addrs []string) *progress {
 			t.Log("the clients printed:\n" + p.others.String())
 		}
 	})
-	java := []string{"java", "-XX:TieredStopAtLevel=1", "-cp", os.Getenv("REDIS_CLIENTS") + "/java/*"}
 	for _, words := range [][]string{
 		{"python3", "clients/failover.py"},
 		{"node", "clients/failover.js"},
-		slices.Concat(java, c.javaOptions, []string{"clients/Failover.java"}),
+		javaCommand(t, "clients/Failover.java", c.javaOptions...),
 	} {
 		startProgram(t, &running, slices.Concat(words, []string{c.name}, addrs), c.env, p.note)
 	}
