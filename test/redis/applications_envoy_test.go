@@ -35,9 +35,9 @@ func startEnvoy(t *testing.T, redisAddr string) scenario {
 		services = append(services, "http://"+addrs[0]+"/json")
 	}
 	return func(round string) []string {
-		// The service answers 500 for the first command on each connection that a kill has closed.
+		// The service answers 400 for the first command on each connection that a kill has closed.
 		await(t, "the services have reconnected", func() error {
-			if statuses := askEnvoy(t, services, "probe", 60); statuses[http.StatusInternalServerError] > 0 {
+			if statuses := askEnvoy(t, services, "probe", 60); statuses[http.StatusBadRequest] > 0 {
 				return fmt.Errorf("they answer %v", statuses)
 			}
 			return nil

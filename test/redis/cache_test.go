@@ -170,9 +170,8 @@ type otherApplications struct {
 
 func newOtherApplications(t *testing.T, n *procs.Node) *otherApplications {
 	locks := connectOnce(t, n.Addr, 1)
-	return &otherApplications{
-		t: t, node: n, sessions: []*redis.Client{connectOnce(t, n.Addr, 0), locks, connectOnce(t, n.Addr, 3)}, locks: locks, leastFree: smallDiskBytes,
-	}
+	sessions := []*redis.Client{connectOnce(t, n.Addr, 0), locks, connectOnce(t, n.Addr, ordinaryDatabase)}
+	return &otherApplications{t: t, node: n, sessions: sessions, locks: locks, leastFree: smallDiskBytes}
 }
 
 func (a *otherApplications) work(ctx context.Context) {

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	ordinaryDatabase, guardedDatabase = 100, 3
+	ordinaryDatabase, guardedDatabase = 100, 0
 
 	largeValueBytes = 256 << 10
 	// tinyValues is the number of values of one byte. They fill the memory engine. On a disk, large values take the rest, or the test

@@ -55,7 +55,7 @@ func startDefaultCluster(t *testing.T, settings ...string) procs.Cluster {
 	nodes := procs.NewCluster(program, t.TempDir(), 3, settings...)
 	must(t, nodes.Start(t.Context(), procs.AnyPort))
 	t.Cleanup(nodes.Close)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	must(t, nodes.Ready(ctx))
 

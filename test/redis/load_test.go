@@ -15,7 +15,7 @@ const (
 	warmUpTime  = 2 * time.Second
 )
 
-// loadCase is a row of the table in the README.
+// loadCase is a library with the settings of its nodes.
 type loadCase struct {
 	name     string
 	library  string
@@ -39,6 +39,7 @@ func TestLoad(t *testing.T) {
 	for _, c := range []loadCase{
 		{name: "gateway-unordered", library: "gateway", program: java, settings: unordered, check: checkLimits},
 		{name: "gateway", library: "gateway", program: java, check: checkLimits},
+		{name: "nest-unordered", library: "nest", program: node, settings: unordered, check: checkLimits},
 		{name: "nest", library: "nest", program: node, check: checkLimits},
 		{name: "redisson-limiter", library: "redisson-limiter", program: java, check: checkLimits},
 		{name: "redisson-lock", library: "redisson-lock", program: java, check: checkLocks},
