@@ -39,7 +39,11 @@ async function startServer() {
   });
   // The method server.listen ignores the option address, and listens on all interfaces.
   await once(server.httpServer.listen(0, "127.0.0.1"), "listening");
-  return { redis, debouncer: server.hocuspocus.debouncer, url: `ws://127.0.0.1:${server.address.port}` };
+  return {
+    redis,
+    debouncer: server.hocuspocus.debouncer,
+    url: `ws://127.0.0.1:${server.address.port}`,
+  };
 }
 
 /**
