@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"math"
-	"os"
 	"testing"
 	"time"
 )
@@ -16,7 +15,7 @@ const (
 	warmUpTime  = 2 * time.Second
 )
 
-// loadCase is a row of the table in the README.
+// loadCase is a library with the settings of its nodes.
 type loadCase struct {
 	name     string
 	library  string
@@ -34,14 +33,14 @@ func TestLoad(t *testing.T) {
 	if *loadTime == 0 {
 		t.Skip("run make redis-load")
 	}
-	// The JVM's optimizing compiler would take CPU time from the servers for longer than the warm-up.
-	java := startLoadProgram(t, "java", "-XX:TieredStopAtLevel=1", "-cp", os.Getenv("REDIS_CLIENTS")+"/java/*", "libraries/Load.java")
+	java := startLoadProgram(t, javaCommand(t, "libraries/Load.java")...)
 	node := startLoadProgram(t, "node", "libraries/load.js")
-	unordered := []string{"--redis-unordered", "1"}
+	unordered := []string{"--redis-unordered", "0"}
 	for _, c := range []loadCase{
 		{name: "gateway-unordered", library: "gateway", program: java, settings: unordered, check: checkLimits},
 		{name: "gateway", library: "gateway", program: java, check: checkLimits},
 		{name: "nest-unordered", library: "nest", program: node, settings: unordered, check: checkLimits},
+		{name: "nest", library: "nest", program: node, check: checkLimits},
 		{name: "redisson-limiter", library: "redisson-limiter", program: java, check: checkLimits},
 		{name: "redisson-lock", library: "redisson-lock", program: java, check: checkLocks},
 	} {
