@@ -10,7 +10,9 @@ import (
 func (s *rowStage) listCollections(node int, want string) string {
 	s.t.Helper()
 	var got []string
-	for _, it := range s.ask(node, collectionList(s.watch.Collection, "k", 0)).Page.Items {
+	list := collectionList(s.watch.Collection, "k", 0)
+	list.Options.Quorum = s.quorum
+	for _, it := range s.ask(node, list).Page.Items {
 		if len(it.Set.Live()) > 0 {
 			got = append(got, string(it.Key.SortKey()))
 		}

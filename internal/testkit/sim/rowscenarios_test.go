@@ -64,7 +64,7 @@ type rowStage struct {
 	watch  clientop.Watch
 	has    map[string]bool // the sort keys of the watcher's rows
 	resets int
-	quorum clientop.Quorum // of the watch
+	quorum clientop.Quorum // of the watch, and of lists
 	value  string          // of puts
 }
 
@@ -111,7 +111,8 @@ func (s *rowStage) read(node int, want string) string {
 	s.t.Helper()
 	var got []string
 	for rows := (kvstore.RowRange{Collection: s.watch.Collection}); ; {
-		page := s.ask(node, &clientop.Request{Op: clientop.OpRange, List: &clientop.ListOptions{Rows: new(rows), Data: true, Limit: kvstore.Limit{Keys: 2}}}).Page
+		list := &clientop.ListOptions{Rows: new(rows), Data: true, Limit: kvstore.Limit{Keys: 2}}
+		page := s.ask(node, &clientop.Request{Op: clientop.OpRange, List: list, Options: clientop.Options{Quorum: s.quorum}}).Page
 		for _, it := range page.Items {
 			if len(it.Set.Live()) > 0 {
 				got = append(got, string(it.Key.SortKey()))
@@ -217,6 +218,7 @@ func stageWithHintedRow(t *testing.T) *rowStage {
 	if code := s.do(Request{Node: s.f, Op: clientop.OpPut, Key: "k/1", Value: "x"}); code != contract.CodeOK {
 		t.Fatalf("the put ends with %v", code)
 	}
+	s.quorum = clientop.QuorumSloppy // by default, fallbacks do not count for a list
 	return s
 }
 
