@@ -109,9 +109,11 @@ func operationsOnAllKeys(t *testing.T, at *process) map[string]func() error {
 				return string(page.GetCursor()), err
 			})
 		},
-		"HTTP keys":   func() error { return at.readPages(http.MethodGet, "/v1/keys?values") },
-		"HTTP count":  forEachInbox(func(name string) error { return at.readPages(http.MethodGet, "/v1/collections/"+name+"?from=0") }),
-		"HTTP delete": forEachInbox(func(name string) error { return at.readPages(http.MethodDelete, "/v1/collections/"+name+"?prefix=none") }),
+		"HTTP keys":  func() error { return at.readPages(http.MethodGet, "/v1/keys?values") },
+		"HTTP count": forEachInbox(func(name string) error { return at.readPages(http.MethodGet, "/v1/collections/"+name+"?from=0") }),
+		"HTTP delete": forEachInbox(func(name string) error {
+			return at.readPages(http.MethodDelete, "/v1/collections/"+name+"?prefix=none")
+		}),
 	}
 	for _, command := range []string{
 		"keys", "keys --count", "keys --sizes --all", "keys --guarded", "collections", "delete --prefix none", "delete --prefix none --quorum sloppy",

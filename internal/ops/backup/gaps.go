@@ -61,15 +61,17 @@ func (t *taking) reportGaps() {
 	if more := len(all) - maxNamedGaps; more > 0 {
 		names += fmt.Sprintf(" and %d more", more)
 	}
-	warning := fmt.Sprintf("warning: the %s may lack keys or have old values in %d of %d partitions (%s)", t.name, len(all), t.Status.Layout.Partitions, names)
+	parts := []string{
+		fmt.Sprintf("warning: the %s may lack keys or have old values in %d of %d partitions (%s)", t.name, len(all), t.Status.Layout.Partitions, names),
+	}
 	for _, m := range t.Status.Members {
 		switch {
 		case m.Partitions == 0:
 		case m.Status != "alive":
-			warning += "; " + m.ID + " is down"
+			parts = append(parts, m.ID+" is down")
 		case m.Refill != nil:
-			warning += "; " + m.ID + " is refilling its disk"
+			parts = append(parts, m.ID+" is refilling its disk")
 		}
 	}
-	t.Nodes.tell(warning)
+	t.Nodes.tell(strings.Join(parts, "; "))
 }
