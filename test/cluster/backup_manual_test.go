@@ -133,6 +133,9 @@ func TestBackupManual(t *testing.T) {
 	}
 	each(t, keys, func(i int) error { return to.want(key(i), fmt.Sprint("value ", i)) })
 	for _, command := range after {
+		if strings.HasPrefix(command, "dynamo restore") && !strings.Contains(command, "--keep") && !strings.Contains(command, "--replace") {
+			command += " --keep" // the clients have changed keys since the backup
+		}
 		nodes[0].run(dir, command)
 	}
 	load.awaitRequests(100)

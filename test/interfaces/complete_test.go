@@ -46,7 +46,8 @@ func goMethods() (names []string) {
 			names = append(names, reflect.TypeOf(v).Elem().Name()+"."+m.Name)
 		}
 	}
-	return names
+	// This method is no operation. It only refuses to encode a handle.
+	return slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "MarshalJSON") })
 }
 
 // goOptions returns the functions that return an Option. Reflection does not find functions, so it reads the source.

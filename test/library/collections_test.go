@@ -115,7 +115,7 @@ func TestVirtualTypesOfASession(t *testing.T) {
 			check("an increment", n == 2, err)
 			has, err := s.Collection(key).Set("s").Contains(ctx, "x")
 			check("a set in a row", has, err)
-			rows, err := s.Collection(key).Count(ctx, store.Range{})
+			rows, err := s.Collection(key).Count(ctx, store.Range{}, ) // by default, no fallback may answer
 			check("a count", rows == 1, err)
 			fields, err := s.Map("m" + key).All(ctx)
 			check("a map that was only read", len(fields) == 1, err)
