@@ -115,16 +115,14 @@ func TestVirtualTypesOfASession(t *testing.T) {
 			check("an increment", n == 2, err)
 			has, err := s.Collection(key).Set("s").Contains(ctx, "x")
 			check("a set in a row", has, err)
-			rows, err := s.Collection(key).Count(ctx, store.Range{})
-			if !errors.Is(err, store.ErrQuorum) { // no fallback may answer a count
-				check("a count", rows == 1, err)
-			}
+			rows, err := s.Collection(key).Count(ctx, store.Range{}, store.Sloppy()) // otherwise no fallback may answer
+			check("a count", rows == 1, err)
 			fields, err := s.Map("m" + key).All(ctx)
 			check("a map that was only read", len(fields) == 1, err)
 			s.Forget("c" + key)
 			must(s.Counter("c"+key).Add(ctx, 1))(t)
 		}
-		if len(stale) != 3 {
+		if len(stale) != 4 {
 			t.Errorf("only these requests were stale: %v", stale)
 		}
 	})
