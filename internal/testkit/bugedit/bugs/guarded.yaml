@@ -657,7 +657,8 @@
   search: {plans: guarded, seeds: 20, checkers: [redis]}
   edits:
     - in: server/redis/onekey.Command.Repeatable
-      start: return c
+      condition: '!first.hasRun'
+      code: 'true'
 
 - name: block-passes-discarded
   mistake: The members of a block go on behind a script that must run again.
