@@ -62,7 +62,7 @@ func (m *moves) restoreKeys(keys []kvstore.Key) error {
 			}
 		}
 	}
-	done, _, err := backup.WriteRecords(ctx, &backup.RestoreOptions{Nodes: nodes, Progress: func(uint64, int64, int64) {}}, records)
+	done, err := backup.WriteRecords(ctx, &backup.RestoreOptions{Nodes: nodes, Progress: func(uint64, int64, int64) {}}, records)
 	if err == nil && done.Written != uint64(len(keys)) {
 		err = fmt.Errorf("only %d of %d keys were restored", done.Written, len(keys))
 	}
