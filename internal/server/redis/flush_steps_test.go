@@ -53,13 +53,7 @@ func TestFlushDeletesTheKeysOfAllPages(t *testing.T) {
 }
 
 func TestScanFailsIfATypeCannotBeRead(t *testing.T) {
-	layout, err := ring.Form(1, 1, []ring.Member{{ID: "n1", Weight: 1}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	withStepper(t, func(b *stepper) {
-		b.wantWaiting(0)
-		b.server.Backend = withLayout{b, layout}
+	withOnePartition(t, func(b *stepper) {
 		b.send("SELECT 2")
 		b.wantReply("+OK")
 		b.send("SCAN 0 TYPE string")
@@ -140,13 +134,7 @@ func TestRepeatedFlushesShareOne(t *testing.T) {
 }
 
 func TestCloseEndsThePauseOfFlush(t *testing.T) {
-	layout, err := ring.Form(1, 1, []ring.Member{{ID: "n1", Weight: 1}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	withStepper(t, func(b *stepper) {
-		b.wantWaiting(0)
-		b.server.Backend = withLayout{b, layout}
+	withOnePartition(t, func(b *stepper) {
 		b.ask("SELECT 2", "+OK")
 		b.send("FLUSHDB")
 		b.answer("guarded_list ", clientop.Result{Code: contract.CodeTimeout})
@@ -157,5 +145,19 @@ func TestCloseEndsThePauseOfFlush(t *testing.T) {
 		if took := time.Since(began); took > 0 {
 			b.t.Errorf("FLUSHDB has gone on for %v", took)
 		}
+	})
+}
+
+// withOnePartition is withStepper for a node whose layout has one partition.
+func withOnePartition(t *testing.T, test func(*stepper)) {
+	t.Helper()
+	layout, err := ring.Form(1, 1, []ring.Member{{ID: "n1", Weight: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	withStepper(t, func(b *stepper) {
+		b.wantWaiting(0)
+		b.server.Backend = withLayout{b, layout}
+		test(b)
 	})
 }
