@@ -3215,8 +3215,8 @@ type Apply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Set   []byte                 `protobuf:"bytes,2,opt,name=set,proto3" json:"set,omitempty"`
-	// Compare asks for a ReadReply instead of Applied if the replica had anything that the set lacks. It has the
-	// replica's set from before the merge.
+	// Compare comes only from release 0.9. It asks for a ReadReply instead of Applied if the replica had anything
+	// that the set lacks. That reply has the replica's set from before the merge.
 	Compare bool `protobuf:"varint,3,opt,name=compare,proto3" json:"compare,omitempty"`
 	// Whole is 0 unless the set has only the difference that a write has made. Then it is the digest of the whole set, which the
 	// receiver's merge must have.
@@ -3563,8 +3563,6 @@ type ReadReply struct {
 	ReplacedDots []byte `protobuf:"bytes,3,opt,name=replaced_dots,json=replacedDots,proto3" json:"replaced_dots,omitempty"`
 	// Unfilled says that the sender's disk has not copied the partition yet.
 	Unfilled bool `protobuf:"varint,4,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
-	// Comparing says that the sender coordinates an overwrite of the key that may get a second version.
-	Comparing bool `protobuf:"varint,5,opt,name=comparing,proto3" json:"comparing,omitempty"`
 	// Same is the known digest of the Read, if the set has it too. The set is then left out.
 	Same uint64 `protobuf:"fixed64,6,opt,name=same,proto3" json:"same,omitempty"`
 	// Rate is the same as in Applied.
@@ -3635,13 +3633,6 @@ func (x *ReadReply) GetReplacedDots() []byte {
 func (x *ReadReply) GetUnfilled() bool {
 	if x != nil {
 		return x.Unfilled
-	}
-	return false
-}
-
-func (x *ReadReply) GetComparing() bool {
-	if x != nil {
-		return x.Comparing
 	}
 	return false
 }
@@ -8189,20 +8180,19 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05names\x18\x05 \x03(\x06R\x05names\x12\x14\n" +
 	"\x05since\x18\x06 \x01(\fR\x05since\x12\x1c\n" +
 	"\tallowance\x18\a \x01(\rR\tallowance\x12\x12\n" +
-	"\x04head\x18\b \x01(\bR\x04head\"\xa2\x02\n" +
+	"\x04head\x18\b \x01(\bR\x04head\"\x8a\x02\n" +
 	"\tReadReply\x12\x10\n" +
 	"\x03set\x18\x01 \x01(\fR\x03set\x12\x1a\n" +
 	"\breplaced\x18\x02 \x01(\bR\breplaced\x12#\n" +
 	"\rreplaced_dots\x18\x03 \x01(\fR\freplacedDots\x12\x1a\n" +
-	"\bunfilled\x18\x04 \x01(\bR\bunfilled\x12\x1c\n" +
-	"\tcomparing\x18\x05 \x01(\bR\tcomparing\x12\x12\n" +
+	"\bunfilled\x18\x04 \x01(\bR\bunfilled\x12\x12\n" +
 	"\x04same\x18\x06 \x01(\x06R\x04same\x12\x12\n" +
 	"\x04rate\x18\a \x01(\x03R\x04rate\x12\x12\n" +
 	"\x04kept\x18\b \x01(\bR\x04kept\x12\x18\n" +
 	"\aexcerpt\x18\t \x01(\bR\aexcerpt\x12\x18\n" +
 	"\asummary\x18\n" +
 	" \x01(\fR\asummary\x12\x18\n" +
-	"\aomitted\x18\v \x01(\rR\aomitted\"\xc0\x02\n" +
+	"\aomitted\x18\v \x01(\rR\aomittedJ\x04\b\x05\x10\x06\"\xc0\x02\n" +
 	"\aForward\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x06R\x05start\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x18\n" +

@@ -81,7 +81,7 @@ func TestStrictQuorumsInAPartition(t *testing.T) {
 			if r := c.get(1-i%2, key("majority", i)); !slices.Equal(values(r), []string{"v"}) {
 				t.Fatalf("a get of the majority: %v %q", r.Code, values(r))
 			}
-			r := c.write(2, key("minority", i), "v", strict)
+			r := c.write(2, key("minority", i), "v", clientop.Options{Quorum: clientop.QuorumStrict})
 			if r.Code != contract.CodeQuorum && r.Code != contract.CodeTimeout || r.Outcome == clientop.Written || r.Required != 2 {
 				t.Fatalf("a put of the minority: %+v", r)
 			}

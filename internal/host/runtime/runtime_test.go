@@ -228,7 +228,7 @@ func TestNothingHangsPastItsDeadline(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		c.network.Isolate("n1")
 		began := time.Now()
-		if r := c.put(0, "k", "v"); r.Code == contract.CodeOK || r.Outcome != clientop.Unknown || r.Required != 2 {
+		if r := c.put(0, "k", "v"); r.Code == contract.CodeOK || r.Outcome != clientop.NotWritten || r.Required != 2 {
 			t.Errorf("an isolated node's put: %+v", r)
 		}
 		if r := c.get(0, "k"); r.Code == contract.CodeOK {

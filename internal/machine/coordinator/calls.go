@@ -77,8 +77,6 @@ type peer struct {
 	knownDigest uint64
 	// answer is what the peer has answered to a read.
 	answer version.Siblings
-	// comparing is set if the peer may still mint the second version of an overwrite, by that answer.
-	comparing bool
 	// repaired is set once the peer was sent what a read has found.
 	repaired bool
 	// needsWhole is set once the peer has refused the difference of a write, or its summary was not enough for a read.

@@ -50,9 +50,8 @@
 //	bulk.go                   the background slots of lists and restores
 //	difference.go             what other owners get of a change
 //
-// execute.go has the receiving end of forwarded writes, overwrite.go says how an overwrite learns what it has missed, and
-// unfinished.go how a get waits for that. combine.go makes one request of the increments that arrive together. The files in testdata
-// show requests step by step.
+// execute.go has the receiving end of forwarded writes. combine.go makes one request of the increments that arrive together.
+// The files in testdata show requests step by step.
 //
 // # Layout changes
 //

@@ -351,6 +351,7 @@ func TestOverwriteIsForwardedToTheFirstFallback(t *testing.T) {
 	b.believe(core.Dead, owners...)
 	b.submit(r)
 	if fallbacks[0] == "f" {
+		b.answer(b.take(fallbacks[1]), &core.ReadReply{})
 		if len(b.hintOwners(r.Key.Name())) == 0 {
 			t.Error("this node is the first fallback and has not minted the version")
 		}

@@ -23,8 +23,6 @@ type findings struct {
 	merged version.Siblings
 	// own is this node's answer. It is merged once it is durable.
 	own version.Siblings
-	// ownComparing is set if this node could still mint the second version of an overwrite when it answered.
-	ownComparing bool
 	// replaced has the dots of those versions of a repeated write that nodes have replaced. It is nil if there are none.
 	replaced *version.Clock
 	// layouts are the layouts by which the latest read has begun.
@@ -53,7 +51,6 @@ func (r *request) readOwn(now core.Now, hint bool, out *core.Out) {
 		r.found.own, batch = r.c.readLocal(r.Key, hint, out)
 	}
 	r.found.own = r.trim(r.found.own)
-	r.found.ownComparing = r.c.IsComparing(r.Key)
 	r.awaitOwn(batch)
 	r.trace.awaitOwn(now, "read", r.own.State, out)
 	if r.own.State == quorum.Done {
@@ -103,7 +100,7 @@ func (r *request) mergeAnswer(now core.Now, p *peer, m core.Message, out *core.O
 	if reply.Excerpt {
 		r.noteExcerpt()
 	}
-	p.answer, p.comparing, p.Unfilled = r.trim(reply.Set), reply.Comparing, reply.Unfilled
+	p.answer, p.Unfilled = r.trim(reply.Set), reply.Unfilled
 	if r.addAnswer(p.answer) {
 		r.found.replaced = core.JoinReplaced(r.found.replaced, reply.Replaced)
 		r.calls.succeeded(now, p, out)

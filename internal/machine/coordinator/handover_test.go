@@ -42,6 +42,9 @@ func TestLongClockIsForwardedToAnOwnerWithAnEntry(t *testing.T) {
 			r.Context = set.Clock
 		}
 		b.submit(r)
+		if overwrite {
+			b.answer(b.take("b"), &core.ReadReply{Set: set})
+		}
 		if len(b.sent) != 1 {
 			t.Fatalf("sent to %v, want b alone", b.targets())
 		}

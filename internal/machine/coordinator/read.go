@@ -34,7 +34,6 @@ type reading struct {
 	hedgeAt time.Duration
 	// giveUpAt is the Mono at which a write goes on without the quorum of its read. It is core.Never if the quorum is needed.
 	giveUpAt        time.Duration
-	unfinished      unfinished
 	otherDatacentre otherDatacentre
 	// prefetching is set while this node's replica is read from the disk.
 	prefetching bool
@@ -111,9 +110,6 @@ func (t *reading) settle(now core.Now, out *core.Out) outcome {
 	if t.otherDatacentre.asked != "" {
 		verdict, votes = quorum.Won, t.otherDatacentre.votes
 	}
-	if t.unfinished.puts > 0 { // the votes stay valid while their nodes are asked again
-		verdict, votes = quorum.Won, t.unfinished.votes
-	}
 	switch {
 	case verdict == quorum.Lost && t.giveUpAt != core.Never, verdict == quorum.Undecided && t.giveUpAt <= now.Mono:
 		return r.writeAfterRead(quorum.Lost)
@@ -122,19 +118,12 @@ func (t *reading) settle(now core.Now, out *core.Out) outcome {
 	case verdict == quorum.Lost:
 		r.c.countQuorum(telemetry.QuorumRead, quorum.Lost, votes)
 		return finishWith(votes.Result(contract.CodeQuorum, clientop.NotWritten))
-	case t.mayAskOtherDatacentre() && t.otherDatacentre.awaits(now, r, votes, out):
+	case t.giveUpAt == core.Never && t.otherDatacentre.awaits(now, r, votes, out):
 		return then(wait)
 	case r.lacksSeen():
 		return t.findSeen(now, votes, out)
-	case t.unfinished.awaits(now, r, votes, out):
-		return then(wait)
 	}
 	return r.conclude(now, votes, out)
-}
-
-// mayAskOtherDatacentre reports whether the read may wait for another datacentre: it is not optional, and waits for nothing else.
-func (t *reading) mayAskOtherDatacentre() bool {
-	return t.giveUpAt == core.Never && t.unfinished.puts == 0
 }
 
 // askFurther asks further nodes while votes are missing. A read that can have a reduced quorum does not wait for nodes
@@ -209,7 +198,7 @@ func (t *reading) planHedge(now core.Now) {
 }
 
 func (t *reading) due() time.Duration {
-	return min(t.hedgeAt, t.giveUpAt, t.unfinished.due(), t.otherDatacentre.due())
+	return min(t.hedgeAt, t.giveUpAt, t.otherDatacentre.due())
 }
 
 // tick asks one more owner if it is time to, and has the percentiles of the slow ones show it.

@@ -167,20 +167,9 @@ func (r *request) locate(now core.Now, out *core.Out) (owned bool) {
 
 // mustRead reports whether a write fails unless it has read a quorum.
 func (r *request) mustRead() bool {
-	o := &r.Options
-	switch {
-	case r.Op == clientop.OpUpdate:
-		return true
-	case !o.Overwrite:
-		return false
-	case o.Previous:
-		// The answer must have the latest value, which this owner may have missed.
-		return true
-	}
-
-	// Other owners may have acknowledged a value that this one has missed. Unless the write replaces that value too, it
-	// is visible again after the delete, or when the new value expires.
-	return r.Op == clientop.OpDelete || o.Expires != 0
+	// Other owners may have acknowledged a value that this one has missed. Unless an overwrite replaces that value too, it
+	// stays as a sibling, and is visible again after a delete. All changes of counters, sets and maps have this option too.
+	return r.Options.Overwrite
 }
 
 // repeat says whether a node may have executed the write.
@@ -278,6 +267,6 @@ func (r *request) finish(now core.Now, result clientop.Result, out *core.Out) {
 	r.reset(c, r.id)
 	c.free = append(c.free, r.id.Slot())
 	invariant.Check(0 <= c.background && c.background <= c.Active(), "each request in the background has a slot")
-	invariant.Check(c.Active() > 0 || c.isIdle(), "without requests, no timer, search, probe, repair or comparison is left")
+	invariant.Check(c.Active() > 0 || c.isIdle(), "without requests, no timer, search, probe or repair is left")
 	invariant.Check(c.limiter.Running() <= c.Active()-c.background, "the limiter counts only requests that are not answered")
 }

@@ -50,9 +50,6 @@ type searching struct {
 	counted bool
 	// readAgainAt is the Mono at which the pause ends. It is core.Never while members are asked.
 	readAgainAt time.Duration
-	// ended is set when the search has its result, and only waits for the second version of an overwrite.
-	ended      bool
-	unfinished unfinished
 }
 
 func newSearching(r *request, votes quorum.Tally) *searching {
@@ -98,7 +95,7 @@ func (s *searching) askMembers(now core.Now, out *core.Out) outcome {
 	return then(settle)
 }
 
-func (s *searching) asksForHints() bool { return s.question%2 == 0 && !s.ended }
+func (s *searching) asksForHints() bool { return s.question%2 == 0 }
 
 func (s *searching) message(core.Now, *peer) (core.Message, int) {
 	return &core.Read{Key: s.r.Key, Hints: s.asksForHints()}, s.r.found.merged.Size()
@@ -117,10 +114,6 @@ func (s *searching) durable() { s.r.mergeOwn() }
 func (s *searching) settle(now core.Now, out *core.Out) outcome {
 	switch {
 	case s.readAgainAt != core.Never:
-	case s.ended:
-		if !s.unfinished.awaits(now, s.r, s.votes, out) {
-			return s.r.conclude(now, s.votes, out)
-		}
 	case !s.r.lacksSeen():
 		return s.end(now, out)
 	case !s.r.awaitsAnswer():
@@ -172,8 +165,7 @@ func (s *searching) end(now core.Now, out *core.Out) outcome {
 	if s.r.ownsRead() {
 		s.r.readOwn(now, false, out)
 	}
-	s.ended = true
-	return then(settle)
+	return s.r.conclude(now, s.votes, out)
 }
 
 // pause has the read begin again some time later.
@@ -183,7 +175,7 @@ func (s *searching) pause(now core.Now, out *core.Out) outcome {
 	return then(wait)
 }
 
-func (s *searching) due() time.Duration { return min(s.readAgainAt, s.unfinished.due()) }
+func (s *searching) due() time.Duration { return s.readAgainAt }
 
 // tick begins the read again if it is time to.
 func (s *searching) tick(now core.Now, _ *core.Out) outcome {

@@ -33,6 +33,7 @@ func TestFullOwnerForwardsAWrite(t *testing.T) {
 	r := b.overwrite()
 	r.Context = setOf("written by the same connection").Clock
 	b.submit(r)
+	b.answer(b.take("b"), &core.ReadReply{Set: setOf("found")})
 	if len(b.sent) != 1 {
 		t.Fatalf("sent to %v, want one other owner", b.targets())
 	}

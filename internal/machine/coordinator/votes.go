@@ -15,19 +15,42 @@ import (
 
 // countVotesAs sets the rule by which the votes of the present task are counted.
 func (r *request) countVotesAs(kind quorum.Kind) {
+	r.rule = r.ruleFor(kind)
+	if kind == quorum.Read && r.readsAsManyAsItWrites() {
+		write := r.ruleFor(quorum.Write)
+		l := r.c.view.ReadLayout()
+		if least := cmp.Or(write.Least, write.Need(l)); least < cmp.Or(r.rule.Least, r.rule.Need(l)) {
+			r.rule.Least = least
+		}
+	}
+}
+
+// readsAsManyAsItWrites reports whether the read before a write may end with as few nodes as the write needs, if R nodes cannot
+// be reached. That keeps overwrites possible with any W nodes.
+func (r *request) readsAsManyAsItWrites() bool {
+	o := &r.Options
+	if !o.Overwrite || o.Previous || o.IfExists || o.R != 0 { // the last three depend on what a whole quorum has
+		return false
+	}
+	return r.Op == clientop.OpPut || r.Op == clientop.OpDelete && r.rule.Sloppy
+}
+
+// ruleFor returns the rule for the reads or for the writes of the request.
+func (r *request) ruleFor(kind quorum.Kind) quorum.Rule {
 	config, o := &r.c.config, &r.Options
-	r.rule = quorum.Rule{Kind: kind, Sloppy: r.rule.Sloppy, R: config.R, W: config.W, Chosen: o.R, Least: config.MinR}
+	rule := quorum.Rule{Kind: kind, Sloppy: r.rule.Sloppy, R: config.R, W: config.W, Chosen: o.R, Least: config.MinR}
 	if kind == quorum.Write {
-		r.rule.Chosen, r.rule.Least = o.W, config.MinW
+		rule.Chosen, rule.Least = o.W, config.MinW
 	}
 	// Lists and ranges need their whole quorum, and so do requests whose clients have chosen one.
 	if r.Op == clientop.OpList || r.readsRows() || o.R != 0 || o.W != 0 || o.Quorum == clientop.QuorumStrict || o.Quorum == clientop.QuorumEach {
-		r.rule.Least = 0
+		rule.Least = 0
 	}
-	if r.rule.Least > 0 && r.avoidsOwner() {
+	if rule.Least > 0 && r.avoidsOwner() {
 		// The owner serves other clients. This node may have a new disk, and would answer that all keys are missing.
-		r.rule.Least = 0
+		rule.Least = 0
 	}
+	return rule
 }
 
 // avoidsOwner reports whether an owner is running, but this node exchanges no data with it.

@@ -25,9 +25,6 @@ type writing struct {
 	replication
 	// stamp is the stamp of the view in which the version was minted.
 	stamp core.Stamp
-	// repeated is set if the version is that of an earlier execution of the write.
-	repeated bool
-	compared comparison
 
 	// context is the context that the client gets.
 	context version.Clock
@@ -43,15 +40,12 @@ func newWriting(r *request, read quorum.Verdict) *writing {
 	return r.c.spares.writing.take(writing{r: r, read: read})
 }
 
-func (w *writing) stop() {
-	w.closeComparison()
-	w.r.c.spares.writing.keep(w)
-}
+func (w *writing) stop() { w.r.c.spares.writing.keep(w) }
 
 // begin mints the version and replicates it. If this node cannot mint it, another task follows.
 func (w *writing) begin(now core.Now, out *core.Out) outcome {
 	r := w.r
-	invariant.Require(!r.minted, "a request mints its first version once")
+	invariant.Require(!r.minted, "a request mints once")
 	invariant.Check(r.standsIn || r.ownsRead(), "a node mints as an owner, or into its hints")
 	invariant.Check(w.read == quorum.Won || !r.mustRead(), "a write that depends on what it finds has read a quorum")
 	r.countVotesAs(quorum.Write)
@@ -72,11 +66,8 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 	}
 	switch {
 	case res.Code == contract.CodeOK:
-		w.repeated, w.found = res.Repeated, res.Found
-		w.openComparison(res)
+		w.found = res.Found
 		return w.replicate(now, res, out)
-	case res.Code == contract.CodeWrongType && local.RefuseParts:
-		return then(readIfPossible)
 	case res.Code == contract.CodeClockTooLong && local.RefuseLongClock:
 		return r.handOver(res.Set.Clock, w.read)
 	case res.Code == contract.CodeStorageFull && r.from == nil && !r.standsIn:
@@ -95,9 +86,7 @@ func (w *writing) localWrite(now core.Now) core.LocalWrite {
 	c := w.r.c
 	local := core.LocalWrite{
 		For: w.hintsFor(), RefuseLongClock: r.mayHandOver(), Earlier: core.EarlierUnknown, Replaced: r.found.replaced,
-		// Changes may come all the time, and a second version would replace those that have seen the first one.
-		RefuseParts: w.mayMiss() && w.read == quorum.Undecided,
-		Key:         r.Key, Context: r.Context, Overwrite: r.Options.Overwrite,
+		Key: r.Key, Context: r.Context, Overwrite: r.Options.Overwrite,
 		Wall: int64(now.Wall), ReplaceExpired: c.view.Clock.MayDestroyAt(now), Known: r.found.merged,
 		ClockCode: c.clockCode(now),
 		Write: version.Write{
@@ -148,9 +137,7 @@ func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) o
 	if r.Options.Fetch == clientop.FetchHead {
 		w.previous, _ = w.previous.WithoutValues(clientop.HeadBytes(r.Allowance))
 	}
-	if !w.compared.open {
-		r.Value, r.Update, r.Restore = nil, nil, nil // they are in the set
-	}
+	r.Value, r.Update, r.Restore = nil, nil, nil // they are in the set
 	r.calls.release(out)
 	r.awaitOwn(res.Batch)
 	r.trace.awaitOwn(now, "write", r.own.State, out)
@@ -191,35 +178,20 @@ func (w *writing) message(_ core.Now, p *peer) (core.Message, int) {
 		return &core.Hint{Key: w.r.Key, Set: w.whole(), Owner: p.For}, w.whole().Size()
 	}
 	m, bytes := w.forOwner(w.r.Key, p)
-	m.Compare = w.compared.open
 	return &m, bytes
 }
 
 func (w *writing) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
-	switch m := m.(type) {
-	case *core.Applied:
-		p.Unfilled = m.Unfilled
-	case *core.Hinted:
-	case *core.ReadReply: // the owner has stored the write, and had something beside it
-		p.Unfilled = m.Unfilled
-		if !w.compare(m.Set) {
-			p.State = quorum.Failed
-			return then(settle)
-		}
-	default:
-		return then(wait)
+	switch m.(type) {
+	case *core.Applied, *core.Hinted:
+		w.r.calls.succeeded(now, p, out)
+		return then(settle)
 	}
-	w.r.calls.succeeded(now, p, out)
-	return then(settle)
+	return then(wait)
 }
 
 // votes counts the votes in each live layout.
-func (w *writing) votes() (quorum.Verdict, quorum.Tally) {
-	if w.compared.open {
-		return w.r.quorum().DecideOverwrite(w.r.layouts())
-	}
-	return w.r.quorum().Decide(w.r.layouts())
-}
+func (w *writing) votes() (quorum.Verdict, quorum.Tally) { return w.r.quorum().Decide(w.r.layouts()) }
 
 // settle answers once there are W votes in each live layout, or cannot be any more.
 func (w *writing) settle(now core.Now, out *core.Out) outcome {
@@ -231,16 +203,8 @@ func (w *writing) settle(now core.Now, out *core.Out) outcome {
 	if verdict == quorum.Lost && w.askSkipped(now, out) {
 		verdict = quorum.Undecided
 	}
-	if w.compared.open && r.quorum().IsCompared(r.layouts(), verdict) {
-		if o, void := w.endComparison(now, out); void {
-			return o
-		}
-	}
-	switch {
-	case verdict == quorum.Undecided:
+	if verdict == quorum.Undecided {
 		w.askFallbacks(now, out)
-		return then(wait)
-	case verdict == quorum.Won && w.compared.open:
 		return then(wait)
 	}
 	invariant.Require(verdict == quorum.Lost || r.hasEnough(votes), "a write is acknowledged only with enough votes")

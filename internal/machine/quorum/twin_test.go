@@ -270,36 +270,6 @@ func (w *world) decide() (all quorum.Verdict, worst quorum.Tally) {
 	return all, worst
 }
 
-// decideOverwrite also needs the filled share of a read among the votes of a strict write.
-func (w *world) decideOverwrite() quorum.Verdict {
-	v, _ := w.decide()
-	if v != quorum.Won || w.rule.Sloppy {
-		return v
-	}
-	for _, l := range w.layouts {
-		t := w.count(l)
-		need := min(t.Need, t.Yes, w.rule.R)
-		surplus := w.surplus(l, need)
-		v = min(v, whole(quorum.Tally{Need: need, Total: t.Total, Yes: t.Yes - surplus, No: t.No + surplus}))
-	}
-	return v
-}
-
-func (w *world) isCompared(v quorum.Verdict) bool {
-	return !slices.ContainsFunc(w.layouts, func(l *ring.Layout) bool {
-		asked := voters(w.peers).where(func(p quorum.Voter) bool { return p.For == "" && l.Owns(p.Node, 0) })
-		silent := len(asked) - len(asked.in(quorum.Done))
-		if l.Owns("a", 0) && w.self.Unfilled && w.self.State != quorum.Done {
-			silent++
-		}
-		awaited := asked.where(func(p quorum.Voter) bool {
-			return p.State == quorum.Stale || p.State == quorum.Asked && !p.Missed && w.status[p.Node] == core.Alive
-		})
-		need := min(w.rule.R, len(l.Owners(0)))
-		return len(l.Owners(0))-silent-w.surplus(l, need) < need && (len(awaited) > 0 || v != quorum.Won)
-	})
-}
-
 // checkMany checks a property on many more worlds than one run of rapid draws.
 func checkMany(t *testing.T, property func(*rapid.T, *world)) {
 	t.Helper()
@@ -332,11 +302,6 @@ func TestQuorumMatchesItsTwin(t *testing.T) {
 		same("the verdict", verdict, wantVerdict)
 		same("the votes", worst, wantWorst)
 		same("AwaitsVotes", q.AwaitsVotes(), w.awaited())
-		if w.rule.Kind == quorum.Write {
-			overwrite, _ := q.DecideOverwrite(w.layouts)
-			same("DecideOverwrite", overwrite, w.decideOverwrite())
-			same("IsCompared", q.IsCompared(w.layouts, verdict), w.isCompared(verdict))
-		}
 	})
 }
 

@@ -366,12 +366,12 @@ func TestExpiriesOfPastLivesAreLimited(t *testing.T) {
 	}
 }
 
-// Ends stay beside later values. They make the key no counter, set or map, for which an overwrite must read first.
+// Ends stay beside later values. A repeated overwrite has the same context in spite of them.
 func TestOverwriteBesideExpiries(t *testing.T) {
 	a, _ := twoOwners(t)
 	a.set("x", 0)
 	a.expire(100)
-	w := core.LocalWrite{Key: newKey("k"), Overwrite: true, RefuseParts: true, Write: version.Write{ID: version.WriteID{99}, Data: []byte("y")}}
+	w := core.LocalWrite{Key: newKey("k"), Overwrite: true, Write: version.Write{ID: version.WriteID{99}, Data: []byte("y")}}
 	first := a.Write(w, &a.out)
 	if again := a.Write(w, &a.out); first.Code != contract.CodeOK || !again.Context.Equal(first.Context) {
 		t.Errorf("%v with the context %v, and %v when it is repeated", first.Code, first.Context, again.Context)

@@ -15,9 +15,6 @@ type earlierVersions struct {
 
 // findEarlier returns a record with what other owners know, if this shows that the write was executed before.
 func (r *Replica) findEarlier(rec record, w *core.LocalWrite) (_ record, minted earlierVersions, found bool) {
-	if w.Earlier == core.EarlierIncomplete {
-		return rec, minted, false
-	}
 	merged := rec.set
 	if w.Earlier == core.EarlierPossible {
 		var err error

@@ -247,9 +247,6 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 	if after, minted, ok := r.findEarlier(rec, &w); ok {
 		return r.repeatWrite(&w, rec, after, minted, batch, out)
 	}
-	if w.RefuseParts && rec.set.CountParts() > rec.set.CountExpiries() {
-		return core.LocalResult{Code: contract.CodeWrongType}
-	}
 	if w.RefuseLongClock && rec.epoch.Start != r.config.Start && max(rec.set.Clock.Len(), w.Context.Len()) >= id.LongClockEntries {
 		return core.LocalResult{Code: contract.CodeClockTooLong, Set: rec.set}
 	}

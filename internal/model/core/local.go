@@ -45,8 +45,6 @@ type LocalWrite struct {
 	// RefuseLongClock refuses a write that would add an entry to a long clock. The result
 	// then has contract.CodeClockTooLong and the stored set.
 	RefuseLongClock bool
-	// RefuseParts refuses the write with contract.CodeWrongType if the key is a counter, set or map.
-	RefuseParts bool
 	// Earlier says what is known of earlier executions of the write.
 	Earlier Earlier
 	// Replaced has the dots of the write's versions that other owners have replaced, as in ReadReply.
@@ -65,14 +63,12 @@ func JoinReplaced(a, b *version.Clock) *version.Clock {
 // Earlier says what is known of earlier executions of a write.
 type Earlier uint8
 
-// What can be known. Except with EarlierIncomplete, nothing is minted if a version has the ID of the write.
+// What can be known. Nothing is minted if a version has the ID of the write.
 const (
 	// EarlierUnknown: only the replica is searched for a version of the write.
 	EarlierUnknown Earlier = iota
 	// EarlierPossible: LocalWrite.Known is searched too. Nothing is minted either if an owner has replaced such a version.
 	EarlierPossible
-	// EarlierIncomplete: the version of an overwrite has missed others, so a second one replaces them all.
-	EarlierIncomplete
 )
 
 // LazySet is one state of a large set.

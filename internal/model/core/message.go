@@ -72,7 +72,7 @@ type (
 	Apply struct {
 		Key kvstore.Key
 		Set version.Siblings
-		// Compare asks for a ReadReply instead of Applied if the replica had anything that Set lacks. It has the
+		// Compare comes only from release 0.9. It asks for a ReadReply instead of Applied if the replica had anything that Set lacks. It has the
 		// replica's set from before the merge.
 		Compare bool
 		// Whole is 0 unless Set has only the difference that a write has made. Then it is the DigestOf the whole set, and
@@ -145,8 +145,6 @@ type (
 		Replaced *version.Clock
 		// Unfilled says that the sender's disk has not copied the partition yet, so that it may lack acknowledged writes.
 		Unfilled bool
-		// Comparing says that the sender coordinates an overwrite of the key that may get a second version.
-		Comparing bool
 		// Kept says that the sender may keep a discarded record of the key with further versions.
 		Kept bool
 		// Omitted is the size of a set that exceeds Read.Allowance. If it is not 0, the answer says nothing else.

@@ -24,7 +24,7 @@ func reachableBugs() []bug.Bug {
 		"equal-dots", "continue-epoch", "epoch-from-merge", "prune-keeps-actor", "two-hint-records",
 		"context-covers-unseen", "context-not-joined", "overwrite-own-dot", "skip-fsync-wait", "success-below-w",
 		"noop-at-once", "read-undurable", "count-fallback-twice", "forward-twice", "begin-late",
-		"ignore-standstill", "repeat-unasked", "repeat-replaced", "overwrite-own-copy", "overwrite-replaced",
+		"ignore-standstill", "repeat-unasked", "repeat-replaced", "overwrite-unread",
 		"hints-expire", "stale-hint-ack", "hint-without-ack", "reap-without-others", "reap-without-silent",
 		"reap-volatile", "reap-early", "second-round-at-once", "changes-untracked", "serve-old-disk",
 		"serve-before-confirmation", "trust-clock", "drop-new-writes", "tree-skips-apply", "repair-one-way",

@@ -51,11 +51,9 @@ func (c modelChecker) checkWrite(o *operation, r *clientop.Result) {
 		}
 		wr.covered.AddAll(covered)
 	}
-	if !wr.change.ByContext && (c.plan.MinR == 0 || !c.mayReduce(o)) {
+	readMayBeReduced := c.mayReduce(o) && (c.plan.MinR > 0 || o.mayReadOnlyW())
+	if !wr.change.ByContext && !readMayBeReduced {
 		wr.found = c.stillOwed(o, r, o.mustFind)
-		if o.mayNotRead() && wr.wasInterrupted() {
-			wr.found.except(wr.found.mints, overwriteSteps)
-		}
 	}
 	if r.Found != nil {
 		o.mustSee, c.before = wr.found, wr
@@ -65,12 +63,6 @@ func (c modelChecker) checkWrite(o *operation, r *clientop.Result) {
 		o.mustSee = wr.found
 		c.checkAnswer(o, r, types.Value, []types.Field{{Value: strconv.AppendInt(nil, r.Number, 10)}})
 	}
-}
-
-// wasInterrupted reports whether a write to a mixed key has only its first version, and another write has seen that.
-func (wr *write) wasInterrupted() bool {
-	hasSeen := func(m mint) bool { return m.write != wr && m.beside.Has(wr.mints[0]) }
-	return len(wr.mints) == 1 && slices.ContainsFunc(wr.key.mints, hasSeen)
 }
 
 // checkSkipped checks a write that has found nothing, which is a read of a missing key. For the client of a DEL it is also a delete of

@@ -369,7 +369,7 @@ func (w *workload) noteBeforeMixedWrite(o *operation) {
 	switch {
 	case o.write.context != nil:
 		o.write.covered.AddAll(o.write.context.seen)
-	case o.strict && o.mayNotRead(): // such a put may hear from only W owners
+	case o.strict && o.mayReadOnlyW():
 		o.mustFind = w.history.mustSee(o, min(w.plan.R, o.write.required))
 	case o.strict:
 		o.mustFind = w.history.mustSee(o, w.plan.R)

@@ -39,7 +39,6 @@ func newCheckers(w *facts) []checker {
 		sessionChecker{w},
 		expiryChecker{w},
 		availabilityChecker{w},
-		overwriteChecker{w},
 		listChecker{w},
 		resultChecker{w},
 		newHolderChecker(w), // before hintChecker, which notes the new record

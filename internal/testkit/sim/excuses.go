@@ -13,7 +13,6 @@ type excuse int
 const (
 	executedTwice excuse = iota
 	lateWrite
-	overwriteSteps
 	evicted
 	allDisksLost
 	outdatedLayout
@@ -56,10 +55,6 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 		lateWrite: {
 			"late-write", "a retried write", "if its client has named no time limit, or has lost its connection",
 			"If an HTTP, Redis or unary gRPC client stops waiting for a write, or if any client loses its connection, the write can still be executed after a later write.",
-		},
-		overwriteSteps: {
-			"overwrite-steps", "an overwrite without a second version", "if another write has seen its first version before it has ended",
-			"If another write changes the key or its TTL between the overwrite's two steps, older data that the other write has not replaced survives.",
 		},
 		evicted: {
 			"evicted", "expired content", "once a write or a nearly full node has evicted it",

@@ -10,7 +10,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // TestManualTellsOfEachExcuse fails if the checkers accept something that the manual does not tell users.
@@ -143,19 +142,5 @@ func TestLongQueueIsExcused(t *testing.T) {
 	c.RunUntil(c.Now() + plan.RequestTimeout/10)
 	if n := c.w.report.Stats.Excuses[longQueue]; n == 0 || len(c.Violations()) > 0 {
 		t.Errorf("the excuse was needed %d times, and the violations are %v", n, c.Violations())
-	}
-}
-
-// Only a write that has seen the first version of an overwrite can keep it from replacing older values.
-func TestOverwriteIsInterrupted(t *testing.T) {
-	s := newStory(t)
-	overwrite, set, _ := s.put(version.Siblings{}, nil)
-	other, _, _ := s.put(set, nil)
-	if overwrite.write.wasInterrupted() {
-		t.Error("a concurrent write has interrupted the overwrite")
-	}
-	s.k.mints[other.write.mints[0]].beside.Add(overwrite.write.mints[0])
-	if !overwrite.write.wasInterrupted() {
-		t.Error("a write that has seen the overwrite has not interrupted it")
 	}
 }

@@ -30,8 +30,8 @@ func fillScenarios() []coretest.Scenario {
 		{Name: "last-tombstone-kept", Bug: "forget-kept-tombstone", Run: lastTombstoneKept},
 		{Name: "search-beside-kept", Bug: "search-beside-kept", Run: searchBesideKept},
 		{Name: "stop-with-kept", Bug: "stop-with-kept", Run: stopWithKept},
-		{Name: "empty-disk-overwrite", Bug: "compare-unfilled", Run: emptyDiskOverwrite},
-		{Name: "slow-disk-overwrite", Bug: "compare-unfilled", Run: slowDiskOverwrite},
+		{Name: "empty-disk-overwrite", Bug: "count-unfilled", Run: emptyDiskOverwrite},
+		{Name: "slow-disk-overwrite", Bug: "count-unfilled", Run: slowDiskOverwrite},
 		{Name: "refill-two-sources", Bug: "pull-from-one", Run: refillTwoSources},
 		{Name: "refill-hint", Bug: "skip-hints", Run: func(t *testing.T) string { t.Helper(); return refillHint(t, 0) }},
 		{Name: "refill-dead-fallback", Bug: "skip-dead-hints", Run: func(t *testing.T) string { t.Helper(); return refillHint(t, 5*time.Minute) }},
@@ -226,7 +226,7 @@ func emptyDiskOverwrite(t *testing.T) string {
 	return s.end()
 }
 
-// slowDiskOverwrite: in the same state, A coordinates an overwrite, and C answers before the version is durable at A.
+// slowDiskOverwrite: in the same state, A coordinates an overwrite, and C answers while the disk of A is slow.
 // The overwrite must wait for B all the same.
 func slowDiskOverwrite(t *testing.T) string {
 	t.Helper()

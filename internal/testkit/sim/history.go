@@ -2,7 +2,6 @@ package sim
 
 import (
 	"encoding/binary"
-	"slices"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -92,8 +91,6 @@ type mint struct {
 	sum        uint64        // hash of the version's data, with its timestamp
 	expires    time.Duration // when the value expires; 0: never
 	beside     audit.Set     // of a mixed key: the mints that its first record has covered
-	// shownAsSibling is set if a get has shown it beside one other value, and nothing has kept that get from waiting.
-	shownAsSibling bool
 }
 
 // write is one write of a client, with all its attempts.
@@ -350,13 +347,11 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 
 // earlierMint returns an earlier mint of a write by the same node, or -1. A node may execute a
 // write only once for each time that the client has sent it. Only another owner may execute it
-// again, when the first one does not answer, and only if it does not add to a counter. An overwrite
-// may get a second version, with the time of the first one.
+// again, when the first one does not answer, and only if it does not add to a counter.
 func (h *history) earlierMint(p *process, wr *write, m *mint) int {
-	second := wr.overwrite && !wr.tombstone && slices.ContainsFunc(wr.mints, func(i int) bool { return wr.key.mints[i].timestamp == m.timestamp })
 	for _, i := range wr.mints {
 		earlier := &wr.key.mints[i]
-		if earlier.record != m.record && (earlier.dot.Actor.Node == p.id && !second || wr.onlyOnce()) {
+		if earlier.record != m.record && (earlier.dot.Actor.Node == p.id || wr.onlyOnce()) {
 			return i
 		}
 	}

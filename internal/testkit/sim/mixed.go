@@ -78,10 +78,8 @@ func (p *Plan) mixedOf(key int) *mixedKey {
 	return &mixedKey{kind: keyKind(i % int(keyKinds)), inTurn: i/int(keyKinds)%2 > 0}
 }
 
-// mayNotRead reports whether the operation is a put that may mint its version before it has read a quorum.
-func (o *operation) mayNotRead() bool {
-	return o.op == clientop.OpPut && !o.options.Previous && o.options.Expires == 0
-}
+// mayReadOnlyW reports whether the operation is a put whose read may end with as few nodes as its write needs.
+func (o *operation) mayReadOnlyW() bool { return o.op == clientop.OpPut && !o.options.Previous }
 
 // countKeys returns the number of keys of a run.
 func (p *Plan) countKeys() int { return p.Keys + p.TypedKeys + p.MixedKeys + p.Visitors }

@@ -265,7 +265,7 @@ func valueSize(n uint32) int { return int(min(n, clientop.AnyBytes)) }
 func readReply(in *dynamov1.ReadReply) (core.Message, error) {
 	s, summary, err := setOrSummary(in.Set, in.Summary)
 	m := &core.ReadReply{
-		Set: s, Summary: summary, Excerpt: in.Excerpt, Unfilled: in.Unfilled, Comparing: in.Comparing, Same: in.Same, Rate: in.Rate, Kept: in.Kept,
+		Set: s, Summary: summary, Excerpt: in.Excerpt, Unfilled: in.Unfilled, Same: in.Same, Rate: in.Rate, Kept: in.Kept,
 		Omitted: int32(valueSize(in.Omitted)),
 	}
 	if err != nil || !in.Replaced {

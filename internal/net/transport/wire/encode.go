@@ -202,7 +202,7 @@ func (c *Encoder) set(s version.Siblings) []byte {
 func (c *Encoder) readReply(out *dynamov1.ReadReply, m *core.ReadReply) {
 	out.Set, out.Replaced, out.ReplacedDots, out.Unfilled = c.set(m.Set), m.Replaced != nil, nil, m.Unfilled
 	out.Excerpt, out.Summary = m.Excerpt, c.summary(m.Summary)
-	out.Comparing, out.Same, out.Rate, out.Kept = m.Comparing, m.Same, m.Rate, m.Kept
+	out.Same, out.Rate, out.Kept = m.Same, m.Rate, m.Kept
 	out.Omitted = uint32(m.Omitted)
 	if m.Replaced != nil {
 		out.ReplacedDots = c.clock(*m.Replaced)

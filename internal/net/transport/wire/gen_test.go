@@ -378,7 +378,7 @@ func genMessage(t *rapid.T) core.Message {
 	case 3:
 		return &core.ReadReply{
 			Set: genSet(t), Replaced: rapid.Ptr(rapid.Custom(genClock), true).Draw(t, "replaced"),
-			Unfilled: rapid.Bool().Draw(t, "unfilled"), Comparing: rapid.Bool().Draw(t, "comparing"), Same: rapid.Uint64().Draw(t, "same"),
+			Unfilled: rapid.Bool().Draw(t, "unfilled"), Same: rapid.Uint64().Draw(t, "same"),
 			Rate: rapid.Int64().Draw(t, "rate"),
 		}
 	case 4:
@@ -554,7 +554,7 @@ func samples(tb testing.TB) []core.Message {
 		&core.Apply{Key: kvstore.NewKey("key"), Set: set, Compare: true, Whole: 7},
 		&core.Applied{Unfilled: true, Rate: 8},
 		&core.Read{Key: kvstore.NewKey("key"), Hints: true, Write: w.ID, Known: 7, Head: true, Allowance: 8},
-		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true, Comparing: true, Kept: true, Same: 7, Rate: 8, Omitted: 9},
+		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true, Kept: true, Same: 7, Rate: 8, Omitted: 9},
 		&core.Forward{
 			Start: 1, BeginBy: time.Minute, Timeout: time.Second, Attempt: 2, Fallback: true, Op: clientop.OpPut, Key: kvstore.NewKey("key"),
 			Value: []byte("value"), Context: version.DotClock(dot),

@@ -61,11 +61,16 @@
       start: return false
 
 - name: overwrite-unread
-  mistake: An overwrite with an expiry covers only what its coordinator stores.
+  mistake: An overwrite replaces only what its coordinator has.
   edits:
     - in: machine/coordinator.request.mustRead
-      condition: o.Expires != 0
-      code: 'false'
+      start: if r.Op == clientop.OpPut && !r.Options.Previous { return false }
+
+- name: overwrite-needs-r
+  mistake: An overwrite fails without a read quorum, although it reaches W nodes.
+  edits:
+    - in: machine/coordinator.request.readsAsManyAsItWrites
+      start: return false
 
 - name: trust-wrong-clock
   mistake: A node with a wrong clock accepts values with an expiry.
@@ -157,25 +162,6 @@
       condition: r.repeat() != clientop.NoRepeat
       code: 'false'
 
-- name: overwrite-own-copy
-  mistake: An overwrite replaces only what its coordinator has.
-  edits:
-    - in: machine/coordinator.writing.mayMiss
-      start: return false
-
-- name: overwrite-replaced
-  mistake: An overwrite gets a second version although its first one was replaced.
-  edits:
-    - in: machine/coordinator.writing.endComparison
-      skip: if !stands
-
-- name: show-first-version
-  mistake: A get does not wait for the second version of an overwrite.
-  search: {seeds: 100, checkers: [first version], first: [27]}
-  edits:
-    - in: machine/coordinator.request.findUnfinished
-      start: return version.Dot{}, false
-
 - name: refuse-foreign-result
   mistake: The result of a forwarded write counts as refused if it has an unknown layout of another datacentre.
   edits:
@@ -214,12 +200,6 @@
   search: {plans: swaps, seeds: 40, checkers: [strict quorum], first: [17]}
   edits:
     - in: machine/quorum.Quorum.readSurplus
-      start: return 0
-
-- name: compare-unfilled
-  mistake: An overwrite is complete when owners that are not filled have answered.
-  edits:
-    - in: machine/quorum.Quorum.comparedSurplus
       start: return 0
 
 - name: read-empty-site
