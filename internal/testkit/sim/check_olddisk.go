@@ -16,6 +16,9 @@ type oldDiskChecker struct{ *facts }
 func (c oldDiskChecker) observe(e event) {
 	switch e := e.(type) {
 	case viewChanges:
+		if e.of.view == nil || e.of.view.Unverified {
+			e.of.lostDisk.unverifiedUntil = c.now
+		}
 		c.checkOldDiskView(e.of)
 	case sent:
 		c.checkOldDiskSend(e.by, e.loop, e.envelope)

@@ -40,6 +40,8 @@ type lostDiskState struct {
 	// show the age of the disk.
 	provablyOld, wrongClock bool
 	revertedOld             bool // a Cluster has given the node an old copy, which others may not recognize
+	// unverifiedUntil is when the node's latest view ended in which its disk was not verified, or when it got its first view.
+	unverifiedUntil time.Duration
 	// onOldCopy is set while the disk is a copy that is older than id.MaxDiskAge.
 	onOldCopy   bool
 	pair        int        // Fault.Pair of the node's latest old copy
@@ -224,6 +226,9 @@ const provableAfter = 3 * time.Minute
 // a recent stamp. If wall clocks have jumped, stamps are less exact, and the copy must be
 // older.
 func (w *facts) isProvablyOld(p *process, age time.Duration) bool {
+	if p.view == nil || p.view.Unverified || w.now-p.lostDisk.unverifiedUntil < time.Minute {
+		return false // a node tells its peers no new stamps until its disk is verified, which a cut between datacentres can prevent
+	}
 	return (w.skewCount == 0 || age > id.MaxDiskAge+2*time.Minute) && w.now-p.born > provableAfter && w.undisturbedSince(w.now-time.Minute)
 }
 

@@ -200,3 +200,23 @@ func reapUnverified(t *testing.T) string {
 	s.run(2 * time.Minute)
 	return s.end()
 }
+
+// A node whose disk is not verified tells its peers no new stamps, so they cannot recognize a copy from that time.
+func TestCopyOfAnUnverifiedDiskIsNotProvablyOld(t *testing.T) {
+	c := formCluster(manualPlan(1, 3), nil)
+	c.RunUntil(c.Now() + 2*provableAfter)
+	w, p := c.w, c.w.nodes[0]
+	w.manual = false
+	if !w.isProvablyOld(p, time.Hour) {
+		t.Fatal("the copy of a verified disk is not provably old")
+	}
+	verified, unverified := p.view, *p.view
+	unverified.Unverified = true
+	p.view = &unverified
+	during := w.isProvablyOld(p, time.Hour)
+	oldDiskChecker{w.facts}.observe(viewChanges{p, verified})
+	p.view = verified
+	if after := w.isProvablyOld(p, time.Hour); during || after {
+		t.Errorf("provably old while the disk is not verified: %t; just after that: %t", during, after)
+	}
+}
