@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
@@ -38,7 +39,7 @@ func (s sender) Send(ctx context.Context, q *calls.Request) (calls.Result, error
 	}
 	if e != nil {
 		e.RequestID = q.RequestID
-		return calls.Result{State: r.State}, e
+		return calls.Result{State: r.State, Attempts: r.Attempts}, e
 	}
 	return r, nil
 }
@@ -58,20 +59,36 @@ func (s sender) sendSingle(ctx context.Context, q *calls.Request) (calls.Result,
 		e.Outcome = outcomeOf(q.Op, clientop.NotWritten)
 		return calls.Result{}, e
 	}
+	attempts := s.attemptsOf(ctx, q, &result)
 	result = rules.AsValue(r, result)
 	quorum := calls.ReportQuorum(q, result.Acknowledged, result.Fallbacks, result.Required)
 	readsMissingKey := result.Code == contract.CodeNotFound && (q.Op == clientop.OpGet || q.Op == clientop.OpGuardedGet)
 	if result.Code != contract.CodeOK && !readsMissingKey {
-		return s.failure(ctx, q, r.Key, &result)
+		out, e := s.failure(ctx, q, r.Key, &result)
+		out.Attempts = attempts
+		return out, e
 	}
 	out, e := resultOf(q, r.Key, &result)
-	out.Quorum = quorum
+	out.Quorum, out.Attempts = quorum, attempts
 	return out, e
+}
+
+// attemptsOf returns what the attempts at a write may have left.
+func (s sender) attemptsOf(ctx context.Context, q *calls.Request, r *clientop.Result) calls.Attempts {
+	a := calls.Attempts{Written: r.Context, Latest: r.Attempts, Abandoned: r.Abandoned != nil || r.Outcome == clientop.Unknown}
+	if r.Outcome != clientop.Written {
+		a.Written = version.Clock{}
+	}
+	if r.Outcome == clientop.Unknown && errors.Is(ctx.Err(), context.Canceled) { // the node goes on until the timeout
+		a.QuietAt = time.Now().Add(within(ctx, cmp.Or(q.Timeout, s.service.Limits().Timeout+id.TransferTime(len(q.Value)))))
+	}
+	return a
 }
 
 // translate returns the request that the machines get, or a *rules.Refused.
 func translate(q *calls.Request, limits rules.Limits) (r *clientop.Request, err error) {
 	r = &clientop.Request{Op: q.Op.Base(), Options: q.Options, BeginBy: core.Never} // if the node stands still, its caller does too
+	r.Earlier, r.NodeRetries = q.Earlier, true
 	if q.Collection == nil {
 		r.Key, err = rules.KeyOf(q.Key)
 	} else {

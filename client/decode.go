@@ -48,12 +48,17 @@ func (r *request) decode(reply *dynamov1.Reply) (out calls.Result, err error) {
 		m := result.Written
 		calls.ReportQuorum(&r.Request, m.Replicas, m.Hinted, m.Required)
 		out.Context, err = decodeContext(m.Context)
+		out.Attempts.Written = calls.UnwrapContext(out.Context).Clock
 	case *dynamov1.Reply_Fields:
 		return r.decodeFields(result.Fields)
 	case *dynamov1.Reply_Updated:
 		m := result.Updated
 		calls.ReportQuorum(&r.Request, m.Replicas, m.Hinted, m.Required)
 		out.Number, out.Context = m.Number, r.sessionContext(m.Context)
+		if r.isInSeries() {
+			written, _ := version.DecodeContext(m.Context) // the change has succeeded, even if the node sends no context
+			out.Attempts.Written = written.Clock
+		}
 		if r.Op == clientop.OpHit || r.Op == clientop.OpGuardedAdd {
 			out.State = &calls.State{Number: m.Number, Left: time.Duration(m.Ttl)}
 		}

@@ -50,6 +50,10 @@ func (c *Client) do(ctx context.Context, r *request) (*dynamov1.Reply, error) {
 			if a == r.latest {
 				r.latest = nil
 			}
+			r.noteAnswer(a)
+			if r.superseded != nil && r.series.Accepts(r.superseded.number) { // the later attempts were not executed
+				return r.superseded.reply, nil
+			}
 			if ended, err := c.handleAnswer(r, a); ended {
 				c.awaitLatest(ctx, r)
 				return a.reply, err
@@ -82,7 +86,8 @@ func (c *Client) awaitLatest(ctx context.Context, r *request) {
 	for {
 		select {
 		case a := <-r.answers:
-			if r.unanswered--; a == r.latest {
+			r.noteAnswer(a)
+			if r.unanswered--; a == r.latest && r.series.QuietAt == 0 {
 				return
 			}
 		case <-r.timer.C:
@@ -98,6 +103,9 @@ func (c *Client) awaitLatest(ctx context.Context, r *request) {
 // sendNext sends the request to the next node. If no node is left, it waits for the answers
 // of those that were asked. If none of these is open either, it starts again after a pause.
 func (c *Client) sendNext(r *request) {
+	if c.mustWait(r) {
+		return
+	}
 	for r.unanswered < maxOpen {
 		n := c.pick(r)
 		if n == nil {
@@ -117,10 +125,16 @@ func (c *Client) sendNext(r *request) {
 		if r.once || r.Hedged { // no other node is asked, or only one copy can take effect
 			a.beginBy = r.deadline
 		}
+		if r.isInSeries() {
+			a.number = r.series.Send(a.beginBy.Sub(c.created))
+		}
 		if r.last = n.put(a); r.last == nil {
 			r.unanswered++
 			r.pausing, r.timedOut, r.next, r.latest = false, false, next, a
 			return
+		}
+		if r.isInSeries() {
+			r.series.NotExecuted(a.number)
 		}
 	}
 	if r.unanswered == 0 {
@@ -171,7 +185,8 @@ func (c *Client) handleTimer(r *request, now time.Time) {
 		c.sendNext(r)
 		return
 	}
-	if r.Hedged { // the node is not late yet, and a lock must not wait for the budget
+	if r.Hedged || r.waitsQuiet { // the node is not late, and a lock must not wait for the budget
+		r.waitsQuiet = false
 		c.sendNext(r)
 		return
 	}
@@ -213,6 +228,12 @@ func (c *Client) handleAnswer(r *request, a *attempt) (ended bool, err error) {
 	if f == nil {
 		if !answers(a.reply, r.Op) {
 			return true, malformed(r, errors.New("the reply has the type of another operation"))
+		}
+		if r.holdsBack(a) {
+			if r.latest == nil || r.timedOut {
+				c.sendNext(r)
+			}
+			return false, nil
 		}
 		c.budgetFor(r).earn(r)
 		return true, nil

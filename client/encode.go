@@ -45,6 +45,10 @@ func (e *encoder) add(id uint64, a *attempt, beginBy time.Duration) {
 	s := e.slots[n]
 	s.request.Id, s.request.Timeout = id, uint64(a.timeout)
 	s.request.BeginBy, s.request.Repeat = int64(beginBy), a.repeat
+	s.request.Attempt, s.request.Earlier = 0, r.earlier
+	if r.Attempt != 0 {
+		s.request.Attempt = uint32(a.number)
+	}
 	s.request.RequestId, s.request.Traceparent = r.RequestID, r.trace
 	switch r.Op { // the usual operations need no allocation
 	case clientop.OpGet:

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/retry"
 )
 
 // request is one request. Only its attempts change after the first one has begun.
@@ -18,6 +19,7 @@ type request struct {
 	calls.Request
 	key         []byte   // Key as bytes, in memory that is reused
 	context     []byte   // Context, encoded; empty if there is none. A write replaces it, and the result of a read covers it
+	earlier     []byte   // Earlier, encoded; empty if there is none
 	names       [][]byte // Names as bytes
 	update      *dynamov1.UpdateRequest
 	updateBytes int   // of update
@@ -53,6 +55,10 @@ type attempts struct {
 	noMajority       *dynamov1.Failure // the latest one with this reason; nil if there was none
 	choosy           bool              // set during pick: skip the nodes that guarded requests avoid
 	failureID        string            // the request ID in the latest failure from a node
+
+	series     retry.Series // of a write that isInSeries; its times count from Client.created
+	waitsQuiet bool         // the next attempt waits until next, because a node may still begin the previous one
+	superseded *attempt     // has succeeded after a later attempt was sent; nil if there is none
 }
 
 // newRequest returns a request for the pool.
@@ -84,6 +90,7 @@ type attempt struct {
 	node      *node
 	id        uint64 // in its link, whose mutex guards it; 0 before it is sent
 	repeat    dynamov1.RepeatKind
+	number    uint8         // in the request's series; 0 if it is in none
 	beginBy   time.Time     // after which the node must not begin a write, because the client asks the next one
 	sent      time.Time     // zero if it was not sent
 	timeout   time.Duration // that the node has got
@@ -171,5 +178,5 @@ func (r *request) size() int {
 	if r.Collection != nil {
 		n += len(*r.Collection)
 	}
-	return n + r.valueBytes() + len(r.context) + len(r.RequestID) + len(r.trace) + 64
+	return n + r.valueBytes() + len(r.context) + len(r.earlier) + len(r.RequestID) + len(r.trace) + 64
 }

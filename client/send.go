@@ -27,16 +27,19 @@ func (s sender) Send(ctx context.Context, q *calls.Request) (calls.Result, error
 		s.seekDetour(r) //nolint:contextcheck // the search outlives this request
 	}
 	if err != nil {
-		return calls.Result{State: stateOf(reply.GetFailure().GetPresent())}, err
+		return calls.Result{State: stateOf(reply.GetFailure().GetPresent()), Attempts: s.attemptsOf(r, false)}, err
 	}
 	result, err := r.decode(reply)
 	if err == nil {
+		written := result.Attempts.Written
+		result.Attempts = s.attemptsOf(r, true)
+		result.Attempts.Written = written
 		return result, nil
 	}
 	if _, ok := errors.AsType[*Error](err); !ok {
 		err = malformed(r, err)
 	}
-	return calls.Result{}, err
+	return calls.Result{Attempts: s.attemptsOf(r, false)}, err
 }
 
 // prepare returns a request with a copy of q, and with an ID if it writes an ordinary key.
@@ -49,6 +52,10 @@ func (c *Client) prepare(q *calls.Request) *request {
 	if q.Context != nil {
 		r.context = calls.UnwrapContext(q.Context).AppendBinary(r.context)
 	}
+	if !q.Earlier.IsEmpty() {
+		r.earlier = q.Earlier.AppendBinary(r.earlier)
+	}
+	r.series.Latest = max(q.Attempt, 1) - 1
 	for _, name := range q.Names {
 		r.names = append(r.names, []byte(name))
 	}
@@ -73,6 +80,6 @@ func (c *Client) recycle(r *request) {
 		return
 	}
 	clear(r.tried)
-	*r = request{key: r.key[:0], context: r.context[:0], attempts: attempts{answers: r.answers, timer: r.timer, tried: r.tried[:0]}}
+	*r = request{key: r.key[:0], context: r.context[:0], earlier: r.earlier[:0], attempts: attempts{answers: r.answers, timer: r.timer, tried: r.tried[:0]}}
 	c.requests.Put(r)
 }

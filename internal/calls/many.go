@@ -115,13 +115,13 @@ func (w writes) request(i store.Item) task[store.Wrote] {
 	if w.reuse != nil {
 		reused = w.reuse.check(i)
 	}
-	possiblyStored := false
+	possiblyStored, attempts := false, uint8(0)
 	options := append(slices.Clip(w.options), func(o *Request) {
 		o.Reject(reused)
 		if o.Repeat == clientop.RepeatNamed {
 			return
 		}
-		o.WriteID = id
+		o.WriteID, o.Attempts = id, &attempts
 		if possiblyStored {
 			o.Repeat = clientop.RepeatNamed // the coordinator of a named write looks for an earlier try
 		}

@@ -38,13 +38,15 @@ type Result struct {
 	Rows    int           // of clientop.OpCount
 	Watch   contract.WatchState
 	Next    string // the cursor after this page
+
+	Attempts Attempts // of a write of an ordinary key, also after an error
 }
 
 // Sender executes requests. The node and the client each implement it.
 type Sender interface {
 	// Send executes a request that has passed Request.Check, and does not keep the pointer. The error is a *store.Error. A read
 	// of a key that does not exist is a success, but a request for its expiry fails with ErrKeyNotFound. After an error the result
-	// is empty, except as request.GuardedKey says.
+	// is empty, except for Attempts and as request.GuardedKey says.
 	Send(ctx context.Context, q *Request) (Result, error)
 	// Closed returns a channel that is closed when the node has stopped or the client is closed.
 	Closed() <-chan struct{}
@@ -57,13 +59,14 @@ type Store struct {
 	attempt  time.Duration // after which the sender sends a request or a message again
 	requests sync.Pool     // of *Request
 	locks    lockQueues
+	receipts *receipts
 }
 
 // New returns the calls for a sender.
 func New(sender Sender, timeout, attempt time.Duration) *Store {
 	return &Store{
 		sender: sender, timeout: timeout, attempt: attempt, requests: sync.Pool{New: func() any { return new(Request) }},
-		locks: lockQueues{queues: map[lockName]*lockQueue{}},
+		locks: lockQueues{queues: map[lockName]*lockQueue{}}, receipts: newReceipts(),
 	}
 }
 
@@ -87,15 +90,23 @@ func (s *Store) send(ctx context.Context, q *Request) (r Result, err error) {
 	if err := q.Check(); err != nil {
 		return Result{}, NotExecuted(q, store.ErrInvalidRequest, err.Error())
 	}
-	if deadline, ok := ctx.Deadline(); ok {
-		r, err = s.sendBy(ctx, deadline, q)
+	if isRetriedWrite(q) {
+		r, err = s.sendWrite(ctx, q)
 	} else {
-		r, err = s.sender.Send(ctx, q)
+		r, err = s.sendChecked(ctx, q)
 	}
 	if q.Remember != nil && r.Context != nil {
 		q.Remember(r.Context)
 	}
 	return r, err
+}
+
+// sendChecked executes a request that has passed its checks.
+func (s *Store) sendChecked(ctx context.Context, q *Request) (Result, error) {
+	if deadline, ok := ctx.Deadline(); ok {
+		return s.sendBy(ctx, deadline, q)
+	}
+	return s.sender.Send(ctx, q)
 }
 
 // NotExecuted returns the error of a request that has changed nothing.

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // Request is one request of a node or a client: the arguments of a call, and what its options have set. A zero field
@@ -36,6 +37,11 @@ type Request[Context, QuorumMet, Version any] struct {
 	Cursor           *string                                  // where a list, range or watch keeps its place
 	Progress         bool                                     // of a watch; other requests ignore it
 	Settle           func(siblings []Version) ([]byte, error) // only for Update
+
+	// Earlier is as in clientop.Request.
+	Earlier version.Clock
+	// Attempts, unless it is nil, is shared by the calls that repeat one write. It has the highest number of their attempts.
+	Attempts *uint8
 
 	// Collection, unless it is nil, has the rows that the request is about.
 	Collection *string

@@ -3729,7 +3729,13 @@ type Request struct {
 	BeginBy int64 `protobuf:"varint,12,opt,name=begin_by,json=beginBy,proto3" json:"begin_by,omitempty"`
 	// Repeat says whether a write with this write_id may have been sent before. Then the node first asks the owners
 	// of the key whether it was executed.
-	Repeat        RepeatKind `protobuf:"varint,13,opt,name=repeat,proto3,enum=dynamo.v1.RepeatKind" json:"repeat,omitempty"`
+	Repeat RepeatKind `protobuf:"varint,13,opt,name=repeat,proto3,enum=dynamo.v1.RepeatKind" json:"repeat,omitempty"`
+	// Attempt is the number of this attempt at a write with a random write_id, from 1 to 255. An attempt cancels those with lower
+	// numbers, so it must not be sent before their begin_by. 0 means that the attempts are not numbered.
+	Attempt uint32 `protobuf:"varint,40,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// Earlier is for the Go client. It is a clock with the client's earlier writes of the key, which this delete or overwrite
+	// replaces even if its quorum does not find them.
+	Earlier       []byte `protobuf:"bytes,41,opt,name=earlier,proto3" json:"earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4000,6 +4006,20 @@ func (x *Request) GetRepeat() RepeatKind {
 		return x.Repeat
 	}
 	return RepeatKind_REPEAT_KIND_UNSPECIFIED
+}
+
+func (x *Request) GetAttempt() uint32 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
+func (x *Request) GetEarlier() []byte {
+	if x != nil {
+		return x.Earlier
+	}
+	return nil
 }
 
 type isRequest_Op interface {
@@ -5141,8 +5161,7 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\bRequests\x12.\n" +
 	"\brequests\x18\x01 \x03(\v2\x12.dynamo.v1.RequestR\brequests\x12$\n" +
 	"\rauthorization\x18\x02 \x01(\tR\rauthorization\x12\x16\n" +
-	"\x06cancel\x18\x03 \x03(\x04R\x06cancel\"\xdb\n" +
-	"\n" +
+	"\x06cancel\x18\x03 \x03(\x04R\x06cancel\"\x8f\v\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\atimeout\x18\x02 \x01(\x04R\atimeout\x12)\n" +
@@ -5178,7 +5197,9 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\a \x01(\tR\trequestId\x12\x19\n" +
 	"\bbegin_by\x18\f \x01(\x03R\abeginBy\x12-\n" +
-	"\x06repeat\x18\r \x01(\x0e2\x15.dynamo.v1.RepeatKindR\x06repeatB\x04\n" +
+	"\x06repeat\x18\r \x01(\x0e2\x15.dynamo.v1.RepeatKindR\x06repeat\x12\x18\n" +
+	"\aattempt\x18( \x01(\rR\aattempt\x12\x18\n" +
+	"\aearlier\x18) \x01(\fR\aearlierB\x04\n" +
 	"\x02op\"e\n" +
 	"\aReplies\x12*\n" +
 	"\areplies\x18\x01 \x03(\v2\x10.dynamo.v1.ReplyR\areplies\x12\x18\n" +

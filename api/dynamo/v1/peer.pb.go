@@ -7739,7 +7739,9 @@ type Options struct {
 	// If_exists asks to write nothing if a quorum has only tombstones of the key.
 	IfExists bool `protobuf:"varint,9,opt,name=if_exists,json=ifExists,proto3" json:"if_exists,omitempty"`
 	// Head says that the previous siblings need no data of whole values. It needs format 22.
-	Head          bool `protobuf:"varint,10,opt,name=head,proto3" json:"head,omitempty"`
+	Head bool `protobuf:"varint,10,opt,name=head,proto3" json:"head,omitempty"`
+	// Attempt is the number of this attempt at the write, from 1 to 255, or 0 if its attempts are not numbered. It needs format 22.
+	Attempt       uint32 `protobuf:"varint,15,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7842,6 +7844,13 @@ func (x *Options) GetHead() bool {
 		return x.Head
 	}
 	return false
+}
+
+func (x *Options) GetAttempt() uint32 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
 }
 
 // Result is the result of a request.
@@ -8547,7 +8556,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"incomplete\x18\x06 \x01(\rR\n" +
 	"incomplete\x12\x1b\n" +
 	"\twaits_for\x18\a \x01(\tR\bwaitsFor\x12\x12\n" +
-	"\x04kept\x18\b \x01(\rR\x04kept\"\x9b\x02\n" +
+	"\x04kept\x18\b \x01(\rR\x04kept\"\xb5\x02\n" +
 	"\aOptions\x12\f\n" +
 	"\x01r\x18\x01 \x01(\rR\x01r\x12\f\n" +
 	"\x01w\x18\x02 \x01(\rR\x01w\x12)\n" +
@@ -8559,7 +8568,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06repeat\x18\b \x01(\x0e2\x11.dynamo.v1.RepeatR\x06repeat\x12\x1b\n" +
 	"\tif_exists\x18\t \x01(\bR\bifExists\x12\x12\n" +
 	"\x04head\x18\n" +
-	" \x01(\bR\x04head\"\x90\x02\n" +
+	" \x01(\bR\x04head\x12\x18\n" +
+	"\aattempt\x18\x0f \x01(\rR\aattempt\"\x90\x02\n" +
 	"\x06Result\x12#\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x0f.dynamo.v1.CodeR\x04code\x12,\n" +
 	"\aoutcome\x18\x02 \x01(\x0e2\x12.dynamo.v1.OutcomeR\aoutcome\x12\"\n" +

@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/increments"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
@@ -28,6 +29,9 @@ func newBackend(r *runtime.Runtime, recorder *top.Recorder, batches *batch.Runne
 // Do implements rules.Backend. It counts the request for the sender in ctx. Only the library's calls have none.
 func (b backend) Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
 	b.bindWriteID(q)
+	if at, ok := rules.BeginByOf(ctx); ok && q.Op.IsWrite() {
+		q.BeginBy = max(1, b.Mono()+time.Until(at))
+	}
 	sender := cmp.Or(top.SenderOf(ctx), b.library)
 	q.Connection = sender.Connection()
 	request := top.Begin(sender, q)

@@ -41,6 +41,8 @@ type executions struct {
 type executionKey struct {
 	sender id.Node
 	write  version.WriteID
+	// number is clientop.Options.Attempt. A numbered attempt never gets the result of another one.
+	number uint8
 	// retry is the BeginBy of a retry that the client has sent after a failure, and otherwise 0.
 	retry time.Duration
 }
@@ -171,7 +173,7 @@ func (c *Coordinator) Forward(now core.Now, e *core.Envelope, stale bool, out *c
 		c.refuse(now, e, core.RefusedExpired, out)
 		return
 	}
-	key := executionKey{sender: e.From, write: m.Options.WriteID}
+	key := executionKey{sender: e.From, write: m.Options.WriteID, number: m.Options.Attempt}
 	x := c.executed.remember(key, until)
 	if x != nil && x.isRetriedBy(m) {
 		key.retry = m.BeginBy
@@ -229,13 +231,13 @@ func (c *Coordinator) execute(now core.Now, e *core.Envelope, key executionKey, 
 	r := c.prepare(now, &clientop.Request{
 		Op: m.Op, Key: m.Key, Value: m.Value, Update: m.Update, Restore: m.Restore, Context: m.Context, Options: m.Options,
 		Arrived: now.Mono, Deadline: now.Mono + m.Timeout, BeginBy: m.BeginBy, Trace: e.Trace,
-	})
+	}, e)
 	if r == nil {
 		return core.RefusedOverloaded
 	}
 	c.counters.Executed++
 	c.arrivals.running++
-	r.from, r.execution, r.standsIn = e, key, standsIn
+	r.execution, r.standsIn = key, standsIn
 	r.traffic = e.Traffic
 	r.run(now, then(route), out)
 	return 0

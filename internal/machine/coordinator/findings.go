@@ -205,6 +205,10 @@ func (r *request) skipIfMissing(now core.Now, t quorum.Tally) (result clientop.R
 		// A node that was not read may have executed the first try. The client must not be told that nothing was written.
 		return result, false
 	}
+	if !found.Clock.CancelsAllOf(r.given) {
+		// An earlier write of the client may have been executed at a node that was not read. The delete must cancel it.
+		return result, false
+	}
 	if expiry.HasContent(found, false) {
 		return result, false
 	}

@@ -53,6 +53,8 @@ type executor struct {
 	start uint64
 	// beginBy is the Mono of the node until which the write may begin.
 	beginBy time.Duration
+	// attempt is the number of the attempt that the node executes, or 0 if the attempts are not numbered.
+	attempt uint8
 	// sent counts the forwards that the node may have executed.
 	sent int
 }
@@ -100,6 +102,9 @@ func (f *forwarding) begin(_ core.Now, out *core.Out) outcome {
 		r.calls.peers = append(r.calls.peers, f.chosen...)
 	} else {
 		f.listOwners()
+	}
+	if r.clientRetries() {
+		f.skipEarlierOwners()
 	}
 	if r.each {
 		// An overwrite may read and write in the other datacentres before it mints its second version. On a long link,
@@ -160,6 +165,7 @@ func (f *forwarding) message(now core.Now, p *peer) (core.Message, int) {
 		return &core.Forward{Start: p.forward.start, Attempt: c.attempts, Op: clientop.OpPut, Key: r.Key, Options: clientop.Options{WriteID: options.WriteID}}, 0
 	}
 	to.sent++
+	options.Attempt = to.attempt
 	c.counters.Forwarded++
 	return &core.Forward{
 		Start: to.start, BeginBy: to.beginBy, Timeout: r.Deadline - now.Mono, Attempt: c.attempts, Fallback: p.For != "",
@@ -186,7 +192,7 @@ func (f *forwarding) executorFor(now core.Now, p *peer) *executor {
 	if !f.counts() { // otherwise there is no next node
 		until = min(until, r.calls.answerBy(now, p, r.Size(), r.Deadline))
 	}
-	fs.executors = append(fs.executors, executor{node: p.Node, start: known.Start, beginBy: clock.Earliest(until)})
+	fs.executors = append(fs.executors, executor{node: p.Node, start: known.Start, beginBy: clock.Earliest(until), attempt: r.nextAttempt()})
 	return &fs.executors[len(fs.executors)-1]
 }
 
@@ -245,6 +251,7 @@ func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.O
 	r.c.caller.Answered(now.Mono, &p.call, 0, out) // the time that it took says as much about others
 	f.readClock(now, p, reply.Clock)
 	result := reply.Result
+	result.Attempts = r.forwards.attemptAt(p.Node)
 	p.State = quorum.Failed
 	if result.Code == contract.CodeTimeout && result.Outcome == clientop.Unknown && now.Mono < r.Deadline && !f.counts() {
 		f.giveMoreTime(min(now.Mono-p.sent, r.c.config.PeerTimeout)) // the next owners would run out of time too
@@ -262,7 +269,10 @@ func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.O
 	}
 	p.State = quorum.Done
 	switch {
-	case f.held != nil && f.held.Outcome == clientop.Written:
+	case f.held != nil && f.held.Outcome == clientop.Written && (result.Outcome != clientop.Written || result.Attempts <= f.held.Attempts):
+	case f.isSuperseded(&result):
+		f.giveMoreTime(min(now.Mono-p.sent, r.c.config.PeerTimeout)) // the next owners may be as slow
+		f.held = new(result)
 	case f.mayBegin():
 		held := result
 		f.held = &held
@@ -301,8 +311,10 @@ func (f *forwarding) settle(now core.Now, out *core.Out) outcome {
 	switch {
 	case f.mayBegin():
 		return then(wait)
-	case f.held != nil:
+	case f.held != nil && !f.isSuperseded(f.held):
 		return finishWith(*f.held)
+	case len(r.forwards.executors) > 0 && r.clientRetries():
+		return finishWith(r.withoutVotes(contract.CodeTimeout)) // the client's next attempt goes to the next owner
 	case len(r.forwards.executors) > 0 && f.counts(): // also when the layout has changed: this node may be an owner now
 		if r.calls.inState(quorum.Asked) != nil {
 			return then(wait)
@@ -394,7 +406,7 @@ func (f *forwarding) fail() outcome {
 
 func (f *forwarding) expire(core.Now, *core.Out) outcome {
 	switch {
-	case f.held != nil:
+	case f.held != nil && !f.isSuperseded(f.held):
 		return finishWith(*f.held)
 	case f.r.refusals.searching:
 		return finishWith(f.r.withoutVotes(contract.CodeStale))

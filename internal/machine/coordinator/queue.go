@@ -74,7 +74,7 @@ func (c *Coordinator) admit(now core.Now, q *clientop.Request, out *core.Out) {
 		return
 	}
 	q.Timing.Charge(now.Mono, clientop.CauseQueue)
-	r := c.prepare(now, q)
+	r := c.prepare(now, q, nil)
 	if r == nil {
 		c.refuseRequest(q, contract.CodeOverloaded, out)
 		return

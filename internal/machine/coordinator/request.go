@@ -95,13 +95,13 @@ func (r *request) reset(c *Coordinator, id core.ReqID) {
 
 func (r *request) isRunning() bool { return r.task != nil }
 
-// prepare returns a request that is ready to begin, or nil if maxRequests are running.
-func (c *Coordinator) prepare(now core.Now, q *clientop.Request) *request {
+// prepare returns a request that is ready to begin, or nil if maxRequests are running. from is the Forward of another node, or nil.
+func (c *Coordinator) prepare(now core.Now, q *clientop.Request, from *core.Envelope) *request {
 	r := c.newRequest()
 	if r == nil {
 		return nil
 	}
-	r.Request, r.given, r.began = q, q.Context, now.Mono
+	r.Request, r.given, r.began, r.from = q, q.Context, now.Mono, from
 	if q.Op == clientop.OpWatch {
 		c.steps.running++
 	}
@@ -114,8 +114,12 @@ func (c *Coordinator) prepare(now core.Now, q *clientop.Request) *request {
 	r.rule.Sloppy, r.each = kind == clientop.QuorumSloppy, kind == clientop.QuorumEach
 	r.addsNothing = r.Op == clientop.OpDelete || r.Update.IsTransaction() && len(r.Update.Transaction.Steps) == 0
 	r.Options.Overwrite = r.Options.Overwrite || r.Op == clientop.OpUpdate
-	if r.Options.WriteID.IsZero() {
+	drawn := r.Options.WriteID.IsZero()
+	if drawn {
 		r.Options.WriteID = c.drawWriteID()
+	}
+	if from == nil && r.Op.IsWrite() {
+		r.acceptAttempt(drawn)
 	}
 	return r
 }
@@ -174,7 +178,7 @@ func (r *request) mustRead() bool {
 
 // repeat says whether a node may have executed the write.
 func (r *request) repeat() clientop.Repeat {
-	if r.Options.Repeat == clientop.NoRepeat && len(r.forwards.executors) > 0 {
+	if r.Options.Repeat == clientop.NoRepeat && (len(r.forwards.executors) > 0 || r.Options.Attempt > 1) {
 		return clientop.RepeatUnanswered
 	}
 	return r.Options.Repeat
@@ -223,7 +227,9 @@ func (r *request) answer(now core.Now, result clientop.Result, out *core.Out) {
 		c.shard.Reads.Repeat(r.Request, r.found.omitted)
 		return
 	}
+	result.Context = result.Context.WithoutCuts()
 	if r.from == nil {
+		r.reportAttempts(&result)
 		result.Measured.KeyBytes = r.keyBytes()
 		c.answerClient(r.Request, result, out)
 		return

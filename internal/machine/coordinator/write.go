@@ -86,7 +86,7 @@ func (w *writing) localWrite(now core.Now) core.LocalWrite {
 	c := w.r.c
 	local := core.LocalWrite{
 		For: w.hintsFor(), RefuseLongClock: r.mayHandOver(), Earlier: core.EarlierUnknown, Replaced: r.found.replaced,
-		Key: r.Key, Context: r.Context, Overwrite: r.Options.Overwrite,
+		Key: r.Key, Context: r.Context, Overwrite: r.Options.Overwrite, Attempt: r.nextAttempt(),
 		Wall: int64(now.Wall), ReplaceExpired: c.view.Clock.MayDestroyAt(now), Known: r.found.merged,
 		ClockCode: c.clockCode(now),
 		Write: version.Write{

@@ -55,6 +55,12 @@
 // After that minute it brings them back, because owners must become equal, and they are removed
 // again later.
 //
+// # Cuts
+//
+// A cut may be removed when no node has a version that it cancels, and none is in flight (cuts.go). The owners
+// confirm that they have the leader's cuts. The key counts as changed only if a cancelled version is stored, so
+// the round also works for a key in constant use. Owners ignore removed cuts for a minute, as they do with entries.
+//
 // # Hidden lives
 //
 // An expired counter, set or map keeps its content, because another node may have extended it. If the

@@ -47,18 +47,20 @@ func (d *dropped) add(now time.Duration, key kvstore.Key, gone version.Clock) {
 	c := droppedClock{clock: before.Join(gone), until: now + ignoreFor}
 	d.clocks[string(key.Data())] = c
 	d.order = append(d.order, droppedKey{string(key.Data()), c.until})
-	d.entries += c.clock.Len() - before.Len()
+	d.entries += entriesOf(c.clock) - entriesOf(before)
 	for d.entries > maxDropped {
 		d.removeOldest()
 	}
 }
+
+func entriesOf(c version.Clock) int { return c.Len() + len(c.Cuts()) }
 
 // removeOldest removes the oldest key, unless more of its entries were dropped later.
 func (d *dropped) removeOldest() {
 	oldest := d.order[0]
 	d.order = d.order[1:]
 	if c := d.clocks[oldest.key]; c.until == oldest.until {
-		d.entries -= c.clock.Len()
+		d.entries -= entriesOf(c.clock)
 		delete(d.clocks, oldest.key)
 	}
 }

@@ -33,6 +33,7 @@ func (rm *Remover) rulesOf(k core.RoundKind) kindRules {
 		core.RoundIdleClocks:   idleClocks{equalSets{rm}},
 		core.RoundActiveClocks: activeClocks{rm},
 		core.RoundLives:        oldLives{rm},
+		core.RoundCuts:         oldCuts{rm},
 	}[k]
 }
 
@@ -117,4 +118,6 @@ func (rm idleClocks) remove(_ core.Now, _ *track, key core.KeyDigest, set versio
 }
 
 // longClocks returns where the due index has the keys with long clocks.
-func longClocks(p ring.Partition) []span { return []span{spanOf(p, kvstore.DueClock, 0, 0)} }
+func longClocks(p ring.Partition) []span {
+	return []span{spanOf(p, kvstore.DueClock, kvstore.DueEntries, kvstore.DueEntriesAndCuts)}
+}

@@ -42,6 +42,8 @@ type track struct {
 	digests  map[ring.Position]uint64
 	changed  filter // the confirmed keys that have changed since
 	removing bool   // the current change is this round's own removal
+
+	cuts map[ring.Position][]confirmedCuts // of an owner in a round for cuts
 }
 
 // NewTracker returns a Tracker without tracks.

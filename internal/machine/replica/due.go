@@ -55,8 +55,15 @@ func dueOf(storeKey []byte, rec *record) due {
 	if kvstore.IsHintKey(storeKey) {
 		return due{never, d[kvstore.DueDrop], never, never, never, never}
 	}
-	if rec.set.Clock.Len() > id.ShortenClockEntries && rec.hasUnusedEntries() {
-		d[kvstore.DueClock] = 0
+	isLong := rec.set.Clock.Len() > id.ShortenClockEntries && rec.hasUnusedEntries()
+	hasManyCuts := len(rec.set.Clock.Cuts()) > id.ShortenCuts && at.Deleted == never // those of a deleted key go with it
+	switch {
+	case isLong && hasManyCuts:
+		d[kvstore.DueClock] = kvstore.DueEntriesAndCuts
+	case isLong:
+		d[kvstore.DueClock] = kvstore.DueEntries
+	case hasManyCuts:
+		d[kvstore.DueClock] = kvstore.DueCuts
 	}
 	return d
 }

@@ -518,7 +518,7 @@ func (r *Replica) writeHint(w core.LocalWrite, out *core.Out) core.LocalResult {
 	if after, minted, ok := r.findEarlier(before, &w); ok {
 		return r.repeatHintWrite(w, before, after, minted, batch, out)
 	}
-	after, result := r.applyWrite(before, w)
+	after, result := r.applyAttempt(before, w)
 	if result.Code != contract.CodeOK {
 		return result
 	}

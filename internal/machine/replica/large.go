@@ -37,7 +37,7 @@ func (r *Replica) writeLarge(w core.LocalWrite, out *core.Out) (result core.Loca
 		w.Found = types.SnapshotOf(k.index.Set().Siblings(), w.Wall)
 	}
 	before, evictions := k.excerpt(names), r.eviction.evictions
-	after, result := r.applyWrite(before, w)
+	after, result := r.applyAttempt(before, w)
 	evicts := r.eviction.evictions != evictions // the excerpt has only a part of the evicted life
 	r.eviction.evictions = evictions
 	if result.Code != contract.CodeOK {
@@ -71,7 +71,7 @@ func (r *Replica) isUnusual(k *largeKey, w *core.LocalWrite) bool {
 	wasReplaced := w.Earlier == core.EarlierPossible && (w.Replaced != nil || r.FindReplaced(w.Key, w.Write.ID, clock) != nil)
 	addsEntry := k.head.epoch.Start != r.config.Start
 	isLong := max(clock.Len(), w.Context.Len()) >= id.LongClockEntries
-	return k.index.HasWrite(w.Write.ID) || wasReplaced || addsEntry && isLong || r.hasLostData(k.head.epoch, clock, w.Context)
+	return w.Retry() > 0 || k.index.HasWrite(w.Write.ID) || wasReplaced || addsEntry && isLong || r.hasLostData(k.head.epoch, clock, w.Context)
 }
 
 // isChecked reports whether tests compare each change of this key with that of its whole set. They measure the costs of larger keys.
@@ -79,7 +79,7 @@ func (x *indexed) isChecked() bool { return invariant.Checking() && x.index.Set(
 
 // checkExcerpt asserts that a write changes the whole key as it has changed its excerpt.
 func (r *Replica) checkExcerpt(k *largeKey, before, after record, w core.LocalWrite, number int64) {
-	whole, result := r.applyWrite(record{epoch: after.epoch, set: k.whole.Get()}, w)
+	whole, result := r.applyAttempt(record{epoch: after.epoch, set: k.whole.Get()}, w)
 	got, want := version.ChangeOf(before.set, after.set), version.ChangeOf(k.whole.Get(), whole.set)
 	added := func(c version.Change) version.Siblings { // the expiry versions of several lives may get their dots in any order
 		slices.SortStableFunc(c.Added, func(a, b version.Version) int { return cmp.Compare(a.Life, b.Life) })
@@ -116,6 +116,8 @@ func (r *Replica) MergeSummary(key kvstore.Key, s *version.Summary, out *core.Ou
 	hasRemovedEntries := s.Clock.Without(r.dropped(key)).Len() < s.Clock.Len()
 	switch {
 	case !ok, hasRemovedEntries, r.hasLostData(k.head.epoch, clock, s.Clock):
+		return nil, 0
+	case !clock.SameCuts(s.Clock): // a cut may cancel any version of either set
 		return nil, 0
 	case change.IsEmpty() && clock.Dominates(s.Clock):
 		return k.whole, batch

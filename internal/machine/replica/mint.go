@@ -121,7 +121,7 @@ func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.
 		return r.applyTransaction(rec, known, actor, w)
 	}
 	result, code := w.Update.Apply(known, types.Stamp{
-		ID: w.Write.ID, Actor: actor, Wall: w.Wall, Expires: w.Write.Expires, Unsure: !w.ReplaceExpired,
+		ID: w.Write.ID, Actor: actor, Wall: w.Wall, Expires: w.Write.Expires, Unsure: !w.ReplaceExpired, IsRetry: w.Retry() > 0,
 	})
 	if code != contract.CodeOK {
 		return rec, core.LocalResult{Code: code}

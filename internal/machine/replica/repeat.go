@@ -28,7 +28,7 @@ func (r *Replica) findEarlier(rec record, w *core.LocalWrite) (_ record, minted 
 		}
 	}
 	minted.left = findWrites(merged, w)
-	if minted.left.IsEmpty() && minted.replaced == nil {
+	if minted.left.IsEmpty() && minted.replaced == nil || !mayAdopt(merged, w, minted) {
 		return rec, minted, false
 	}
 	if r.detectLostData(rec, merged.Clock) {

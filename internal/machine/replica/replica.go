@@ -76,6 +76,8 @@ type Replica struct {
 	lostKeys map[string]bool // data keys whose records the disk has lost; see maxLost
 	unfilled []bool          // by partition; see IsFilled
 	ingested ring.Partition  // of the latest ingest
+
+	replacedMembers replacedMembers
 }
 
 // New returns a Replica for the content of base.
@@ -185,7 +187,7 @@ func (r *Replica) Complete(key kvstore.Key, set version.Siblings, digest uint64,
 
 // merge merges a set into the record that a key has. batch makes that record durable.
 func (r *Replica) merge(key kvstore.Key, rec record, batch uint64, set version.Siblings, out *core.Out) (uint64, core.Refusal) {
-	set = set.Without(r.dropped(key))
+	set = r.withoutRestored(key, set.Without(r.dropped(key)))
 	dataKey := key.Data()
 	had := rec.set
 	merged, err := version.Merge(had, set)
@@ -234,6 +236,7 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 		return r.writeHint(w, out)
 	}
 	w.Context = w.Context.Without(r.dropped(w.Key))
+	w.Known = r.withoutRestored(w.Key, w.Known)
 	if w.Large {
 		if result, ok := r.writeLarge(w, out); ok {
 			return result
@@ -251,7 +254,7 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 		return core.LocalResult{Code: contract.CodeClockTooLong, Set: rec.set}
 	}
 	before := rec
-	rec, result := r.applyWrite(rec, w)
+	rec, result := r.applyAttempt(rec, w)
 	if result.Code != contract.CodeOK {
 		return result
 	}
@@ -333,7 +336,7 @@ func (r *Replica) putShortened(dataKey []byte, rec record, shortened version.Sib
 	r.put(dataKey, before, rec, out)
 }
 
-// Drop removes the given clock entries, except those that a version in the set needs. It
+// Drop removes the given cuts and clock entries, except those that a version in the set needs. It
 // does so even if the key has changed. It returns the number of removed actors. The
 // caller must know that these actors mint no more versions, and from a round of
 // contributing/design.md, "Removing tombstones", that no node has a version of them.
@@ -342,7 +345,7 @@ func (r *Replica) Drop(key kvstore.Key, entries version.Clock, out *core.Out) in
 	rec, found, _, _ := r.load(dataKey, out)
 	shortened := rec.set.Without(entries)
 	actors := rec.set.Unused() - shortened.Unused()
-	if found && actors > 0 {
+	if found && (actors > 0 || !shortened.Clock.SameCuts(rec.set.Clock)) {
 		r.putShortened(dataKey, rec, shortened, out)
 	}
 	return actors

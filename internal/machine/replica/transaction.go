@@ -84,6 +84,9 @@ func (t *transaction) deletesNothing(s *types.Step) bool {
 	if s.Kind != types.StepDelete || types.TypeOf(t.set, t.write.Wall) != types.None {
 		return false
 	}
+	if !t.set.Clock.CancelsAllOf(t.write.Context) {
+		return false // a failed write of the client may still arrive
+	}
 	return !expiry.HasContent(t.set, s.If.Has(types.IfNoSetOrMap))
 }
 

@@ -58,6 +58,8 @@ type Options struct {
 	Overwrite bool            // replace all that a quorum has stored
 	Repeat    Repeat          // of a write with a WriteID
 	WriteID   version.WriteID // if it is zero, the first node draws one
+	// Attempt is the number of this attempt at the write, from 1 (package retry). 0: the sender does not number its attempts.
+	Attempt uint8
 	// Expires is when the value of a put, or the key of an OpUpdate, expires, in Unix nanoseconds. 0 means never, but a
 	// change of a counter, set or map then keeps the expiry of its key.
 	Expires int64

@@ -43,6 +43,11 @@ type Request struct {
 	// Increment makes an OpUpdate an OpHit, and an OpGuardedWrite an OpGuardedAdd.
 	Increment *Increment
 
+	// Earlier has the client's earlier writes of the key, which a delete or overwrite replaces in addition to its context.
+	Earlier version.Clock
+	// NodeRetries says that the client makes no attempt after Options.Attempt. So this node may number further ones.
+	NodeRetries bool
+
 	// Context is what a write replaces. Of an OpGet it is what the client has seen, which the answer must
 	// cover. An OpUpdate, and a write with Options.Previous, must find it before they begin.
 	Context    version.Clock
@@ -95,6 +100,11 @@ func (q *Request) Collection() kvstore.Collection {
 // found. It is a transaction without steps.
 func Confirmation(key kvstore.Key, found version.Clock) *Request {
 	return &Request{Op: OpUpdate, Key: key, Update: &types.Update{Transaction: &types.Transaction{}}, Context: found, HasContext: true}
+}
+
+// Overwrites reports whether the request is a put or delete that replaces all values.
+func (q *Request) Overwrites() bool {
+	return q.Options.Overwrite && (q.Op == OpPut || q.Op == OpDelete)
 }
 
 // Size returns the bytes that a write has beside its key and context.

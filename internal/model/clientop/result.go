@@ -36,6 +36,10 @@ type Result struct {
 	// Incomplete says that too few filled owners have answered a list or range, so that its Page may lack keys or have old
 	// values. Only a client that has asked for a sloppy quorum, its own R or Options.Partial gets such a page.
 	Incomplete bool
+	// Attempts is the highest number of an attempt at the write that a node may have executed, if the attempts are numbered.
+	Attempts uint8
+	// Abandoned is the ID of a numbered write if a node may have executed an attempt that was not acknowledged. Otherwise it is nil.
+	Abandoned *version.WriteID
 	// Acknowledged and Required are the votes that the request got and needed. If two
 	// layouts are live, they are those of the layout that lacked the most votes. A request that has
 	// succeeded with fewer than it needs had a reduced quorum.

@@ -23,7 +23,7 @@ func (q *Request) SetLifetime(l contract.Lifetime, now time.Time) (err error) {
 // Call it once, at the node that has got the request from the client. All nodes of a cluster must compute the same hash.
 func (q *Request) BindWriteID() {
 	id := &q.Options.WriteID
-	if id.IsZero() {
+	if id.IsZero() || q.Options.Attempt != 0 { // a numbered write has a random ID, by which its client may cancel it
 		return
 	}
 	var h contentHash

@@ -18,5 +18,8 @@ const FormatLargeCollections Format = 22
 // not need.
 const FormatOmittedValues Format = 22
 
+// FormatCuts is the format from which attempts are numbered, and clocks have cuts.
+const FormatCuts Format = 22
+
 // FormatDatabase0 is the format from which there are keys in kvstore.GuardedZero, and a decision.Database0.
 const FormatDatabase0 Format = 22

@@ -20,6 +20,8 @@ type LocalWrite struct {
 	// that a quorum has returned, or empty.
 	Overwrite bool
 	Write     version.Write
+	// Attempt is as in clientop.Options. The new versions cancel those of the attempts with lower numbers.
+	Attempt uint8
 	// More has further siblings that are written in the same step, with new dots too.
 	More []version.Write
 	// Update is set for a change of a counter, set or map. Then Write has only the ID, the time and the expiry.
@@ -101,3 +103,6 @@ type LocalResult struct {
 	// Repeated is set if nothing was minted, because the write was executed before.
 	Repeated bool
 }
+
+// Retry returns the number of attempts before this one.
+func (w *LocalWrite) Retry() uint8 { return max(w.Attempt, 1) - 1 }

@@ -16,6 +16,7 @@ const (
 	RoundIdleClocks                    // all clock entries without a version, from keys that do not change
 	RoundActiveClocks                  // clock entries of ended actors, even from keys that change
 	RoundLives                         // hidden lives of keys that stay
+	RoundCuts                          // cuts, even from keys that change; only with FormatCuts
 	RoundKinds                         // the number of kinds
 )
 

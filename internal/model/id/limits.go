@@ -41,6 +41,9 @@ const (
 	LongClockEntries    = 100
 	MaxClockEntries     = 1000
 
+	// ShortenCuts is the number of cuts above which they are removed from a clock. Fewer are not worth a removal round.
+	ShortenCuts = 3
+
 	// MaxContextBytes is the maximum size of a context token. It is four times the size of a
 	// clock with MaxClockEntries entries and the longest node IDs, because writes that replace
 	// all versions can exceed that limit. The header of an HTTP request may be twice as large,

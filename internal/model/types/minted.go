@@ -27,3 +27,6 @@ func IsMintedIn(set version.Siblings, node id.Node, start uint64) bool {
 	}
 	return len(set.Versions) > 0
 }
+
+// IsMember reports whether v is the addition of a member to a set. Its data then names the member.
+func IsMember(v *version.Version) bool { return v.Kind == version.Part && headOf(v).typ == Set }

@@ -59,6 +59,14 @@ func (u *Update) Counts() bool {
 	return slices.ContainsFunc(u.Changes, func(c Change) bool { return c.Action == Add })
 }
 
+// AddsNumbers reports whether the update, or a step of it, adds to a counter or a field.
+func (u *Update) AddsNumbers() bool {
+	if !u.IsTransaction() {
+		return u.Counts()
+	}
+	return slices.ContainsFunc(u.Transaction.Steps, func(s Step) bool { return s.Update != nil && s.Update.Counts() })
+}
+
 // IsExpire reports whether the update only sets when the key expires.
 func (u *Update) IsExpire() bool { return !u.IsTransaction() && u.Changes[0].Action == Expire }
 
@@ -165,6 +173,8 @@ type Stamp struct {
 	Expires int64
 	// Unsure says that the clock was not compared with others. What has expired by it is not replaced.
 	Unsure bool
+	// IsRetry says that another node may have executed the update.
+	IsRetry bool
 }
 
 // Result is the result of an update.
@@ -313,6 +323,12 @@ func (w *writer) change(c *Change) (number int64, code contract.Code) {
 // replace adds the version that replaces all of a field. A part without text is a delete. A member that is added again also stays in
 // its hidden lives, which may outlast the new one.
 func (w *writer) replace(f *field, p *part) {
+	if w.stamp.IsRetry && p.typ == Set && p.hasText {
+		// A replica drops this addition if another write has replaced its first attempt. The member would be lost if this
+		// addition had replaced that write.
+		w.write(p)
+		return
+	}
 	if p.typ != Set || !p.hasText {
 		f.versions = append(f.versions, f.hidden...)
 		f.tally.live = append(f.tally.live, f.hiddenShares()...)

@@ -35,8 +35,8 @@ func (o Ordering) String() string {
 	return fmt.Sprintf("Ordering(%d)", int(o))
 }
 
-// Clock is a set of dots. The clock covers these dots. The zero Clock is empty. Clocks are
-// immutable; compare them with Equal.
+// Clock is a set of dots. The clock covers these dots. It may also have cuts, which only Join, Equal, IsEmpty and Without
+// look at. The zero Clock is empty. Clocks are immutable; compare them with Equal.
 type Clock struct {
 	// vector has an entry for each actor, sorted by actor. An entry covers all dots of the actor
 	// up to its counter, which is not 0.
@@ -46,6 +46,9 @@ type Clock struct {
 	// that of the actor's vector entry, or above 0 if there is none. The vector covers all lower
 	// ones.
 	dots []Dot
+
+	// cuts has 1 to MaxCuts cuts of different writes, sorted by write. It is nil in nearly all clocks, so a pointer keeps them small.
+	cuts *[]Cut
 }
 
 // NewClock returns the clock that covers the vector and the dots. Their order does not matter,
@@ -158,6 +161,8 @@ type coverWalk struct {
 	vector, dots []Dot // not yet passed
 }
 
+func walkCover(c Clock) coverWalk { return coverWalk{vector: c.vector, dots: c.dots} }
+
 // covers reports whether the clock covers d, which must be valid and not below the dot of the previous call.
 func (w *coverWalk) covers(d *Dot) bool {
 	for ; len(w.vector) > 0; w.vector = w.vector[1:] {
@@ -201,8 +206,8 @@ func (c Clock) Max(a Actor) uint64 {
 // Len returns the number of vector entries and isolated dots.
 func (c Clock) Len() int { return len(c.vector) + len(c.dots) }
 
-// IsEmpty reports whether c covers no dots.
-func (c Clock) IsEmpty() bool { return c.Len() == 0 }
+// IsEmpty reports whether c has neither dots nor cuts.
+func (c Clock) IsEmpty() bool { return c.Len() == 0 && c.cuts == nil }
 
 // Vector returns the vector, sorted by actor. Do not modify it.
 func (c Clock) Vector() []Dot { return c.vector }
@@ -222,7 +227,7 @@ func (c Clock) Dominates(o Clock) bool {
 			return false
 		}
 	}
-	walk := coverWalk(c)
+	walk := walkCover(c)
 	for i := range o.dots {
 		if !walk.covers(&o.dots[i]) {
 			return false
@@ -254,14 +259,22 @@ func (c Clock) Compare(o Clock) Ordering {
 	return Concurrent
 }
 
-// Equal reports whether c and o cover the same dots.
+// Equal reports whether c and o cover the same dots, and have the same cuts.
 func (c Clock) Equal(o Clock) bool {
-	return slices.Equal(c.vector, o.vector) && slices.Equal(c.dots, o.dots)
+	return slices.Equal(c.vector, o.vector) && slices.Equal(c.dots, o.dots) && c.SameCuts(o)
 }
 
-// Join returns the clock that covers all dots of both. If one of them already does, Join returns
-// it.
+// Join returns the clock that covers all dots of both, and has the cuts of both.
 func (c Clock) Join(o Clock) Clock {
+	joined := c.joinDots(o)
+	if c.cuts != nil || o.cuts != nil {
+		joined.cuts = c.joinCuts(o).cuts
+	}
+	return joined
+}
+
+// joinDots returns a clock that covers all dots of both. If one of them already does, joinDots returns it.
+func (c Clock) joinDots(o Clock) Clock {
 	if c.Dominates(o) {
 		return c
 	}
@@ -403,7 +416,7 @@ func removeRange(list []Dot, from, to int) []Dot {
 	return append(out, list[to:]...)
 }
 
-// String returns the vector, then a bar and the isolated dots.
+// String returns the vector, then a bar and the isolated dots, and then the cuts.
 func (c Clock) String() string {
 	var b strings.Builder
 	b.WriteByte('{')
@@ -417,6 +430,10 @@ func (c Clock) String() string {
 			sep += "| "
 		}
 		b.WriteString(sep + d.String())
+		sep = " "
+	}
+	for _, cut := range c.Cuts() {
+		fmt.Fprintf(&b, "%scut %016x:%d", sep, cut.Write, cut.Attempts)
 		sep = " "
 	}
 	b.WriteByte('}')

@@ -33,8 +33,8 @@ type Context struct {
 func NewContext(key []byte, c Clock) Context { return ContextAt(xxhash.Sum64(key), c) }
 
 // ContextAt returns a context for the key with this xxhash. It is also the key's position in the
-// hash space.
-func ContextAt(keyHash uint64, c Clock) Context { return Context{Clock: c, key: keyHash} }
+// hash space. A context has no cuts: they would make tokens long, and clients of release 0.9 could not decode them.
+func ContextAt(keyHash uint64, c Clock) Context { return Context{Clock: c.WithoutCuts(), key: keyHash} }
 
 // IsZero reports whether c is the zero Context.
 func (c Context) IsZero() bool { return c.key == 0 && c.Clock.IsEmpty() }
@@ -130,14 +130,17 @@ func DecodeContext(b []byte) (Context, error) {
 	if len(rest) > 0 {
 		return Context{}, malformedf("%d bytes after the clock", len(rest))
 	}
-	if err := c.Clock.checkTokenCounters(); err != nil {
+	if c.Clock.cuts != nil {
+		return Context{}, malformedf("the clock has cuts")
+	}
+	if err := c.Clock.CheckClientCounters(); err != nil {
 		return Context{}, err
 	}
 	return c, nil
 }
 
-// checkTokenCounters returns an error if a counter is too large for a token.
-func (c Clock) checkTokenCounters() error {
+// CheckClientCounters returns an error if a counter is too large for a clock from a client. The error wraps ErrContextMalformed.
+func (c Clock) CheckClientCounters() error {
 	for _, list := range [2][]Dot{c.vector, c.dots} {
 		for _, d := range list {
 			if d.Counter > MaxContextCounter {

@@ -55,6 +55,29 @@ func (d *decoder) format() {
 // table reads a clock, and returns it with the table of its actors. In the table, actors that only
 // have isolated dots have the counter 0.
 func (d *decoder) table() (Clock, []Dot) {
+	if b := d.Rest(); len(b) < 2 || b[0] != 0 || b[1] == 0 {
+		return d.tableOfDots()
+	}
+	cuts := d.cuts()
+	c, table := d.tableOfDots()
+	return c.withCuts(cuts), table
+}
+
+// cuts reads the cuts of a clock.
+func (d *decoder) cuts() []Cut {
+	d.Byte("mark of cuts")
+	cuts := make([]Cut, d.ShortestUvarint(uint64(min(MaxCuts, d.Len()/cutBytes)), "number of cuts"))
+	for i := range cuts {
+		cuts[i] = Cut{Write: d.LittleEndian64("write of a cut"), Attempts: d.Byte("attempts of a cut"), At: int64(d.LittleEndian64("time of a cut"))}
+		if cuts[i].Attempts == 0 || i > 0 && cuts[i-1].Write >= cuts[i].Write {
+			d.Failf("a cut has no attempts, or the cuts are not sorted")
+		}
+	}
+	return cuts
+}
+
+// tableOfDots is table for the part after the cuts.
+func (d *decoder) tableOfDots() (Clock, []Dot) {
 	n := d.count(minActorBytes, "number of actors")
 	if d.Err() != nil {
 		return Clock{}, nil
@@ -213,6 +236,12 @@ func (d *decoder) versions(clock Clock, table []Dot) []Version {
 // version reads the part of a version after its dot.
 func (d *decoder) version(v *Version) {
 	flags := d.Byte("flags")
+	if flags == retryMark {
+		if v.Retry = d.Byte("retry"); v.Retry == 0 || v.Retry == MaxAttempts {
+			d.Failf("a retry has %d attempts before it; 1 to %d are allowed", v.Retry, MaxAttempts-1)
+		}
+		flags = d.Byte("flags")
+	}
 	v.Tombstone = flags&flagTombstone != 0
 	if flags&flagWriteID != 0 {
 		copy(v.WriteID[:], d.Take(uint64(len(v.WriteID)), "write ID"))

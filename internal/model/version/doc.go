@@ -14,6 +14,9 @@
 // a put covers the context of the request and the new dot, but no sibling with a lower counter
 // that the client has not read.
 //
+// A [Cut] is a clock entry that cancels the first attempts at a write, wherever they were executed. Package retry has the
+// rules by which clients and nodes create cuts.
+//
 // # Values
 //
 // All types are immutable values. Methods return a new value or one of their operands. They

@@ -15,16 +15,21 @@ import (
 //	clock    = format version (1 byte), table
 //	siblings = format version (1 byte), table, versions
 //
-//	table    = number of actors, {actor}, number of isolated dots, {dot}
+//	table    = [cuts], number of actors, {actor}, number of isolated dots, {dot}
+//	cuts     = 0 (1 byte), number (at least 1), {write (8 bytes), attempts (1 byte), time (8 bytes)}
 //	actor    = length of the node ID (1 byte; 0 if it is that of the previous actor),
 //	           node ID, start (8 bytes), sequence, counter of the vector entry (0 if
 //	           there is none)
 //	dot      = index of the actor, gap
 //	versions = number, {version}
-//	version  = index of the actor, counter, flags (1 byte), write ID (16 bytes, if its
+//	version  = index of the actor, counter, [retry], flags (1 byte), write ID (16 bytes, if its
 //	           flag is set), timestamp (8 bytes), expiry (8 bytes, if its flag is set),
 //	           life (8 bytes, if its flag is set), birth (8 bytes, if its flag is set),
 //	           length, data
+//	retry    = retryMark (1 byte), number of earlier attempts (1 byte, at least 1)
+//
+// Cuts and retries need format 22. They begin with what was invalid before: isolated dots without actors, and flags that
+// contradict each other. So other sets have the same encoding as in earlier formats.
 //
 // The table has each actor once. Actors, dots and versions are sorted as in memory. The gap of a
 // dot is the difference between its counter and the lowest possible one. That is 2 above the
@@ -44,6 +49,8 @@ const (
 	flagLife    // since release 0.3, and flagsExpiry too
 	flagBorn    // since release 0.5
 	flagsExpiry = flagPart | flagCount
+
+	retryMark = flagTombstone | flagDropped
 )
 
 // The sizes of the shortest encodings. Decoders use them to limit allocations: the memory for a
@@ -51,6 +58,7 @@ const (
 const (
 	minActorBytes   = 1 + 8 + 1 + 1
 	minDotBytes     = 1 + 1
+	cutBytes        = 8 + 1 + 8
 	minVersionBytes = 1 + 1 + 1 + 8 + 1
 )
 
@@ -111,7 +119,27 @@ func (c Clock) AppendBinary(b []byte) []byte {
 	return c.appendTable(append(b, formatVersion))
 }
 
+func (c Clock) appendCuts(b []byte) []byte {
+	b = binary.AppendUvarint(append(b, 0), uint64(len(c.Cuts())))
+	for _, cut := range c.Cuts() {
+		b = append(binary.LittleEndian.AppendUint64(b, cut.Write), cut.Attempts)
+		b = binary.LittleEndian.AppendUint64(b, uint64(cut.At))
+	}
+	return b
+}
+
+// CutsSize returns the number of bytes that the cuts add to the encoding of c.
+func (c Clock) CutsSize() int {
+	if c.cuts == nil {
+		return 0
+	}
+	return 1 + uvarintLen(uint64(len(c.Cuts()))) + len(c.Cuts())*cutBytes
+}
+
 func (c Clock) appendTable(b []byte) []byte {
+	if c.cuts != nil {
+		b = c.appendCuts(b)
+	}
 	b = binary.AppendUvarint(b, uint64(c.tableLen()))
 	var node id.Node
 	for w := walkTable(c); w.next(); {
@@ -154,7 +182,7 @@ func appendActor(b []byte, a Actor, previous id.Node) []byte {
 
 // tableSize returns the number of bytes that appendTable appends.
 func (c Clock) tableSize() int {
-	size, actors := 0, 0
+	size, actors := c.CutsSize(), 0
 	var node id.Node
 	for w := walkTable(c); w.next(); actors++ {
 		a := w.entry.Actor
@@ -220,6 +248,9 @@ func (s Siblings) append(b []byte, own []Version) []byte {
 		w.seek(v.Dot.Actor)
 		b = binary.AppendUvarint(b, uint64(w.index))
 		b = binary.AppendUvarint(b, v.Dot.Counter)
+		if v.Retry != 0 {
+			b = append(b, retryMark, v.Retry)
+		}
 		b = append(b, v.flags())
 		if !v.WriteID.IsZero() {
 			b = append(b, v.WriteID[:]...)
@@ -312,6 +343,9 @@ func (s Siblings) Size() int {
 		v := &s.Versions[i]
 		w.seek(v.Dot.Actor)
 		size += uvarintLen(uint64(w.index)) + uvarintLen(v.Dot.Counter) + 1 + 8
+		if v.Retry != 0 {
+			size += 2
+		}
 		if !v.WriteID.IsZero() {
 			size += len(v.WriteID)
 		}

@@ -21,6 +21,7 @@ type Version struct {
 	Tombstone bool    // the write was a delete, or has set an expiry; Data is empty
 	Dropped   bool    // the value has expired, and this copy has no Data any more, unless it is a Count
 	Kind      Kind
+	Retry     uint8  // how many attempts at the write came before the one that has minted the version; below MaxAttempts
 	Life      Life   // 0 for whole values, deletes, and versions without a name; see LifeOf
 	Born      int64  // when Life began, in Unix nanoseconds; 0 for puts and expiry versions, and before release 0.5
 	Data      []byte // immutable
@@ -43,7 +44,7 @@ const (
 // sameWrite reports whether v and o can be copies of one version. The data of a dropped copy is
 // not known.
 func (v *Version) sameWrite(o *Version) bool {
-	return v.Dot == o.Dot && v.WriteID == o.WriteID && v.Tombstone == o.Tombstone && v.Kind == o.Kind && v.Life == o.Life &&
+	return v.Dot == o.Dot && v.WriteID == o.WriteID && v.Retry == o.Retry && v.Tombstone == o.Tombstone && v.Kind == o.Kind && v.Life == o.Life &&
 		v.Born == o.Born && v.Timestamp == o.Timestamp && v.Expires == o.Expires && (v.Dropped || o.Dropped || bytes.Equal(v.Data, o.Data))
 }
 
@@ -199,6 +200,10 @@ func (s Siblings) Covers(o Siblings) bool {
 	if !s.Clock.Dominates(o.Clock) {
 		return false
 	}
+	if !s.Clock.SameCuts(o.Clock) {
+		merged, err := Merge(s, o)
+		return err == nil && merged.Equal(s)
+	}
 	t, err := countMerge(s, o)
 	return err == nil && t.total == len(s.Versions) && t.fromA == t.total
 }
@@ -206,12 +211,15 @@ func (s Siblings) Covers(o Siblings) bool {
 // Merge merges two sets of the same key. It keeps a version if both sets have it, or if one set has
 // it and the clock of the other does not cover it. The new clock covers both clocks. If one copy of a
 // version was dropped, Merge keeps the other one. Merge is commutative, associative and idempotent. If
-// one set covers the other, Merge returns it without an allocation.
+// one set covers the other, Merge returns it without an allocation. It removes the versions that a cut of either set cancels.
 //
 // If the sets have different versions with the same dot, the error wraps ErrConflict.
 func Merge(a, b Siblings) (Siblings, error) {
 	if a.sameEncoding(b) {
 		return a, nil
+	}
+	if !a.Clock.SameCuts(b.Clock) {
+		a, b = a.cutBy(b.Clock), b.cutBy(a.Clock)
 	}
 	t, err := countMerge(a, b)
 	if err != nil {
@@ -286,7 +294,7 @@ type mergeWalk struct {
 }
 
 func walkMerge(a, b Siblings) mergeWalk {
-	return mergeWalk{a: a.Versions, b: b.Versions, clockA: coverWalk(a.Clock), clockB: coverWalk(b.Clock)}
+	return mergeWalk{a: a.Versions, b: b.Versions, clockA: walkCover(a.Clock), clockB: walkCover(b.Clock)}
 }
 
 func (w *mergeWalk) more() bool { return len(w.a) > 0 || len(w.b) > 0 }
@@ -324,7 +332,7 @@ func (w *mergeWalk) next() (v *Version, keep bool, from side) {
 
 // countUncovered returns the number of versions that ctx does not cover.
 func (s Siblings) countUncovered(ctx Clock) int {
-	n, walk := 0, coverWalk(ctx)
+	n, walk := 0, walkCover(ctx)
 	for i := range s.Versions {
 		if !walk.covers(&s.Versions[i].Dot) {
 			n++
@@ -337,7 +345,7 @@ func (s Siblings) countUncovered(ctx Clock) int {
 // versions.
 func (s Siblings) appendUncovered(out []Version, n int, ctx Clock) []Version {
 	out = slices.Grow(out, n)
-	walk := coverWalk(ctx)
+	walk := walkCover(ctx)
 	for i := range s.Versions {
 		if !walk.covers(&s.Versions[i].Dot) {
 			out = append(out, s.Versions[i])
@@ -354,12 +362,15 @@ func (s Siblings) WithoutVersions(gone Clock) Siblings {
 // Put applies a write with the context ctx, and returns the new set and the new version's dot. Actor
 // a mints the dot. Its counter is above all counters of a in the clock and in ctx.
 //
-// The new version replaces the versions that ctx covers. The new clock also covers ctx, so that
+// The new version replaces the versions that ctx covers or cancels. The new clock also covers ctx, so that
 // covered versions that arrive later are removed. The data and the expiry of a tombstone are ignored.
 //
 // Put panics if a is invalid. It also panics if a has no counters left, which only happens with a
 // forged clock.
 func (s Siblings) Put(ctx Clock, a Actor, w Write) (Siblings, Dot) {
+	if ctx.cuts != nil {
+		s = s.cutBy(ctx)
+	}
 	clock := s.Clock.Join(ctx)
 	dot := Dot{Actor: a, Counter: clock.Max(a) + 1}
 	v := w.version(dot)
@@ -390,6 +401,9 @@ func (w *Write) version(dot Dot) Version {
 // PutAll applies several writes of one actor in one step, and returns the new set and the counter of the first
 // new version. The others follow it. ctx covers the versions that the writes replace.
 func (s Siblings) PutAll(ctx Clock, a Actor, writes []Write) (Siblings, uint64) {
+	if ctx.cuts != nil {
+		s = s.cutBy(ctx)
+	}
 	clock, first := s.Clock.Join(ctx).withNext(a, len(writes))
 	kept := s.countUncovered(ctx)
 	versions := s.appendUncovered(nil, kept+len(writes), ctx)
@@ -429,7 +443,7 @@ func (s Siblings) Since(before Siblings) Siblings {
 // version. Merging needs the clock of the set instead.
 func (s Siblings) ClockOf(i int) Clock {
 	if len(s.Versions) == 1 && len(s.Clock.dots) == 0 {
-		return s.Clock
+		return s.Clock.WithoutCuts()
 	}
 	own := s.Versions[i].Dot
 	out := Clock{vector: make([]Dot, 0, len(s.Clock.vector))}

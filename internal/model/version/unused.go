@@ -18,7 +18,7 @@ func (s Siblings) Unused() int {
 // removal. In particular, a node that removes the entry of its own actor must take a new epoch,
 // because it would use old dots again.
 func (s Siblings) WithoutUnused() Siblings {
-	return Siblings{Clock: s.Clock.only(s.hasVersionOf), Versions: s.Versions}
+	return Siblings{Clock: s.Clock.only(s.hasVersionOf).withCuts(s.Clock.Cuts()), Versions: s.Versions}
 }
 
 // Replaced returns the unused clock entries of the actors for which include returns true.
@@ -51,17 +51,17 @@ func (s Siblings) Minters(include func(Actor) bool) (actors []Actor) {
 	return actors
 }
 
-// Without returns s without the clock entries and isolated dots that removed covers. It keeps those
+// Without returns s without the clock entries and isolated dots that removed covers, and without its cuts. It keeps the entries
 // of actors that have a version in s.
 func (s Siblings) Without(removed Clock) Siblings {
 	clock := s.Clock.without(removed, s.hasVersionOf)
-	if clock.Len() == s.Clock.Len() {
+	if clock.Len() == s.Clock.Len() && clock.cuts == s.Clock.cuts {
 		return s
 	}
 	return Siblings{Clock: clock, Versions: s.Versions}
 }
 
-// Without returns c without the entries and isolated dots that removed covers.
+// Without returns c without the entries, isolated dots and cuts that removed covers.
 func (c Clock) Without(removed Clock) Clock {
 	return c.without(removed, func(Actor) bool { return false })
 }
@@ -84,6 +84,7 @@ func (c Clock) without(removed Clock, keep func(Actor) bool) Clock {
 	return Clock{
 		vector: rest(c.vector, func(d Dot) bool { return d.Counter <= removed.Counter(d.Actor) }),
 		dots:   rest(c.dots, removed.Covers),
+		cuts:   c.KeepCuts(func(cut Cut) bool { return cut.Attempts > removed.cancelled(cut.Write) }).cuts,
 	}
 }
 

@@ -147,7 +147,8 @@ func unaryWaiting[R any](
 ) (*R, error) {
 	defer s.markIdle(s.markBusy(ctx))
 	o, traceparent := incoming(ctx)
-	if refused = cmp.Or(refused, checkWait(wait)); refused != nil {
+	ctx, err := withBeginBy(ctx)
+	if refused = cmp.Or(refused, err, checkWait(wait)); refused != nil {
 		return nil, s.fail(ctx, &o, q, refusal(q.Op, refused))
 	}
 	if !q.Options.WriteID.IsZero() { // a single call cannot say whether it is the first one

@@ -351,6 +351,9 @@ func (s *Service) read(q *clientop.Request, r *dynamov1.Request) (time.Duration,
 	if !q.Options.WriteID.IsZero() {
 		q.Options.Repeat = clientop.Repeat(r.Repeat) // the numbers are the same
 	}
+	if err := parseAttempt(q, r); err != nil {
+		return 0, err
+	}
 	q.BeginBy = time.Duration(r.BeginBy)
 	return s.timeoutOf(q, r.Timeout)
 }

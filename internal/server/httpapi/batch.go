@@ -40,6 +40,8 @@ type batchRun struct {
 	w     http.ResponseWriter // only for its header, until all requests have ended
 	r     *http.Request
 	until time.Time
+	// attempt is that of all writes.
+	attempt attempt
 
 	// These have an element for each request. Only the worker for its key changes it.
 	requests []*keyRequest
@@ -58,7 +60,8 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) {
 	err := eachParam(r.URL.RawQuery, []string{"r", "w", "quorum", "repair", "timeout"}, "", func(name, value string) error {
 		return s.parseParam(&p, name, value)
 	})
-	if err = cmp.Or(err, refuseBatchHeaders(r.Header)); err != nil {
+	a, attemptErr := parseAttempt(r)
+	if err = cmp.Or(err, attemptErr, refuseBatchHeaders(r.Header)); err != nil {
 		s.fail(w, r, refusal(clientop.OpPut, err))
 		return
 	}
@@ -80,7 +83,7 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) {
 	}
 	n := len(in.Requests)
 	b := &batchRun{
-		Server: s, w: w, r: r, until: time.Now().Add(batchTime),
+		Server: s, w: w, r: r, until: time.Now().Add(batchTime), attempt: a,
 		requests: make([]*keyRequest, n), results: make([]batchResultJSON, n), releases: make([]func(), n),
 	}
 	defer b.release()
@@ -90,9 +93,9 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) {
 
 // refuseBatchHeaders refuses the headers of single requests, which a client could take for applied.
 func refuseBatchHeaders(h http.Header) error {
-	for _, name := range [...]string{HeaderContext, HeaderSeen, HeaderIdempotencyKey} {
+	for _, name := range [...]string{HeaderContext, HeaderSeen, HeaderIdempotencyKey, HeaderReceipts} {
 		if h.Get(name) != "" {
-			return rules.Invalidf("the %s header does not apply to a batch; each of its requests has context, seen and idempotency_key", name)
+			return rules.Invalidf("the %s header does not apply to a batch; each of its requests has context, seen, idempotency_key and receipts", name)
 		}
 	}
 	return refuseConditions(h)
@@ -107,6 +110,10 @@ func (b *batchRun) accept(ctx context.Context, all batchRequests, p params) (byK
 	place := make(map[string]int, len(all)) // in byKey
 	for i := range all {
 		c, err := all[i].parse(p, b.keyOf)
+		c.inBatch = true
+		if err == nil && c.Op.IsWrite() {
+			err = c.setAttempt(b.attempt, all[i].Receipts)
+		}
 		if err == nil && session != nil {
 			err = rules.CheckAccess(ctx, session, users.NeedOfOp(c.Op).In(c.Database()), string(c.Key.Name()))
 		}
@@ -169,7 +176,7 @@ func (b *batchRun) execute(i int) {
 		return
 	}
 	if result.Code == contract.CodeOK || result.Code == contract.CodeNotFound {
-		b.results[i].Context = tokenOf(c.Key, result.Context)
+		b.results[i].Context, b.results[i].Receipt = tokenOf(c.Key, result.Context), c.newReceipt
 	}
 	if result.Code != contract.CodeOK {
 		b.setError(i, failed(c.Op, result))

@@ -35,6 +35,8 @@ type batchRequestJSON struct {
 	IdempotencyKey string  `json:"idempotency_key,omitempty"`
 	Seen           string  `json:"seen,omitempty"`
 	Latest         bool    `json:"latest,omitempty"`
+	// Receipts are those of the client's earlier writes of the key.
+	Receipts []string `json:"receipts,omitempty"`
 }
 
 // batchResultsJSON is the answer to a batch.
@@ -46,6 +48,7 @@ type batchResultsJSON struct {
 type batchResultJSON struct {
 	Values  []valueJSON `json:"values,omitempty"`  // that a get has found
 	Context string      `json:"context,omitempty"` // for a later write; also the get of a deleted key has one
+	Receipt string      `json:"receipt,omitempty"` // of a write, if the batch has the Dynamo-Attempt header
 	Error   *failure    `json:"error,omitempty"`   // absent after a success
 }
 
@@ -111,8 +114,8 @@ func (in *batchRequestJSON) checkFields(op clientop.Op) error {
 		return rules.Invalidf("the key or the value is given as text and in base64; use one of them")
 	case (op == clientop.OpPut) != (in.Value != nil || in.ValueBase64 != nil):
 		return rules.Invalidf("a put needs value or value_base64, and other requests must not have them")
-	case op == clientop.OpGet && (in.Context != "" || in.IdempotencyKey != ""):
-		return rules.Invalidf("context and idempotency_key are only allowed for writes; a get covers the context in seen")
+	case op == clientop.OpGet && (in.Context != "" || in.IdempotencyKey != "" || len(in.Receipts) > 0):
+		return rules.Invalidf("context, idempotency_key and receipts are only allowed for writes; a get covers the context in seen")
 	case op != clientop.OpGet && in.Seen != "":
 		return rules.Invalidf("seen is only allowed for gets; use context to say which versions the write replaces")
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/retry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
@@ -20,6 +21,11 @@ type keyRequest struct {
 	clientop.Request
 	params
 	waiter *rules.Waiter // nil unless it is a get that waits
+
+	attempt    attempt
+	receipt    retry.Receipt // of the client's earlier writes
+	newReceipt string        // the token that takes its place; empty if the client gets none
+	inBatch    bool
 }
 
 // beginTTL lets the ttl of a write begin. That is after its body, which can take longer than a short ttl.
@@ -36,6 +42,9 @@ func (s *Server) accept(w http.ResponseWriter, r *http.Request, op clientop.Op, 
 	var err error
 	if c.params, err = s.parse(&c.Request, r); err == nil && adjust != nil {
 		err = adjust(c)
+	}
+	if err == nil && op.IsWrite() {
+		err = c.parseAttemptHeaders(r)
 	}
 	if err = cmp.Or(err, s.Limits.Check(&c.Request)); err != nil {
 		s.fail(w, r, refusal(op, err))

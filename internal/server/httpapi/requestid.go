@@ -77,8 +77,11 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request, c *keyRequest) clien
 	if logs {
 		began = time.Now()
 	}
-	result := s.Backend.Do(r.Context(), q, timeout)
+	result := s.executeAttempt(r.Context(), c, timeout)
 	end(result)
+	if c.newReceipt != "" && !c.inBatch {
+		w.Header().Set(HeaderReceipt, c.newReceipt)
+	}
 	if logs {
 		s.logDone(r.Context(), w, q, result, time.Since(began))
 	}

@@ -201,6 +201,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer s.logPanic(w)
 	w.Header()[HeaderRequestID] = requestID(r.Header)
 	w.Header()["Cache-Control"] = s.noStore
+	showClock(w, r)
 	if _, expects := r.Header["Expect"]; expects {
 		r = withContinueBody(r)
 	}

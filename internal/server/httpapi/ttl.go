@@ -37,6 +37,9 @@ func (s *Server) getTTL(w http.ResponseWriter, r *http.Request) {
 func (s *Server) setTTL(w http.ResponseWriter, r *http.Request) {
 	c := &keyRequest{Request: clientop.Request{Op: clientop.OpUpdate}}
 	database, err := s.parseTTLRequest(c, r)
+	if err == nil && database == 0 {
+		err = c.parseAttemptHeaders(r)
+	}
 	err = cmp.Or(err, refuseReplacing(c), rules.SetExpiry(&c.Request, database, c.lifetime, time.Now()))
 	if _, ok := s.doTTL(w, r, c, err); ok {
 		s.writeHeader(w, http.StatusNoContent)

@@ -194,10 +194,11 @@ func (r *request) Take(reply *clientop.Reply) clientop.Flusher {
 	case r.result.Code == contract.CodeNotNumber:
 		r.explainNotNumber()
 	case r.result.Code != contract.CodeOK && r.result.Code != contract.CodeNotFound:
+		c.session.noteFailure(r.Key.Position(), r.since, &r.result)
 		c.failRequest(r.Op, &r.result)
 	case r.reserve(clientop.OpGet, rules.DataBytes(r.result.Set)):
 		if r.Op != clientop.OpGet && r.result.Code == contract.CodeOK {
-			c.session.wrote(r.Key, r.since, &r.result)
+			c.session.wrote(r.Key, r.since, reply.Request.Overwrites(), &r.result)
 		} else if !r.result.Context.Dominates(r.asked.context) {
 			c.session.forgetWrite(r.Key.Position())
 		}

@@ -75,9 +75,10 @@ func (c *call) startOrdinary(cmd onekey.Command, size int64, then func(onekey.Re
 			c.failAndCount(refusal.Limit, fmt.Sprintf("ERR the number of writes, multiplied by the members or fields of the key, exceeds %d; "+
 				"nothing was written, so send fewer commands at a time", types.MaxWork))
 		case r.Code != contract.CodeOK:
+			c.session.noteFailure(c.key.Position(), began, &r.Result)
 			c.failWith(op, r.Code, failureOfJob(op, &r))
 		case r.Outcome == clientop.Written && !cmd.ReadOnly:
-			c.session.wrote(c.key, began, &r.Result)
+			c.session.wrote(c.key, began, false, &r.Result)
 			if !c.tryReserve(int64(r.Reply.Size())) { // after TRYAGAIN the client would repeat the write
 				r.Reply = onekey.Error(batch.ErrReplyLost)
 			}

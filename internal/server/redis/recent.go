@@ -4,6 +4,9 @@ import (
 	"container/list"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/retry"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -20,20 +23,40 @@ type recentWrite struct {
 	key     ring.Position
 	context version.Clock
 	began   time.Time
+	// abandoned has the attempts that a delete or overwrite must cancel. It has no contexts: reads would search for all that
+	// these cover, even for what the cluster has removed.
+	abandoned retry.Receipt
 }
 
-// of returns the context of a key, or an empty one if the key was not written recently.
-func (w *recentWrites) of(key ring.Position) version.Clock {
+// of returns the latest write of a key, or the zero one if the key was not written recently.
+func (w *recentWrites) of(key ring.Position) recentWrite {
 	e := w.keys[key]
 	if e == nil {
-		return version.Clock{}
+		return recentWrite{}
 	}
 	write := e.Value.(*recentWrite)
 	if time.Since(write.began) >= recentFor {
 		w.forget(key)
-		return version.Clock{}
+		return recentWrite{}
 	}
-	return write.context
+	return *write
+}
+
+// note adds the result of a write, which may have failed.
+func (w *recentWrites) note(key ring.Position, began time.Time, overwrites bool, r *clientop.Result) {
+	write := w.of(key)
+	write.key, write.began = key, began
+	ended := retry.Write{Acknowledged: r.Code == contract.CodeOK, Overwrites: overwrites, At: began.UnixNano()}
+	if ended.Acknowledged {
+		write.context = r.Context
+	}
+	if r.Abandoned != nil {
+		ended.Abandoned = *r.Abandoned
+	}
+	if r.Abandoned != nil || write.abandoned.HasAbandoned() {
+		write.abandoned = write.abandoned.After(ended)
+	}
+	w.add(write)
 }
 
 // add notes a write. It takes the place of an earlier one of its key, or of the oldest one if there are too many.
@@ -62,16 +85,32 @@ func (w *recentWrites) forget(key ring.Position) {
 	}
 }
 
-// contextOf returns the context of the connection's latest write of a key, if that was recent.
+// contextOf returns the context of the connection's latest write of a key, if that was recent. Its cuts cancel the abandoned attempts.
 func (t *session) contextOf(key ring.Position) version.Clock {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.recent.of(key)
+	write := t.recent.of(key)
+	if !write.abandoned.HasAbandoned() {
+		return write.context
+	}
+	return write.context.Join(write.abandoned.ForOverwrite())
+}
+
+// noteFailure remembers a request that has failed, if it is a write that a node may have executed.
+func (t *session) noteFailure(key ring.Position, began time.Time, r *clientop.Result) {
+	if r.Abandoned == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.recent.note(key, began, false, r)
 }
 
 // forgetWrite forgets a write that no node has any more. Otherwise each read of its key would search all nodes for it.
 func (t *session) forgetWrite(key ring.Position) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.recent.forget(key)
+	if e := t.recent.keys[key]; e != nil {
+		e.Value.(*recentWrite).context = version.Clock{}
+	}
 }

@@ -22,10 +22,10 @@ type written struct {
 }
 
 // wrote records a write that was answered.
-func (t *session) wrote(key kvstore.Key, began time.Time, r *clientop.Result) {
+func (t *session) wrote(key kvstore.Key, began time.Time, overwrites bool, r *clientop.Result) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.recent.add(recentWrite{key.Position(), r.Context, began})
+	t.recent.note(key.Position(), began, overwrites, r)
 	t.written.add(r.Acknowledged, key, r.Context)
 }
 

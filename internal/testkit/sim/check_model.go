@@ -183,7 +183,13 @@ func (c modelChecker) seenBy(i int, wr *write) audit.Set {
 	unseen.Add(i)
 	seen := k.writesOf(mints)
 	seen.And(k.writesWithOthers(mints)).Each(func(n int) {
-		if c.excusedIf(k.mixed.writes[n].maySendTwice(), executedTwice) {
+		// The last attempt at a numbered write has cancelled the others. Whoever has seen only an earlier one has not seen the write.
+		switch other := k.mixed.writes[n]; {
+		case other.numbering == notNumbered || other.beforeAgreement:
+			if c.excusedIf(other.maySendTwice(), executedTwice) {
+				unseen.Add(n)
+			}
+		case !mints.Has(other.mints[len(other.mints)-1]):
 			unseen.Add(n)
 		}
 	})

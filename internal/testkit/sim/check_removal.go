@@ -30,6 +30,9 @@ func (c removalChecker) replicaChanged(p *process, k *keyHistory, set version.Si
 	if !set.Clock.Dominates(old.Clock) {
 		c.checkRemovedEntries(p, k, old, set)
 	}
+	if !set.Clock.CancelsAllOf(old.Clock) && len(set.Clock.Cuts()) < version.MaxCuts {
+		c.checkRemovedCuts(p, k, old.Clock.Without(set.Clock).OnlyCuts())
+	}
 	if old.Hides() && set.Clock.Equal(old.Clock) {
 		now := int64(epoch + c.now)
 		expired, _ := types.Removable(old, now)
@@ -140,6 +143,8 @@ func (c removalChecker) checkRemovedMints(k *keyHistory, deleted bool) {
 		switch set := p.latest[k.index]; {
 		case deleted && !set.IsEmpty():
 			c.fail("forgetting", "%v still has %s, although all owners have long had the same tombstone: %v", p.id, k.key, set.Clock)
+		case !deleted && len(set.Clock.Cuts()) > id.ShortenCuts && c.now-max(k.entryRemovedAt, k.livesRemovedAt) > c.plan.removalTime():
+			c.fail("forgetting", "%v still has many cuts of %s, although all owners have long had the same value: %v", p.id, k.key, set.Clock)
 		case !deleted && set.Unused() > 0 && set.Clock.Len() > id.ShortenClockEntries && c.now-max(k.entryRemovedAt, k.livesRemovedAt) > c.plan.removalTime():
 			c.fail("forgetting", "%v still has unused clock entries of %s, although all owners have long had the same value: %v", p.id, k.key, set.Clock)
 		}

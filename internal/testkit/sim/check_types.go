@@ -77,7 +77,7 @@ func (c typeChecker) checkIncrements(k *keyHistory, e *expectation) {
 // valueGetDone checks a get that reads a counter as a value. The context shows which versions the node has found.
 func (c typeChecker) valueGetDone(o *operation, r *clientop.Result) {
 	k := o.key
-	if !k.removed.IsEmpty() {
+	if !k.removed.IsEmpty() || !k.cancelledIn(r.Context).IsEmpty() {
 		return // the versions do not follow from the context
 	}
 	covered, _ := k.CoveredBy(r.Context)

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/retry"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
@@ -51,6 +52,7 @@ type client struct {
 	restores    *rand.Rand       // draws the restores
 	ranges      *rand.Rand       // draws the ranges of rows
 	contexts    []*clientContext // of its latest read or write, by index of the key
+	receipts    []*retry.Receipt // of its writes, by index of the key; nil: there is none
 }
 
 // operation is an operation of a client. It may need several attempts.
@@ -93,6 +95,7 @@ type attempt struct {
 	operation *operation
 	node      *process
 	gen       uint32 // of the process that has received it
+	inSeries  uint8  // its number among the attempts at its write; 0 if they are not numbered
 	sent      bool   // a process has received it
 	answered  bool   // the process has answered
 	began     time.Duration
@@ -116,7 +119,7 @@ func newClient(p *Plan, i int) *client {
 	return &client{
 		index: i, pipelined: i < p.Pipelined, contexts: make([]*clientContext, p.countKeys()),
 		rng: stream("client"), expiries: stream("ends"), seen: stream("seen"), places: stream("places"), types: stream("types"), commands: stream("commands"),
-		restores: stream("restores"), ranges: stream("ranges"),
+		restores: stream("restores"), ranges: stream("ranges"), receipts: make([]*retry.Receipt, p.countKeys()),
 	}
 }
 
@@ -331,6 +334,7 @@ func newWriteID(rng *rand.Rand) (w version.WriteID) {
 // by now.
 func (w *workload) startOperation(o *operation) {
 	w.noteBegin(o)
+	w.beginAttempts(o)
 	o.home = w.readDatacentre(w.startAttempt(o).node)
 	w.noteEarlier(o)
 }
@@ -397,6 +401,9 @@ func (w *workload) newAttempt(o *operation, p *process, arrives time.Duration) *
 		o.write.attempts++
 	}
 	a := &attempt{number: len(w.attempts), operation: o, node: p, gen: p.gen, began: w.now, deadline: arrives + o.timeout}
+	if o.write != nil && o.write.numbering != notNumbered {
+		a.inSeries = o.write.series.Send(a.deadline)
+	}
 	w.attempts = append(w.attempts, a)
 	return a
 }
@@ -442,6 +449,7 @@ func (w *workload) submit(a *attempt) {
 			r.Value = o.write.value
 		}
 		w.limitWrite(r, a, p)
+		a.numberAttempt(r)
 		if c := o.write.context; c != nil {
 			r.Context, r.HasContext = c.clock, true
 		}
@@ -582,12 +590,18 @@ func (w *workload) finishAttempt(a *attempt, r *clientop.Result) {
 		return
 	}
 	a.done = true
-	o := a.operation
+	if !w.awaitsQuiet(a, r) {
+		w.continueOperation(a.operation, r)
+	}
+}
+
+// continueOperation tries an operation again after an attempt with this result, or ends it.
+func (w *workload) continueOperation(o *operation, r *clientop.Result) {
 	if o.write != nil {
 		o.possiblyWritten = o.possiblyWritten || r.Outcome == clientop.Unknown
 		if w.shouldRetry(o, r) {
 			w.report.Stats.Retries++
-			o.write.mayBeLate = o.write.mayBeLate || !o.client.namesLimits() || r.Code == contract.CodeStopped || o.isSliced()
+			o.write.mayBeLate = o.write.numbering == notNumbered
 			w.startAttempt(o)
 			return
 		}
@@ -598,6 +612,7 @@ func (w *workload) finishAttempt(a *attempt, r *clientop.Result) {
 	}
 	w.report.Stats.result(o, r)
 	w.emit(finished{o, r})
+	w.noteReceipt(o, r)
 	w.continueClient(o, r)
 }
 
@@ -610,7 +625,7 @@ func (w *workload) shouldRetry(o *operation, r *clientop.Result) bool {
 	if r.Outcome == clientop.Written || !o.possiblyWritten || o.write.id.IsZero() || o.write.onlyOnce() || o.attempts >= maxAttempts || w.healing {
 		return false
 	}
-	return o.client.rng.Float64() < w.plan.RetryShare
+	return o.write.numbering != numberedByNode && o.client.rng.Float64() < w.plan.RetryShare
 }
 
 // continueClient plans the client's next operation. The write of a read-modify-write follows at

@@ -49,6 +49,7 @@ func newCheckers(w *facts) []checker {
 	}
 	if withPlans {
 		all = append(all, w.trouble, newLagChecker(w), formatChecker{w}, newDatabase0Checker(w), typeChecker{w}, modelChecker{facts: w}, transactionChecker{w}, queueChecker{w})
+		all = append(all, newRetryChecker(w))
 	}
 	return all
 }

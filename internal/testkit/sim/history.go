@@ -66,6 +66,10 @@ type keyHistory struct {
 	wrongWall time.Duration
 	misled    bool
 
+	// numbered has the mints with data whose attempts are numbered, and cancelled those that a cut has removed somewhere.
+	numbered  []int
+	cancelled audit.Set
+
 	mixed *mixedKey // nil: clients use only some commands
 
 	contexts    [8]*clientContext // the latest contexts that clients got, as a ring buffer
@@ -84,6 +88,9 @@ type mint struct {
 	record     uint64        // number of the record in which it was first stored, which names the execution
 	minted     time.Duration // when
 	timestamp  int64
+	id         version.WriteID
+	retry      uint8
+	isMember   bool
 	tombstone  bool
 	setsExpiry bool
 	life       version.Life
@@ -113,8 +120,8 @@ type write struct {
 	restores    bool             // it is the key of a restore
 	sliced      version.Siblings // what its slice has minted, if the client has learnt that
 	forwardedTo uint32           // the nodes that another one has asked to execute it, as bits
-	// mayBeLate is set if the client has sent it again while a node could still begin it: the client has named no limit,
-	// or its connection broke.
+	attemptsOfWrite
+	// mayBeLate is set if a client that does not number its attempts has sent it again, while a node could still begin it.
 	mayBeLate bool
 	found     owed      // the mints of a mixed key that it had to find
 	covered   audit.Set // those that its context covers, or that were removed before it began
@@ -238,6 +245,7 @@ func (h *history) recordWritten(p *process, l *loop, dataKey, value []byte) {
 			h.fail("equal dots", "%v has other data for %v of %s: write %v instead of write %d", p.id, v.Dot, k.key, v.WriteID, m.write.number)
 		}
 	}
+	k.noteCancelled(&set)
 }
 
 // recordRemoved checks the removal of a record. It is a hint, a key that an owner has removed,
@@ -302,7 +310,7 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	m := mint{
 		dot: v.Dot, write: wr, home: h.readDatacentre(p), record: h.records, minted: h.now, timestamp: v.Timestamp,
 		tombstone: v.Tombstone, counts: v.Kind == version.Count, life: v.LifeOf(), sum: versionSum(v),
-		setsExpiry: v.Kind == version.Expiry && !v.IsLink(),
+		setsExpiry: v.Kind == version.Expiry && !v.IsLink(), id: v.WriteID, retry: v.Retry, isMember: types.IsMember(v),
 	}
 	for _, i := range wr.mints {
 		if k.mints[i].record == m.record {
@@ -334,6 +342,9 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	k.written = h.now
 	at := k.Add(past)
 	k.Name(at, m.dot)
+	if wr.numbering != notNumbered && !m.tombstone {
+		k.numbered = append(k.numbered, at)
+	}
 	if p.lostDisk.onOldCopy {
 		k.onOldCopy.Add(at)
 	}
@@ -392,6 +403,7 @@ func (h *history) lookUp(who string, k *keyHistory, set *version.Siblings) (show
 		shown.Add(at)
 	}
 	covered = k.Closure(shown)
+	covered.AddAll(k.cancelledIn(set.Clock))
 	if k.mixed != nil {
 		covered.AddAll(k.replacedBy(set))
 	}

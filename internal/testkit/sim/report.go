@@ -62,6 +62,7 @@ type Stats struct {
 	// WithExpiries is the number of runs in which clients give keys an expiry.
 	WithExpiries int
 
+	Attempts    RetryStats
 	RepliesLost uint64
 	Minted      uint64
 	MintedTwice uint64 // writes with more than one dot

@@ -341,6 +341,10 @@ func options(in *dynamov1.Options) (clientop.Options, error) {
 	}
 	copy(out.WriteID[:], in.GetWriteId())
 	out.Expires, out.Previous, out.IfExists = in.GetExpires(), in.GetPrevious(), in.GetIfExists()
+	if in.GetAttempt() > version.MaxAttempts {
+		return clientop.Options{}, fmt.Errorf("the attempt of a forward is %d; the limit is %d", in.GetAttempt(), version.MaxAttempts)
+	}
+	out.Attempt = uint8(in.GetAttempt())
 	if in.GetHead() {
 		out.Fetch = clientop.FetchHead
 	}

@@ -255,6 +255,7 @@ func (c *Encoder) forward(m *core.Forward) *dynamov1.Forward {
 			IfExists:  m.Options.IfExists,
 			Head:      m.Options.Fetch == clientop.FetchHead,
 			Repeat:    dynamov1.Repeat(m.Options.Repeat),
+			Attempt:   uint32(m.Options.Attempt),
 		},
 	}
 	if !m.Context.IsEmpty() {

@@ -54,7 +54,7 @@ const (
 	memberBytes   = fieldBytes + 4*fieldBytes + 7*fixedBytes + 11*varintBytes + flagBytes
 	ballotBytes   = fieldBytes + varintBytes + fixedBytes
 	resultBytes   = fieldBytes + 5*varintBytes + 2*fieldBytes + fixedBytes
-	forwardBytes  = 2*fixedBytes + 5*varintBytes + 3*fieldBytes + fieldBytes + 4*varintBytes + 2*flagBytes + fixedBytes + fieldBytes + len(version.WriteID{})
+	forwardBytes  = 2*fixedBytes + 5*varintBytes + 3*fieldBytes + fieldBytes + 5*varintBytes + 2*flagBytes + fixedBytes + fieldBytes + len(version.WriteID{})
 
 	// clockEntryBytes is the bound for an entry of a clock or a single dot, whose actor has
 	// the longest node ID.
@@ -145,7 +145,7 @@ func resultSize(r *clientop.Result) int {
 	return size
 }
 
-func clockSize(c version.Clock) int { return clockBytes + c.Len()*clockEntryBytes }
+func clockSize(c version.Clock) int { return clockBytes + c.Len()*clockEntryBytes + c.CutsSize() }
 
 func itemsSize(items []clientop.Item) int {
 	size := 0
