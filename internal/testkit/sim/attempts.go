@@ -35,16 +35,19 @@ type attemptsOfWrite struct {
 // beginAttempts decides how a client makes the attempts at a write.
 func (w *workload) beginAttempts(o *operation) {
 	wr, c := o.write, o.client
-	if !withPlans || wr == nil || o.via != nil || o.final || w.manual || wr.restores || wr.update != nil && wr.update.AddsNumbers() {
+	if !withPlans || wr == nil || o.final || wr.restores || wr.update != nil && wr.update.AddsNumbers() {
 		return
 	}
+	wr.remembers = c.namesLimits()
 	switch {
+	case o.via != nil || w.manual:
+		wr.numbering, wr.remembers = w.scenarioNumbering, w.scenarioNumbering != notNumbered
 	case wr.id.IsZero(), c.namesLimits() && (wr.onlyOnce() || wr.number%3 == 0):
 		wr.numbering = numberedByNode
 	case c.namesLimits():
 		wr.numbering = numberedByClient
 	}
-	wr.remembers, wr.receipt = c.namesLimits(), c.receipts[o.key.index]
+	wr.receipt = c.receipts[o.key.index]
 	w.emit(writeBegan{o})
 }
 

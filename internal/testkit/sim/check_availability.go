@@ -233,7 +233,7 @@ func (c availabilityChecker) mayFail(a *attempt, at reach, code contract.Code) b
 	default:
 	}
 	if wr := o.write; wr != nil && wr.numbering == numberedByClient && code == contract.CodeTimeout && wr.forwardedTo != 0 && anyFailed {
-		return true // the client's next attempt goes to the next owner; see TestNumberedAttemptsReachEachOwner
+		return true // the client's next attempt goes to the next owner; see the scenario next-attempt-next-owner
 	}
 	sharedFallback := !o.strict && o.write != nil && len(a.view.Layouts.Live) > 1 && bits.OnesCount32(at.owners&^at.working) > 1
 	lostForward := o.write != nil && o.write.onlyOnce() && o.write.forwardedTo&^at.working&^at.stopped != 0

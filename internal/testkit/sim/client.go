@@ -32,6 +32,8 @@ type workload struct {
 	clientRng     *rand.Rand // for replies to clients
 	oldestAttempt int        // all attempts before this index are done
 	watchers      []*watcher
+	// scenarioNumbering is that of the writes of a Cluster.
+	scenarioNumbering numbering
 }
 
 // client is a client. It has one operation at a time, or up to maxOutstanding.
@@ -486,7 +488,7 @@ func (w *workload) limitWrite(r *clientop.Request, a *attempt, p *process) {
 		a.reserve = o.timeout / 2
 		w.queues.beginBy[o.write] = max(w.queues.beginBy[o.write], a.deadline-a.reserve) // attempts may arrive in any order
 	}
-	if c.namesLimits() {
+	if c.namesLimits() || o.write.remembers {
 		r.BeginBy = max(1, a.deadline-a.reserve-p.born)
 	}
 	switch {

@@ -85,7 +85,7 @@ func (w *workload) addKey(name string) *keyHistory {
 	}
 	h.keys, h.byKey[name], h.byKey[string(k.key)] = append(h.keys, k), k, k
 	for _, c := range w.clients {
-		c.contexts = append(c.contexts, nil)
+		c.contexts, c.receipts = append(c.contexts, nil), append(c.receipts, nil)
 	}
 	for _, p := range w.nodes {
 		p.durable = append(p.durable, version.Siblings{})

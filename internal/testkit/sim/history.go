@@ -317,6 +317,9 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 			m.index++
 		}
 	}
+	if u := wr.update; u != nil && k.mixed == nil {
+		m.index = min(m.index, len(u.Changes)-1) // the put of a counted field has a second version, with the amounts that it has seen
+	}
 	if v.Expires != 0 && v.Kind != version.Expiry {
 		m.expires = time.Duration(v.Expires) - epoch
 	}

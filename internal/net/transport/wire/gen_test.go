@@ -558,7 +558,7 @@ func samples(tb testing.TB) []core.Message {
 		&core.Forward{
 			Start: 1, BeginBy: time.Minute, Timeout: time.Second, Attempt: 2, Fallback: true, Op: clientop.OpPut, Key: kvstore.NewKey("key"),
 			Value: []byte("value"), Context: version.DotClock(dot),
-			Options: clientop.Options{Fetch: clientop.FetchHead, R: 2, W: 3, Quorum: clientop.QuorumStrict, Overwrite: true, WriteID: w.ID, Expires: 12, Previous: true, IfExists: true, Repeat: clientop.RepeatNamed},
+			Options: clientop.Options{Fetch: clientop.FetchHead, R: 2, W: 3, Quorum: clientop.QuorumStrict, Overwrite: true, WriteID: w.ID, Expires: 12, Previous: true, IfExists: true, Repeat: clientop.RepeatNamed, Attempt: 2},
 		},
 		&core.Forwarded{Result: clientop.Result{
 			Code: contract.CodeQuorum, Outcome: clientop.Unknown, Acknowledged: 1, Fallbacks: 1, Required: 2, Set: set, Context: set.Clock, Number: -1,
