@@ -14,12 +14,12 @@
 
 shared: # only for the aliases below
   - &read [r, quorum, repair, timeout, Dynamo-Seen, traceparent]
-  - &write [r, w, quorum, timeout, Idempotency-Key, traceparent]
+  - &write [r, w, quorum, timeout, Idempotency-Key, Dynamo-Attempt, Dynamo-Begin-By, Dynamo-Receipts, traceparent]
   - &replace [overwrite, Dynamo-Context]
   - &lifetime [ttl, expires]
   - &page [prefix, limit, cursor, values]
   - &guarded [db, timeout, If-Match, If-None-Match, traceparent]
-  - &result [Dynamo-Context, Dynamo-Acknowledged, Dynamo-Required, Dynamo-Quorum]
+  - &result [Dynamo-Context, Dynamo-Acknowledged, Dynamo-Required, Dynamo-Quorum, Dynamo-Receipt, Dynamo-Clock]
   - &bytes {application/octet-stream: {schema: {type: string, format: binary}}}
   - &nodeId {type: string, pattern: '^[-._0-9A-Za-z]{1,64}$', examples: [n4]}
   - &errors {400: BadRequest, 401: Unauthenticated, 403: Forbidden, 503: Unavailable}
@@ -206,7 +206,7 @@ paths:
         Each request has its own result, and needs the rights of the single request. A batch is not a transaction. Requests for the
         same key run in order, and others at the same time. The parameters apply to each request. Requests that have not begun
         after 30 s fail with `timeout`, and gets that would take the values of the answer above 16 MiB with `too_large`.
-      parameters: [r, w, quorum, repair, timeout, traceparent]
+      parameters: [r, w, quorum, repair, timeout, Dynamo-Attempt, Dynamo-Begin-By, traceparent]
       requestBody: {description: At most 16 MiB., required: true, json: Batch}
       responses: &batched
         <<: *errors
@@ -257,7 +257,7 @@ paths:
       tags: [rows]
       summary: Get, put and delete many rows
       description: Works like `runBatch`. The requests have `row` in place of `key`.
-      parameters: [r, w, quorum, repair, timeout, traceparent]
+      parameters: [r, w, quorum, repair, timeout, Dynamo-Attempt, Dynamo-Begin-By, traceparent]
       requestBody: {description: At most 16 MiB., required: true, json: Batch}
       responses: *batched
 
@@ -937,6 +937,22 @@ components:
       in: header
       description: A new name for each write. Retry a put or delete with the same name. A retried increment can still count twice.
       schema: {type: string, minLength: 1, maxLength: 255}
+    Dynamo-Attempt:
+      in: header
+      description: >
+        The number of this attempt at a write, from 1. It cancels the attempts with lower numbers, and needs `Dynamo-Begin-By` and a
+        random `Idempotency-Key`. 0 only asks for a `Dynamo-Receipt`.
+      schema: {type: integer, minimum: 0, maximum: 255}
+    Dynamo-Begin-By:
+      in: header
+      description: The time on the node's clock after which the write must not begin, in milliseconds since 1970.
+      schema: {type: integer, format: int64, minimum: 1}
+    Dynamo-Receipts:
+      in: header
+      description: >
+        Up to 32 receipts of your earlier writes of the key, and idempotency keys of numbered writes that have failed, separated by
+        commas. An overwrite removes all these writes.
+      schema: {type: string}
     If-Match:
       in: header
       description: >
@@ -956,6 +972,8 @@ components:
   headers:
     Dynamo-Context: {description: 'Covers what the request has read or written, even for a deleted key.', schema: {$ref: '#/components/schemas/Context'}}
     Dynamo-Acknowledged: {description: How many replicas have answered., schema: {type: integer}}
+    Dynamo-Receipt: {description: 'After a write with `Dynamo-Attempt`: the receipt that takes the place of those in the request.', schema: {type: string}}
+    Dynamo-Clock: {description: 'After a request with `Dynamo-Attempt` or `Dynamo-Begin-By`: the time of the node, in milliseconds since 1970.', schema: {type: integer, format: int64}}
     Dynamo-Required: {description: How many replicas had to answer. It is above `Dynamo-Acknowledged` with a reduced quorum., schema: {type: integer}}
     Dynamo-Quorum:
       description: How many replicas have answered, how many of them are fallbacks (`hinted` in a write), and how many had to.
@@ -1092,6 +1110,7 @@ components:
         value: {description: A put needs this or `value_base64`.}
         context: {description: 'For a write, as the `Dynamo-Context` header.'}
         seen: {description: 'For a get, as the `Dynamo-Seen` header.'}
+        receipts: {description: 'For a write, as the `Dynamo-Receipts` header.'}
     BatchResults:
       go: httpapi.batchResultsJSON
       examples: [{results: [{values: [{value: text, timestamp: '2026-11-27T01:47:30.269505014Z'}], context: ATLG13}]}]

@@ -43,7 +43,8 @@ func newRetryStage(t *testing.T, n numbering) retryStage {
 		s.SetCut(s.others[0], s.owners[i], false)
 		s.expect(Request{Node: s.others[0], Op: clientop.OpDelete, Key: "k", Client: 7}, contract.CodeOK)
 	}
-	s.heal()
+	s.cut(s.others[0], s.owners, false)
+	s.run(2 * time.Second) // the clocks are forgotten after 10 s
 	s.w.load.scenarioNumbering, s.w.plan.RetryShare = n, 1
 	return s
 }
