@@ -29,6 +29,13 @@ func patient() *client.Config {
 	return cfg
 }
 
+// soonQuiet is patient for tests in which a retry waits until an unanswered write can no longer begin.
+func soonQuiet() *client.Config {
+	cfg := patient()
+	cfg.AttemptTimeout = time.Second
+	return cfg
+}
+
 // TestAttempts checks how often each owner is asked for one put, by the answers of the
 // first two. The third one always succeeds.
 func TestAttempts(t *testing.T) {
@@ -46,7 +53,8 @@ func TestAttempts(t *testing.T) {
 		"one is overloaded for two tries":   {first(2, fails(dynamov1.Reason_REASON_OVERLOADED, notWritten), succeeds), silent, [3]int{3, 0, 0}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fakes, cl := startFakes(t, patient(), c.first, c.second, succeeds)
+			t.Parallel()
+			fakes, cl := startFakes(t, soonQuiet(), c.first, c.second, succeeds)
 			if _, err := cl.Put(t.Context(), key, []byte("v"), nil, client.Overwrite()); err != nil {
 				t.Fatal(err)
 			}
@@ -140,7 +148,7 @@ func TestTimeoutsAreSent(t *testing.T) {
 // TestOutcomeAfterBrokenConnection checks that a write stays Unknown if a connection broke
 // after it was sent, even if the next attempt was not written.
 func TestOutcomeAfterBrokenConnection(t *testing.T) {
-	fakes, c := startFakes(t, patient(), first(1, breaks, fails(dynamov1.Reason_REASON_INVALID_REQUEST, notWritten)))
+	fakes, c := startFakes(t, soonQuiet(), first(1, breaks, fails(dynamov1.Reason_REASON_INVALID_REQUEST, notWritten)))
 	_, err := c.Put(t.Context(), key, nil, nil)
 	if e, ok := errors.AsType[*client.Error](err); !ok || !errors.Is(err, client.ErrInvalidRequest) || e.Outcome != client.Unknown {
 		t.Errorf("after a broken connection: %#v", err)

@@ -17,7 +17,7 @@ import (
 // TestNodesWithoutFrames checks that the client uses gRPC for nodes that do not understand
 // frames, even after a connection has broken.
 func TestNodesWithoutFrames(t *testing.T) {
-	fakes, c := startNodes(t, patient(), true, first(1, breaks, succeeds))
+	fakes, c := startNodes(t, soonQuiet(), true, first(1, breaks, succeeds))
 	for range 3 {
 		if _, err := c.Put(t.Context(), key, nil, nil); err != nil {
 			t.Error(err)

@@ -47,8 +47,9 @@ func (r *request) decode(reply *dynamov1.Reply) (out calls.Result, err error) {
 	case *dynamov1.Reply_Written:
 		m := result.Written
 		calls.ReportQuorum(&r.Request, m.Replicas, m.Hinted, m.Required)
-		out.Context, err = decodeContext(m.Context)
-		out.Attempts.Written = calls.UnwrapContext(out.Context).Clock
+		if out.Context, err = decodeContext(m.Context); err == nil {
+			out.Attempts.Written = calls.UnwrapContext(out.Context).Clock
+		}
 	case *dynamov1.Reply_Fields:
 		return r.decodeFields(result.Fields)
 	case *dynamov1.Reply_Updated:

@@ -121,7 +121,7 @@ func (c *Client) sendNext(r *request) {
 			return
 		}
 		next := time.Now().Add(c.attemptTimeout(r))
-		a.beginBy = earlier(next, r.deadline)
+		a.beginBy = earlier(next.Add(-c.spareForRetry(r)), r.deadline)
 		if r.once || r.Hedged { // no other node is asked, or only one copy can take effect
 			a.beginBy = r.deadline
 		}

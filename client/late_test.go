@@ -6,6 +6,8 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
+	"github.com/dynamo-kv/dynamo/internal/model/retry"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 func TestNextNodeIsAskedWhenTheFirstMayNoLongerBegin(t *testing.T) {
@@ -67,7 +69,25 @@ func TestLateWriteNeedsNoRetryBudget(t *testing.T) {
 	}
 }
 
-// The first node answers after the second one was asked. The caller gets its answer when the second one may no longer
+// A node may still begin a write after its connection has broken. The retry has the next number, and the client's delete cancels both.
+func TestRetryWaitsAfterBrokenConnection(t *testing.T) {
+	cfg := soonQuiet()
+	fakes, c := startFakes(t, cfg, first(1, breaks, succeeds))
+	began := time.Now()
+	if _, err := c.Put(t.Context(), key, []byte("v"), nil); err != nil || time.Since(began) < cfg.AttemptTimeout {
+		t.Fatalf("the put ends with %v after %v", err, time.Since(began))
+	}
+	if _, err := c.Delete(t.Context(), key, nil, client.Overwrite()); err != nil {
+		t.Fatal(err)
+	}
+	puts, all := fakes[0].puts(), fakes[0].requests()
+	earlier, err := retry.DecodeEarlier(all[len(all)-1].Earlier)
+	if puts[0].Attempt != 1 || puts[1].Attempt != 2 || err != nil || !earlier.Cancels(version.WriteID(puts[0].GetPut().WriteId), 1) {
+		t.Errorf("the node was asked %v; the delete has %v, %v", all, earlier, err)
+	}
+}
+
+// The first node answers after the second one was asked. The caller gets an answer only when the second one may no longer
 // begin the write.
 func TestAnswerWaitsWhileAnotherNodeMayBegin(t *testing.T) {
 	cfg := patient()

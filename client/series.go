@@ -13,6 +13,15 @@ import (
 // isInSeries reports whether the request is a write of an ordinary key that may be retried.
 func (r *request) isInSeries() bool { return r.Op.IsWrite() && !r.Op.IsGuarded() && !r.once }
 
+// spareForRetry returns how long before the end of its AttemptTimeout a write must begin. A retry after a broken connection waits
+// until then, so an AttemptTimeout near the Timeout would leave it no time.
+func (c *Client) spareForRetry(r *request) time.Duration {
+	if r.late > 0 {
+		return 0
+	}
+	return max(0, c.cfg.AttemptTimeout-c.cfg.Timeout/2)
+}
+
 // mustWait reports whether the next attempt must wait, and then sets the time for it.
 func (c *Client) mustWait(r *request) bool {
 	if r.series.IsExhausted() {

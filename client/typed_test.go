@@ -36,7 +36,7 @@ func TestAttemptsOfUpdates(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, counts := range []bool{true, false} {
-				fakes, cl := startFakes(t, patient(), c.first, updated)
+				fakes, cl := startFakes(t, soonQuiet(), c.first, updated)
 				user := cl.Map(key)
 				asked, err := c.named, error(nil)
 				if counts {

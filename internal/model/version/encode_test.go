@@ -226,7 +226,7 @@ func TestDecodeSiblingsErrors(t *testing.T) {
 		"short birth":              {join(clock, 1, version(0, 1, 128), 0), "birth: 8 bytes needed"},
 		"end of zero":              {join(clock, 1, version(0, 1, 4), make([]byte, 8), 0), "the expiry of a value is 0"},
 		"tombstone with an end":    {join(clock, 1, version(0, 1, 5), 1, make([]byte, 7), 0), "flags 0x5 contradict"},
-		"dropped tombstone":        {join(clock, 1, version(0, 1, 9), 0), "flags 0x9 contradict"},
+		"dropped tombstone":        {join(clock, 1, version(0, 1, 9), 0), "a retry has 0 attempts"},
 		"life of zero":             {join(clock, 1, version(0, 1, 0x50), make([]byte, 8), 0), "the name of a life is 0"},
 		"value with a life":        {join(clock, 1, version(0, 1, 0x40), 1, make([]byte, 7), 0), "flags 0x40 contradict"},
 		"end without a life":       {join(clock, 1, version(0, 1, 0x31), 0), "flags 0x31 contradict"},

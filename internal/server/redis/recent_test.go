@@ -30,6 +30,7 @@ type recorder struct {
 	without  []string      // such requests, as "get k"
 	contexts int           // requests with a context
 	next     contract.Code // of the next request, if it fails
+	latest   version.Clock // the context of the latest request
 }
 
 func (*recorder) Process() {}
@@ -57,8 +58,12 @@ func (b *recorder) execute(q *clientop.Request) clientop.Result {
 	if !q.Context.IsEmpty() {
 		b.contexts++
 	}
+	b.latest = q.Context
 	if code := b.next; code != 0 {
 		b.next = 0
+		if code == contract.CodeQuorum {
+			return clientop.Result{Code: code, Outcome: clientop.Unknown, Abandoned: &version.WriteID{1}}
+		}
 		return clientop.Result{Code: code, Outcome: clientop.NotWritten}
 	}
 	if q.Op != clientop.OpGet {
@@ -177,6 +182,18 @@ func TestConnectionForgetsLostWrites(t *testing.T) {
 		for _, want := range []int{1, 0} {
 			if c.want("", "GET k"); c.contexts != want {
 				t.Errorf("%d requests have a context; want %d", c.contexts, want)
+			}
+		}
+	})
+}
+
+func TestConnectionCancelsItsFailedWrites(t *testing.T) {
+	withRecorder(t, func(c *recorded) {
+		c.next = contract.CodeQuorum
+		c.want("", "SET k 1")
+		for _, command := range []string{"DEL k", "SET k 2"} {
+			if c.want("", command); !c.latest.Cancels(version.WriteID{1}, 0) {
+				t.Errorf("%s has the context %v, which does not cancel the failed write", command, c.latest)
 			}
 		}
 	})

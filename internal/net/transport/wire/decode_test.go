@@ -208,9 +208,9 @@ func breakForwards() map[string]breaks {
 // the expected error.
 func breakRemoval() map[string]breaks {
 	return map[string]breaks{
-		"the unknown kind 4": func(t *testing.T, b *dynamov1.Batch) {
+		"the unknown kind 99": func(t *testing.T, b *dynamov1.Batch) {
 			_, m := only[*dynamov1.Envelope_Track](t, b)
-			m.Track.Kind = 4
+			m.Track.Kind = 99
 		},
 		"filters of 0 bytes": func(t *testing.T, b *dynamov1.Batch) {
 			_, m := only[*dynamov1.Envelope_Track](t, b)

@@ -59,6 +59,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 		requireNoZero(t, reflect.ValueOf(e), "Envelope", "Envelope.Addr", "Envelope.CanWait", "Envelope.Reply",
 			"Envelope.Msg.Options.Repair", // an option of reads, which are not forwarded
 			"Envelope.Msg.Options.ForWrite", "Envelope.Msg.Result.Unconfirmed", "Envelope.Msg.Result.UnconfirmedItems",
+			"Envelope.Msg.Result.Attempts", "Envelope.Msg.Result.Abandoned", // the forwarding node sets them
 			"Envelope.Msg.Options.Partial", // of lists, which are not forwarded, like the next one
 			"Envelope.Msg.Result.Incomplete",
 			"Envelope.Msg.Result.WindowLeft",   // the first node computes it
