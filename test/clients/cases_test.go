@@ -166,9 +166,10 @@ func (c *cluster) runExample(t *testing.T, name, code string) string {
 // The clients' own tests cover answers that real nodes do not give on demand.
 func TestScriptedAnswers(t *testing.T) {
 	t.Parallel()
-	run(t, "python3", "-m", "unittest", "test_answers", "test_connections", "test_order")
+	run(t, "python3", "-m", "unittest", "test_answers", "test_attempts", "test_connections", "test_order")
 	run(t, "node", "order.test.mjs")
 	run(t, "node", "answers.test.mjs")
+	run(t, "node", "attempts.test.mjs")
 	run(t, "node", "connections.test.mjs")
 }
 

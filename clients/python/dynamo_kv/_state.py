@@ -6,8 +6,10 @@ from collections import OrderedDict
 from collections.abc import Iterator
 from typing import Literal
 
+from ._attempts import Attempts, Write
 from ._errors import DynamoError, UnavailableError, error_of
 from ._local import Local
+from ._types import Name
 from ._wire import Json, Request, Response
 
 SESSION_KEYS = 2000  # about as many as a session of the Go client has
@@ -15,7 +17,6 @@ BATCH_REQUESTS = 250  # nodes allow 1,000; smaller batches are retried sooner
 BATCH_BYTES = 4 << 20  # nodes allow 16 MiB
 SECONDS_PER_REQUEST = 0.005  # of a batch, added to its time limit
 
-Name = tuple[bytes | None, bytes]  # the collection, if there is one, and the key
 Access = Literal["read", "write", "increment"]  # an increment is a write that waits for no other increment
 
 
@@ -51,25 +52,51 @@ class Seen:
 class Batch:
     """The items of one HTTP request. Each retry has only the items that have failed temporarily."""
 
-    def __init__(self, path: str, query: Json, items: list[Json]) -> None:
+    def __init__(self, path: str, query: Json, items: list[Json], writes: list[Write]) -> None:
+        """`writes` has one element for each item, or none if the items are gets."""
         self.results: list[Json | DynamoError] = [{} for _ in items]
         self.request = Request("POST", path, query, accept=self._accept)
         self.request.extra_time = len(items) * SECONDS_PER_REQUEST
         self._items = items
+        self._writes = writes
+        if writes:
+            self.request.attempts = Attempts(writes, is_batch=True)
+            for item, write in zip(items, writes, strict=True):
+                write.recall()
+                item["idempotency_key"] = write.id
+                if write.receipts:
+                    item["receipts"] = write.receipts
         self._uncertain: set[int] = set()  # items that had the outcome unknown
         self._prepare(list(range(len(items))))
 
     def _prepare(self, pending: list[int]) -> None:
         self._pending = pending
         self.request.body = json.dumps({"requests": [self._items[i] for i in pending]}).encode()
+        if self.request.attempts:
+            self.request.attempts.writes = [self._writes[i] for i in pending]
+
+    def drop_receipts(self) -> bool:
+        """Removes the receipts after a refusal, if a node of release 0.9 may have refused just them."""
+        attempts = self.request.attempts
+        if not (attempts and attempts.node_is_old and any(write.receipts for write in attempts.writes)):
+            return False
+        for i in self._pending:
+            self._items[i].pop("receipts", None)
+            self._writes[i].receipts = ()
+        self._prepare(self._pending)
+        return True
 
     def _accept(self, response: Response) -> None:
         temporary: dict[int, DynamoError] = {}
         for i, result in zip(self._pending, response.json()["results"], strict=True):
             if "error" not in result or result["error"]["code"] == "not_found":
                 self.results[i] = result
+                if self._writes:
+                    self._writes[i].succeed(result.get("receipt"))
                 continue
             error = error_of(result["error"])
+            if self._writes:
+                self._writes[i].fail(error)
             self._note(i, error)
             if isinstance(error, UnavailableError):
                 temporary[i] = error

@@ -8,6 +8,7 @@ from ._errors import DynamoError
 
 Data = str | bytes
 Duration = float | timedelta  # a number counts seconds
+Name = tuple[bytes | None, bytes]  # the collection, if there is one, and the key
 
 
 class Options(TypedDict, total=False):

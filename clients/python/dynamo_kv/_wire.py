@@ -10,6 +10,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Literal
 from urllib.parse import quote
 
+from ._attempts import Attempts
 from ._errors import DynamoError, InvalidRequestError, UnavailableError, error_of
 from ._types import (
     Current,
@@ -126,6 +127,11 @@ class Request:
     accept: Callable[[Response], None] | None = None  # raises UnavailableError to ask for a retry
     queue: Literal["requests", "locks"] | None = "requests"  # where it waits for its turn; None: nowhere
     may_be_stored: bool = False  # an attempt had the outcome unknown
+    attempts: Attempts | None = None  # for repeatable writes of ordinary keys and rows
+
+    def extra_seconds(self) -> float:
+        """Returns `extra_time`, and a second for each MiB of the body."""
+        return self.extra_time + len(self.body) / (1 << 20)
 
     def head(self, query: Mapping[str, Any], headers: Mapping[str, str | None]) -> bytes:
         """Returns the request line and the headers, with those of one attempt."""

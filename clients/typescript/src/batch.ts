@@ -1,12 +1,15 @@
 import type { Cluster } from "./cluster.js";
-import { DynamoError, type ErrorJson, errorOf, UnavailableError } from "./errors.js";
+import { DynamoError, type ErrorJson, errorOf, InvalidRequestError, UnavailableError } from "./errors.js";
 import { batchJson, type Operation, singleRequest, sizeOf } from "./operation.js";
 import { type ContentJson, type Result, resultOf, resultOfValues } from "./results.js";
 import { isDots, type Options, type Reply, type Request } from "./wire.js";
+import { Attempts, type Write } from "./writes.js";
 
 const MAX_BYTES = 4 << 20; // nodes allow 16 MiB
 const MS_PER_REQUEST = 5; // added to the time limits
 const NO_RESULT = { error: { code: "http", message: "the answer has no result for this key", outcome: "unknown" } };
+
+type ResultJson = ContentJson & { receipt?: string; error?: ErrorJson };
 
 /** An operation, and who waits for it. Of the result of a write, only the context counts. */
 export interface Item {
@@ -51,9 +54,10 @@ export class Batch {
     const request: Request = { method: "POST", path: this.rowsPath ?? "/v1/batch", query: { r, w, quorum }, signal, timeoutMs };
     request.extraMs = this.#pending.length * MS_PER_REQUEST;
     request.accept = (reply) => this.#accept(request, reply);
+    const writes = this.#writes();
+    if (writes.length > 0) request.attempts = new Attempts(writes, true);
     try {
-      request.body = this.#encode();
-      await this.cluster.call(request);
+      await this.#send(request);
       return undefined;
     } catch (error) {
       for (const { operation } of this.#pending) noteOutcome(operation, request.mayBeStored);
@@ -70,8 +74,27 @@ export class Batch {
   fail(error: unknown): void {
     for (const item of this.#pending) {
       const own = (error instanceof UnavailableError && this.#errors.get(item)) || error;
+      item.operation.write?.giveUp();
       item.reject(own instanceof DynamoError ? withOutcome(own, item.operation.mayBeStored) : own);
     }
+  }
+
+  async #send(request: Request): Promise<void> {
+    try {
+      request.body = this.#encode();
+      await this.cluster.call(request);
+    } catch (error) {
+      // Release 0.9 refuses a batch that has receipts.
+      const refusedByOldNode = error instanceof InvalidRequestError && request.attempts?.nodeIsOld;
+      const withReceipts = this.#writes().filter((write) => write.receipts.length > 0);
+      if (!refusedByOldNode || withReceipts.length === 0) throw error;
+      for (const write of withReceipts) write.receipts = [];
+      await this.#send(request);
+    }
+  }
+
+  #writes(): Write[] {
+    return this.#pending.map(({ operation }) => operation.write).filter((write) => write !== undefined);
   }
 
   #canGoAlone({ operation }: Item): boolean {
@@ -81,7 +104,8 @@ export class Batch {
   /** Returns the error with which it has rejected the item. */
   async #runAlone({ operation, resolve, reject }: Item): Promise<unknown> {
     try {
-      resolve(resultOf(await this.cluster.call(singleRequest(operation, this.rowsPath, this.options))));
+      const request = singleRequest(operation, this.rowsPath, this.options);
+      resolve(resultOf(await (operation.write ? this.cluster.write(request, operation.write) : this.cluster.call(request))));
       return undefined;
     } catch (error) {
       reject(error);
@@ -95,30 +119,38 @@ export class Batch {
 
   #accept(request: Request, reply: Reply): void {
     for (const { operation } of this.#pending) noteOutcome(operation, request.mayBeStored);
-    const { results } = reply.json<{ results: (ContentJson & { error?: ErrorJson })[] }>();
+    const { results } = reply.json<{ results: ResultJson[] }>();
     this.#errors.clear();
     for (const [i, item] of this.#pending.entries()) this.#settle(item, results[i] ?? NO_RESULT);
     this.#pending = [...this.#errors.keys()];
     const [temporary] = this.#errors.values();
     if (!temporary) return;
     request.body = this.#encode();
+    if (request.attempts) request.attempts.writes = this.#writes();
     throw withOutcome(temporary, false);
   }
 
-  #settle(item: Item, json: ContentJson & { error?: ErrorJson }): void {
+  #settle(item: Item, json: ResultJson): void {
+    const { write } = item.operation;
     if (!json.error || json.error.code === "not_found") {
+      write?.succeed(json.receipt);
       item.resolve(resultOfValues(json.values, json.context ?? ""));
       return;
     }
     const error = errorOf(json.error);
+    write?.fail(error);
     noteOutcome(item.operation, error.mayBeStored);
     const answerWasFull = item.operation.op === "get" && error.code === "too_large" && this.#pending.length > 1;
     if (answerWasFull) {
       const alone = new Batch(this.cluster, this.rowsPath, this.options, 1);
       alone.add(item);
       void alone.run();
-    } else if (error instanceof UnavailableError) this.#errors.set(item, error);
-    else item.reject(withOutcome(error, item.operation.mayBeStored));
+    } else if (error instanceof UnavailableError) {
+      this.#errors.set(item, error);
+    } else {
+      write?.giveUp();
+      item.reject(withOutcome(error, item.operation.mayBeStored));
+    }
   }
 }
 

@@ -26,12 +26,14 @@ export class Batcher {
     return new Promise((resolve, reject) => {
       const item = { operation, resolve, reject };
       const isLarge = (operation.value?.length ?? 0) > LARGE_VALUE;
-      const name = `${rowsPath} ${r} ${w} ${quorum} ${timeoutMs}`;
+      const goesAlone = isLarge || operation.write?.mustWait(); // it would delay the others
+      const hasOwnId = operation.idempotencyKey !== undefined; // a batch numbers all of its writes or none
+      const name = `${rowsPath} ${r} ${w} ${quorum} ${timeoutMs} ${hasOwnId}`;
       const open = this.#open.get(signal) ?? new Map<string, Batch>();
-      if (!isLarge && open.get(name)?.add(item)) return;
+      if (!goesAlone && open.get(name)?.add(item)) return;
       const batch = new Batch(this.cluster, rowsPath, { r, w, quorum, signal, timeoutMs }, ITEMS_OF_TURN);
       batch.add(item);
-      if (!isLarge) this.#open.set(signal, open.set(name, batch));
+      if (!goesAlone) this.#open.set(signal, open.set(name, batch));
       if (this.#unsent.push(batch) === 1) afterTurn(() => this.#flush());
     });
   }

@@ -79,7 +79,7 @@ export function percentEncode(data: Data): string {
 
 /** Returns a random ID. It must be unique, but need not be secret. */
 export function uniqueId(): string {
-  if (typeof globalThis.crypto?.randomUUID === "function") return crypto.randomUUID();
+  if (typeof globalThis.crypto?.randomUUID === "function") return crypto.randomUUID().replaceAll("-", "");
   // Pages without TLS have no randomUUID, and Node.js 18 has no global crypto.
   const bytes = new Uint8Array(16);
   return Array.from(globalThis.crypto?.getRandomValues(bytes) ?? bytes.map(() => Math.random() * 256), hex).join("");

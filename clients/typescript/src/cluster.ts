@@ -7,6 +7,7 @@ import { KeyOrder } from "./order.js";
 import { LockQueues, Queue } from "./queue.js";
 import { sleep } from "./runtime.js";
 import { duration, type Query, type Reply, type Request } from "./wire.js";
+import { Attempts, Memory, type Write } from "./writes.js";
 
 export interface ClientOptions extends NodeOptions {
   user?: string | undefined;
@@ -39,6 +40,7 @@ export class Cluster {
   nodes: [Node, ...Node[]];
   readonly timeoutMs: number;
   readonly order: KeyOrder;
+  readonly memory = new Memory();
   readonly lockQueues = new LockQueues();
   readonly #attemptMs: number;
   /** The order of the nodes without failures. */
@@ -88,14 +90,27 @@ export class Cluster {
   demote(node: Node): void {
     this.nodes.push(...this.nodes.splice(this.nodes.indexOf(node), 1));
     this.#returnAt = performance.now() + RETURN_EVERY_MS;
-    node.answered = -Infinity;
-    node.transport.closeIdle();
+    node.noteFailure();
+  }
+
+  /** Runs a request for a single write, which has called `recall`, and remembers its outcome. */
+  async write(request: Request, write: Write): Promise<Reply> {
+    request.headers = { ...request.headers, "Idempotency-Key": write.id };
+    request.attempts = new Attempts([write], false);
+    try {
+      const reply = await this.call(request);
+      write.succeed(reply.receipt);
+      return reply;
+    } catch (error) {
+      write.giveUp();
+      throw error;
+    }
   }
 
   /** Runs a request when it has its turn. `deadline` and `attemptMs` can shorten the time limits. */
   async call(request: Request, deadline = Infinity, attemptMs = Infinity): Promise<Reply> {
     const began = performance.now();
-    const extra = (request.extraMs ?? 0) + (request.body?.length ?? 0) / BYTES_PER_MS;
+    const extra = extraMsOf(request);
     const patience = Math.min(attemptMs, this.#attemptMs) + extra;
     const timeoutMs = Number(request.timeoutMs ?? this.timeoutMs + 2 * extra);
     if (!(timeoutMs > 0)) throw new RangeError(`timeoutMs is ${request.timeoutMs}; it must be above 0`);
@@ -119,13 +134,16 @@ export class Cluster {
   }
 
   async #retry(request: Request, patience: number, deadline: number): Promise<Reply> {
-    for (let failures = 1; ; failures++) {
+    const { attempts } = request;
+    if (attempts && attempts.pauseMs() > 0) await awaitUnanswered(request, attempts.pauseMs(), deadline);
+    for (let failures = 0; ; ) {
       const node = this.nodes[0];
       try {
         const reply = await this.#try(node, request, patience, deadline);
         this.#noteServed(request);
         return reply;
       } catch (error) {
+        attempts?.fail(error);
         if (!(error instanceof DynamoError)) throw error;
         request.mayBeStored ||= error.mayBeStored && request.method !== "GET";
         error.mayBeStored = request.mayBeStored;
@@ -133,12 +151,17 @@ export class Cluster {
           if (error.code !== "aborted") this.#noteServed(request);
           throw error;
         }
-        this.demote(node);
-        const allFailed = failures % this.nodes.length === 0;
-        const pause = allFailed ? backoff(failures / this.nodes.length) : 0;
-        if (allFailed && error.code === "timeout") patience *= 2; // the nodes may just be slow
+        let pause = Math.max(0, attempts?.pauseMs() ?? 0);
+        if (!attempts?.wasOurFault(error)) {
+          this.demote(node);
+          failures++;
+          const allFailed = failures % this.nodes.length === 0;
+          if (allFailed) pause = Math.max(pause, backoff(failures / this.nodes.length));
+          if (allFailed && error.code === "timeout") patience *= 2; // the nodes may just be slow
+        }
         const couldRunTwice = request.once && request.mayBeStored;
-        if (couldRunTwice || performance.now() + pause + MIN_ATTEMPT_MS > deadline) throw error;
+        const outOfTime = performance.now() + pause + MIN_ATTEMPT_MS > deadline;
+        if (couldRunTwice || outOfTime || attempts?.areUsedUp()) throw error;
         await sleep(pause, request.signal);
       }
     }
@@ -150,7 +173,9 @@ export class Cluster {
 
   async #try(node: Node, request: Request, patience: number, deadline: number): Promise<Reply> {
     const left = () => Math.max(MIN_ATTEMPT_MS, deadline - performance.now());
-    if (request.once && performance.now() - node.answered > PROBE_AFTER_MS) {
+    // In a browser, only an answer shows whether the node allows the headers that number a write.
+    const needsAnswer = request.once || (request.attempts && !node.acceptsAttempts);
+    if (needsAnswer && performance.now() - node.answered > PROBE_AFTER_MS) {
       await probe(node, Math.min(patience, left()), request.signal);
     }
     const usesAllTime = request.once && !request.urgent; // without a retry, giving up early gains nothing
@@ -158,7 +183,8 @@ export class Cluster {
     // Browsers cache a preflight for each URL, so the parameter should rarely change.
     const share = Math.min(limit * NODE_SHARE, MAX_NODE_TIMEOUT_MS);
     const query: Query = { timeout: duration(Number(share.toPrecision(2))), ...request.query };
-    const reply = await node.exchange(request, limit, query);
+    const headers = request.attempts?.begin(node.clock, share, extraMsOf(request));
+    const reply = await node.exchange(request, limit, query, node.acceptsAttempts ? headers : undefined);
     request.accept?.(reply);
     return reply;
   }
@@ -210,6 +236,19 @@ export class Cluster {
       request.queue = "none"; // it would keep the write that it waits for from being sent
     }
   }
+}
+
+function extraMsOf(request: Request): number {
+  return (request.extraMs ?? 0) + (request.body?.length ?? 0) / BYTES_PER_MS;
+}
+
+/** Waits until no node can begin an earlier write of the request's keys that was left without an answer. */
+async function awaitUnanswered(request: Request, pauseMs: number, deadline: number): Promise<void> {
+  if (performance.now() + pauseMs > deadline) {
+    const mayBeStored = request.mayBeStored ?? false;
+    throw new UnavailableError("timed out behind earlier writes of the key", "timeout", { mayBeStored });
+  }
+  await sleep(pauseMs, request.signal);
 }
 
 async function probe(node: Node, limitMs: number, signal: AbortSignal | undefined): Promise<void> {

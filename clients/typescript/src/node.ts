@@ -5,6 +5,7 @@ import type { Head, Transport } from "./transport.js";
 import { fetchTransport } from "./transport-fetch.js";
 import { httpTransport } from "./transport-http.js";
 import { encodeQuery, isFromNode, type Query, Reply, type Request } from "./wire.js";
+import { NodeClock } from "./writes.js";
 
 /** One HTTP request to one node. Without an answer, it has no `status` and no `requestId`. */
 export interface RequestReport {
@@ -30,7 +31,12 @@ export class Node {
   readonly url: URL;
   /** performance.now() of the latest answer since the latest failure. */
   answered = -Infinity;
+  readonly clock = new NodeClock();
   readonly transport: Transport;
+  /** A browser asks this node before it sends a header. */
+  readonly #isCrossOrigin: boolean;
+  /** The latest answer since the latest failure had the header Dynamo-Clock. */
+  #showsClock = false;
   readonly #onRequest: NodeOptions["onRequest"];
   readonly #authorization: string | undefined;
 
@@ -44,18 +50,35 @@ export class Node {
     this.transport = isNode && !options.fetch ? httpTransport(this.url) : fetchTransport(this.url, options.fetch ?? fetch);
     this.#onRequest = options.onRequest;
     this.#authorization = authorization;
+    this.#isCrossOrigin = !isNode && (globalThis.location?.origin ?? this.url.origin) !== this.url.origin;
   }
 
-  /** Sends a request, and throws unless a node reports success. */
-  async exchange(request: Request, silenceMs: number, query = request.query): Promise<Reply> {
+  /** Reports whether the headers of `Attempts` can be sent. Release 0.9 forbids them to pages; later ones show pages their clock. */
+  get acceptsAttempts(): boolean {
+    return !this.#isCrossOrigin || this.#showsClock;
+  }
+
+  /** Forgets what the node's answers have shown, and closes the idle connections. */
+  noteFailure(): void {
+    this.answered = -Infinity;
+    this.#showsClock = false;
+    this.transport.closeIdle();
+  }
+
+  /** Sends a request, with `more` headers for this attempt, and throws unless a node reports success. */
+  async exchange(request: Request, silenceMs: number, query = request.query, more?: Request["headers"]): Promise<Reply> {
     const began = performance.now();
-    const attempt = this.#begin(request, query, silenceMs);
+    const attempt = this.#begin(request, query, silenceMs, more);
     let head: Head | undefined;
     let failure: unknown;
     try {
       head = await attempt.head();
+      const reading = Number(head.header("dynamo-clock")) || undefined;
+      if (reading) this.clock.read(reading);
+      request.attempts?.noteAnswer(this.clock, reading);
       const reply = new Reply(head, await attempt.readAll());
       this.answered = performance.now();
+      this.#showsClock = reading !== undefined;
       if (!reply.isSuccess && !(request.missingOk && reply.isMissing)) throw reply.error();
       return reply;
     } catch (error) {
@@ -86,12 +109,14 @@ export class Node {
     }
   }
 
-  #begin(request: Request, query: Query | undefined, silenceMs: number): Attempt {
+  #begin(request: Request, query: Query | undefined, silenceMs: number, more?: Request["headers"]): Attempt {
     const { method, path, body, signal } = request;
     if (signal?.aborted) throw aborted(signal, false);
     const headers: Record<string, string> = this.#authorization ? { Authorization: this.#authorization } : {};
-    for (const name in request.headers) {
-      if (request.headers[name]) headers[name] = request.headers[name];
+    for (const given of [request.headers, more]) {
+      for (const name in given) {
+        if (given[name]) headers[name] = given[name];
+      }
     }
     const target = path + encodeQuery(query);
     return new Attempt(this.transport, { method, target, headers, body }, this.url.host, silenceMs, signal);

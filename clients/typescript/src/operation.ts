@@ -1,5 +1,6 @@
 import { type Data, toBase64 } from "./bytes.js";
-import { type Options, pathOf, type Query, type Request } from "./wire.js";
+import { type Options, pathOf, type Request } from "./wire.js";
+import type { Write } from "./writes.js";
 
 /** A get, put or delete, which can be sent alone or in a batch. Its key and value are results of `snapshot`. */
 export interface Operation {
@@ -11,10 +12,15 @@ export interface Operation {
   overwrite?: boolean | undefined;
   ttl?: string | undefined;
   expires?: string | undefined;
-  idempotencyKey?: string;
+  /** The application's own. */
+  idempotencyKey?: string | undefined;
+  /** Is set when a put or delete has its turn. */
+  write?: Write;
   /** An attempt had the outcome unknown. */
   mayBeStored: boolean;
 }
+
+type Json = Record<string, unknown>;
 
 const METHODS = { get: "GET", put: "PUT", delete: "DELETE" } as const;
 
@@ -24,12 +30,12 @@ export function singleRequest(
   rowsPath: string | undefined,
   { r, w, quorum, signal, timeoutMs }: Options,
 ): Request {
-  const { op, key, value, seen, context, overwrite, ttl, expires, idempotencyKey, mayBeStored } = operation;
+  const { op, key, value, seen, context, overwrite, ttl, expires, mayBeStored } = operation;
   return {
     method: METHODS[op],
     path: rowsPath ?? pathOf("kv", key),
     query: { r, w, quorum, row: rowsPath && key, overwrite, ttl, expires },
-    headers: { "Dynamo-Seen": seen, "Dynamo-Context": context, "Idempotency-Key": idempotencyKey },
+    headers: { "Dynamo-Seen": seen, "Dynamo-Context": context },
     body: value,
     missingOk: op === "get",
     signal,
@@ -39,15 +45,16 @@ export function singleRequest(
 }
 
 /** Returns an operation as an element of a batch. */
-export function batchJson(operation: Operation, isRow: boolean): Query {
-  const { op, key, value, seen, context, overwrite, ttl, expires, idempotencyKey } = operation;
-  const json: Query = { op, seen, context, overwrite, ttl, expires, idempotency_key: idempotencyKey };
+export function batchJson(operation: Operation, isRow: boolean): Json {
+  const { op, key, value, seen, context, overwrite, ttl, expires, write } = operation;
+  const receipts = write?.receipts.length ? write.receipts : undefined;
+  const json: Json = { op, seen, context, overwrite, ttl, expires, idempotency_key: write?.id, receipts };
   setData(json, isRow ? "row" : "key", key);
   if (value !== undefined) setData(json, "value", value);
   return json;
 }
 
-function setData(json: Query, name: string, data: Data): void {
+function setData(json: Json, name: string, data: Data): void {
   if (typeof data === "string") json[name] = data;
   else json[`${name}_base64`] = toBase64(data);
 }

@@ -1,6 +1,6 @@
 import { check, type None, READ, WRITE } from "./arguments.js";
 import type { Batcher } from "./batcher.js";
-import { type Data, snapshot, uniqueId } from "./bytes.js";
+import { type Data, snapshot } from "./bytes.js";
 import type { Cluster } from "./cluster.js";
 import { BatchError, DynamoError } from "./errors.js";
 import { Opaque } from "./opaque.js";
@@ -10,6 +10,7 @@ import { type Result, resultOf } from "./results.js";
 import { Counter, DynamoMap, DynamoSet, type Entries, Expiry, entriesOf, listOf, type Place } from "./typed.js";
 import { UpdateExpiry, type UpdateOptions } from "./update.js";
 import { type Options, pathOf, ttlOf, type WaitOptions, type WriteOptions } from "./wire.js";
+import { Write } from "./writes.js";
 
 export interface GetOptions extends Options {
   /** A context. The result is at least that recent. */
@@ -61,7 +62,7 @@ export class Store extends Opaque {
   ): Promise<Result | undefined> {
     check("waitFor", extra, options, ["waitMs", ...READ]);
     const read = readOf(key);
-    await this.batcher.order.run([this.#id(key)], "read", options, async () => this.#addSeen(read));
+    await this.batcher.order.run([this.#id(key)], "read", options, async () => this.#recall(read));
     const result = await this.cluster.poll(singleRequest(read, this.#rowsPath, options), resultOf, condition, options.waitMs);
     return result && this.#remember(read, result);
   }
@@ -166,8 +167,9 @@ export class Store extends Opaque {
 
   #one(operation: Operation, options: Options): Promise<Result> {
     const access = operation.op === "get" ? "read" : "write";
-    return this.batcher.order.run([this.#id(operation.key)], access, options, (left) => {
-      this.#addSeen(operation);
+    const name = this.#id(operation.key);
+    return this.batcher.order.run([name], access, options, (left) => {
+      this.#recall(operation, name);
       const sending = this.batcher.one(operation, this.#rowsPath, left);
       return this.contexts ? sending.then((result) => this.#remember(operation, result)) : sending;
     });
@@ -176,14 +178,14 @@ export class Store extends Opaque {
   async #many(operations: Operation[], access: Access, options: Options): Promise<PromiseSettledResult<Result>[]> {
     const names = operations.map(({ key }) => this.#id(key));
     try {
-      return await this.batcher.order.run(names, access, options, (left) => this.#sendMany(operations, left));
+      return await this.batcher.order.run(names, access, options, (left) => this.#sendMany(operations, names, left));
     } catch (reason) {
       return operations.map(() => ({ status: "rejected", reason })); // none was sent
     }
   }
 
-  async #sendMany(operations: Operation[], options: Options): Promise<PromiseSettledResult<Result>[]> {
-    for (const operation of operations) this.#addSeen(operation);
+  async #sendMany(operations: Operation[], names: string[], options: Options): Promise<PromiseSettledResult<Result>[]> {
+    for (const [i, operation] of operations.entries()) this.#recall(operation, names[i]);
     const outcomes = await this.batcher.many(operations, this.#rowsPath, options);
     for (const [i, operation] of operations.entries()) {
       if (outcomes[i]?.status === "fulfilled") this.#remember(operation, outcomes[i].value);
@@ -195,9 +197,17 @@ export class Store extends Opaque {
     return nameOf(key, this.collectionName);
   }
 
-  /** Gives a read the context of the session. It must have its turn, so that this covers the writes for which it has waited. */
-  #addSeen(operation: Operation): void {
-    if (operation.op === "get") operation.seen ||= this.contexts?.get(this.#id(operation.key));
+  /**
+   * Gives a read the context of the session, and a write the receipts of its key.
+   * The operation must have its turn, so that these cover the writes for which it has waited.
+   */
+  #recall(operation: Operation, name = this.#id(operation.key)): void {
+    if (operation.op === "get") {
+      operation.seen ||= this.contexts?.get(name);
+      return;
+    }
+    operation.write = new Write(this.cluster.memory, name, operation.idempotencyKey);
+    operation.write.recall();
   }
 
   /** Keeps the context of a result in the session, and returns the result. */
@@ -227,7 +237,7 @@ function writeOf(key: Data, value: Data | undefined, options: PutOptions): Opera
     overwrite: options.overwrite || undefined,
     ttl: ttlOf(options.ttlMs),
     expires: options.expires?.toISOString(),
-    idempotencyKey: options.idempotencyKey || uniqueId(),
+    idempotencyKey: options.idempotencyKey || undefined,
     mayBeStored: false,
   };
 }

@@ -6,6 +6,7 @@ import { Opaque } from "./opaque.js";
 import type { Access, Order } from "./order.js";
 import { type ContentJson, fieldsOf, membersOf } from "./results.js";
 import { duration, type Options, type Reply, type Request, requestOf, type WriteOptions } from "./wire.js";
+import { Write } from "./writes.js";
 
 /** Pairs of a name and a value: an object, a Map or an array. */
 export type Entries = Record<string, Data> | Iterable<readonly [Data, Data]>;
@@ -55,8 +56,13 @@ class Handle extends Opaque {
     // The context of a set or map can outgrow the header limits of Node.js and of proxies.
     const request = requestOf(method, path, options, { row, context: false, ...query });
     // An increment needs this header too: browsers resend a request to the same node if a reused connection breaks.
-    const headers = method === "GET" ? {} : { "Idempotency-Key": uniqueId() };
-    return this.order.run([name], access, { ...request, headers, ...more }, (left) => this.cluster.call(left));
+    const headers = access === "increment" ? { "Idempotency-Key": uniqueId() } : {};
+    return this.order.run([name], access, { ...request, headers, ...more }, (left) => {
+      if (access !== "write") return this.cluster.call(left);
+      const write = new Write(this.cluster.memory, name);
+      write.recall();
+      return this.cluster.write(left, write);
+    });
   }
 }
 

@@ -1,6 +1,7 @@
 import { type Data, percentEncode, toText } from "./bytes.js";
 import { DynamoError, type ErrorJson, errorOf, InvalidRequestError, UnavailableError } from "./errors.js";
 import type { Head } from "./transport.js";
+import type { Attempts } from "./writes.js";
 
 /** What ends a request early. */
 export interface Limits {
@@ -49,6 +50,8 @@ export interface Request extends Limits {
   accept?: (reply: Reply) => void;
   /** An attempt had the outcome unknown. */
   mayBeStored?: boolean;
+  /** For repeatable writes of ordinary keys and rows. */
+  attempts?: Attempts | undefined;
 }
 
 /** Reports whether a node has answered, and not a proxy or another server. */
@@ -76,6 +79,10 @@ export class Reply {
 
   get context(): string | undefined {
     return this.head.header("dynamo-context");
+  }
+
+  get receipt(): string | undefined {
+    return this.head.header("dynamo-receipt");
   }
 
   get expiry(): string | undefined {

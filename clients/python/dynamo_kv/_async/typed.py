@@ -6,8 +6,8 @@ from collections.abc import Iterable, Mapping
 from datetime import datetime
 from typing import Unpack
 
-from .._state import Access, Name
-from .._types import Data, Duration, Hit, Options, WriteOptions
+from .._state import Access
+from .._types import Data, Duration, Hit, Name, Options, WriteOptions
 from .._wire import Json, Request, Response, fields_of, members_of, path_of, query_of, to_base64, to_bytes
 from .cluster import Cluster
 
@@ -23,12 +23,13 @@ class _Handle:
 
     def _request(self, method: str, options: Mapping[str, object]) -> Request:
         # The context of a set or map can outgrow the header limits of proxies.
-        request = Request(method, self._path, query_of(options, {"row": self._row, "context": False}))
-        if method != "GET":
-            request.headers["Idempotency-Key"] = secrets.token_hex(16)
-        return request
+        return Request(method, self._path, query_of(options, {"row": self._row, "context": False}))
 
     async def _call(self, access: Access, request: Request) -> Response:
+        if access == "write":
+            return await self._cluster.write(self._name, request)
+        if access == "increment":
+            request.headers["Idempotency-Key"] = secrets.token_hex(16)
         return await self._cluster.call_in_order(self._name, access, request)
 
 

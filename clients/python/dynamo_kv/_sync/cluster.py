@@ -9,10 +9,11 @@ from collections.abc import Callable, Generator, Hashable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TypeVar
 
+from .._attempts import Attempts, Memory, Write
 from .._errors import DynamoError, UnavailableError
 from .._local import Local
 from .._state import Access
-from .._types import Duration, RequestReport
+from .._types import Duration, Name, RequestReport
 from .._wire import Json, Request, Response, seconds
 from .http import Connection, Node
 from .order import Turn
@@ -55,6 +56,7 @@ class Cluster:
         self.timeout = timeout
         self.attempt = attempt
         self.queues = Local(lambda: Queues(max_in_flight), owner)
+        self.memory = Memory()
         self.closings = 0  # a watch ends when this number changes
         self._preferred = nodes  # the order without failures
         self._authorization = authorization
@@ -129,10 +131,24 @@ class Cluster:
         finally:
             turn.end()
 
+    def write(self, name: Name, request: Request, own_id: str | None = None) -> Response:
+        """Runs a repeatable write of an ordinary key or row in order, and remembers its outcome."""
+        write = Write(self.memory, name, own_id)
+        request.headers["Idempotency-Key"] = write.id
+        request.attempts = Attempts([write], is_batch=False)
+        turn = self.turn([name], "write")
+        try:
+            response = self.call(request, turn.wait(self.timeout_of(request.query)))
+            write.succeed(response.headers.get("dynamo-receipt"))
+            return response
+        finally:
+            write.end()
+            turn.end()
+
     def call(self, request: Request, deadline: float = math.inf, attempt: float = math.inf) -> Response:
         """Runs a request when it has its turn. `deadline` and `attempt` can shorten the time limits."""
         began = time.monotonic()
-        extra = request.extra_time + len(request.body) / (1 << 20)
+        extra = request.extra_seconds()
         patience = min(attempt, self.attempt) + extra
         timeout = self.timeout + 2 * extra
         if request.query.get("timeout") is not None:
@@ -157,6 +173,9 @@ class Cluster:
         raise UnavailableError("timed out behind other requests of this client; nothing was sent", "timeout")
 
     def _retry(self, request: Request, patience: float, deadline: float) -> Response:
+        attempts = request.attempts
+        if attempts:
+            self._await_unanswered(attempts, deadline)
         failures = 0
         while True:
             node = self.nodes[0]
@@ -165,21 +184,37 @@ class Cluster:
                 self._note_served(request)
                 return response
             except DynamoError as error:
+                if attempts:
+                    attempts.fail(error)
                 request.may_be_stored |= error.may_be_stored and request.method != "GET"
                 error.may_be_stored = request.may_be_stored
                 if not isinstance(error, UnavailableError):
                     self._note_served(request)
                     raise
-                self.demote(node)
-                failures += 1
                 pause = 0.0
-                if failures % len(self.nodes) == 0:  # all nodes have failed, so they may just be slow
-                    pause = backoff(failures // len(self.nodes))
-                    patience *= 2 if error.code == "timeout" else 1
+                if not (attempts and attempts.was_our_fault(error)):
+                    self.demote(node)
+                    failures += 1
+                    if failures % len(self.nodes) == 0:  # all nodes have failed, so they may just be slow
+                        pause = backoff(failures // len(self.nodes))
+                        patience *= 2 if error.code == "timeout" else 1
+                if attempts:
+                    pause = max(pause, attempts.pause())
                 could_run_twice = request.may_be_stored and not request.repeatable
-                if could_run_twice or time.monotonic() + pause + MIN_ATTEMPT > deadline:
+                out_of_time = time.monotonic() + pause + MIN_ATTEMPT > deadline
+                if could_run_twice or out_of_time or (attempts and attempts.are_used_up()):
                     raise
             sleep(pause)
+
+    def _await_unanswered(self, attempts: Attempts, deadline: float) -> None:
+        """Waits until no node can begin an earlier write of the keys that was left without an answer."""
+        attempts.recall()
+        pause = attempts.pause()
+        if pause <= 0:
+            return
+        if time.monotonic() + pause > deadline:
+            raise UnavailableError("timed out behind earlier writes of the key; nothing was sent", "timeout")
+        sleep(pause)
 
     def _note_served(self, request: Request) -> None:
         if request.queue:
@@ -195,6 +230,8 @@ class Cluster:
         # Without a retry, giving up early gains nothing, unless the caller is in a hurry.
         limit = patience if request.repeatable or request.urgent else left()
         query: Json = {"timeout": min(limit * NODE_SHARE, MAX_NODE_TIMEOUT)}
+        if request.attempts:
+            request.headers |= request.attempts.begin(node.clock, query["timeout"], request.extra_seconds())
         response = self._send(node, request, query, patience, limit)
         if request.accept:
             request.accept(response)
@@ -205,7 +242,11 @@ class Cluster:
         head = self.head(node, request, query)
         with self.reporting(node, request) as report:
             with node.use(node.connect(connect), limit) as connection:
+                if request.attempts:
+                    request.attempts.note_sending()
                 response = connection.exchange(head, request.body)
+                if request.attempts:
+                    request.attempts.note_answer(node.clock, response.headers.get("dynamo-clock", ""))
                 response.body = connection.read_body()
             response.describe(report)
             if response.is_from_node and (response.status <= 300 or response.status == 304):

@@ -14,6 +14,7 @@ from ipaddress import ip_address
 from ssl import SSLContext, create_default_context
 from urllib.parse import urlsplit
 
+from .._attempts import NodeClock
 from .._errors import UnavailableError
 from .._wire import Response
 from .system import Socket, owner
@@ -121,6 +122,7 @@ class Node:
             raise ValueError(f"{address} does not use TLS; remove http:// or the argument tls")
         self.name = url.netloc
         self.answered = -math.inf  # monotonic time of the latest answer since the latest failure
+        self.clock = NodeClock()
         self._tls = (tls or create_default_context()) if url.scheme == "https" else None
         self._host = url.hostname
         self._port = url.port or ((443 if self._tls else 80) if "://" in address else 7171)

@@ -2,14 +2,14 @@
 """The operations on values and rows."""
 
 import math
-import secrets
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
 from typing import TypeVar, Unpack
 
+from .._attempts import Write
 from .._errors import BatchError, DynamoError, InvalidRequestError
-from .._state import Batch, Name, Seen, split
-from .._types import Data, Duration, Options, Result, WriteOptions
+from .._state import Batch, Seen, split
+from .._types import Data, Duration, Name, Options, Result, WriteOptions
 from .._wire import (
     Json,
     Request,
@@ -188,15 +188,13 @@ class Store:
         return Request(method, path, query_of(options, {"row": row}), missing_ok=method == "GET")
 
     def _write(self, key: Data, request: Request, context: str | None, write_id: str | None) -> str | None:
-        request.headers = {"Dynamo-Context": context, "Idempotency-Key": write_id or secrets.token_hex(16)}
+        request.headers = {"Dynamo-Context": context}
         name = self._name(key)
-        response = self._cluster.call_in_order(name, "write", request)
+        response = self._cluster.write(name, request, write_id)
         self._seen.wrote(name, response.context)
         return response.context
 
     def _write_many(self, items: Mapping[Data, Json], query: Json) -> None:
-        for item in items.values():
-            item["idempotency_key"] = secrets.token_hex(16)
         errors = {}
         for key, result in (self._write_batch(items, query)).items():
             if isinstance(result, DynamoError):
@@ -230,18 +228,32 @@ class Store:
         field = "key_base64" if self._collection is None else "row_base64"
         results: list[Json | DynamoError] = []
         failure = None  # after a failure, the remaining parts are not sent
+        keys = iter(items)
         for part in split([{**item, field: to_base64(key)} for key, item in items.items()]):
-            batch = Batch(path, query, part)
+            written = [key for item, key in zip(part, keys, strict=False) if item["op"] != "get"]
+            writes = [Write(self._cluster.memory, self._name(key)) for key in written]
+            batch = Batch(path, query, part, writes)
             try:
                 if not failure:
-                    self._cluster.call(batch.request, deadline)
+                    self._send_batch(batch, deadline)
             except DynamoError as error:
                 failure = error
+            finally:
+                for write in writes:
+                    write.end()
             if failure:
                 batch.fail(failure)
             results += batch.results
             deadline = math.inf  # each further part has its own time limit
         return dict(zip(items, results, strict=True))
+
+    def _send_batch(self, batch: Batch, deadline: float) -> None:
+        try:
+            self._cluster.call(batch.request, deadline)
+        except InvalidRequestError:
+            if not batch.drop_receipts():
+                raise
+            self._cluster.call(batch.request, deadline)
 
 
 def _several(keys: Iterable[Key]) -> Iterable[Key]:
