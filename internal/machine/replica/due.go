@@ -295,13 +295,26 @@ func (r *Replica) DueSet(entry []byte, out *core.Out) (set version.Siblings, cur
 // loadDue returns the record of an entry in the due index. current means that the record exists and is due at the entry's time.
 // An entry that is not current is removed, unless the store has failed.
 func (r *Replica) loadDue(entry []byte, out *core.Out) (rec record, current bool) {
-	_, kind, at, storeKey, _ := kvstore.ParseDueKey(entry)
+	p, kind, at, storeKey, _ := kvstore.ParseDueKey(entry)
 	rec, found, _, ok := r.load(storeKey, out)
 	current = found && max(0, dueOf(storeKey, &rec)[kind]) == at // entries store negative times as 0
 	if ok && !current {
 		out.Writes = append(out.Writes, kvstore.Write{Key: entry, Delete: true})
+		if found && rec.set.HasLives() {
+			r.indexAgain(p, storeKey, &rec, out)
+		}
 	}
 	return rec, current
+}
+
+// indexAgain writes the entries of a record. Some keys with concurrent TTLs or late additions were due earlier in release 0.9. If
+// their old entries were only removed, these keys would stay for ever.
+func (r *Replica) indexAgain(p ring.Partition, storeKey []byte, rec *record, out *core.Out) {
+	for kind, at := range dueOf(storeKey, rec) {
+		if at != never {
+			r.restoreDue(kvstore.DueKey(p, kvstore.DueKind(kind), at, storeKey), out)
+		}
+	}
 }
 
 // BuildsDue reports whether the index may lack records, which earlier releases have written.

@@ -27,7 +27,6 @@ func hiddenScenarios() []coretest.Scenario {
 		{Name: "added-again", Bug: "lives-expire-alone", Run: addedAgain},
 		{Name: "chain-of-lives", Bug: "join-only-first", Run: chainOfLives},
 		{Name: "emptied-life", Bug: "no-links", Run: emptiedLife},
-		{Name: "staggered-windows", Bug: "younger-extends-older", Run: staggeredWindows},
 		{Name: "persist-beside-change", Bug: "join-persisted", Run: persistBesideChange},
 		{Name: "life-after-delete", Bug: "join-emptied", Run: lifeAfterDelete},
 		{Name: "two-lives-after-delete", Bug: "fresh-life-alone", Run: twoLivesAfterDelete},
@@ -146,7 +145,7 @@ func hiddenDelete(t *testing.T) string {
 	eu.expire(0)
 	us.exchange(eu)
 	us.del()
-	add(eu, "n", 1)
+	add(eu.at(4990), "n", 1)
 	for i, field := range strings.Split("a a a a n a a a a a", " ") {
 		add(us.at(200+100*int64(i)), field, 7)
 		us.expire(us.wall + 50)
@@ -186,17 +185,6 @@ func emptiedLife(t *testing.T) string {
 	us.srem("tea")
 	us.sadd("milk")
 	return stays + shortened + us.differs(300, "milk")
-}
-
-func staggeredWindows(t *testing.T) string {
-	us, eu := twoOwners(t)
-	for i := range int64(6) {
-		o := []*owner{us, eu}[i%2]
-		o.at(10 + 50*i).incr()
-		o.expire(110 + 50*i)
-	}
-	us.exchange(eu)
-	return us.differs(270, "2 until 360") + us.differs(320, "1 until 360")
 }
 
 // US has seen both lives and changes them, while EU removes the TTL of its own life.

@@ -28,7 +28,7 @@ func lifeScenarios() []coretest.Scenario {
 		{Name: "later-expiry-unheard", Bug: "remove-ended-at-once", Run: laterExpiryUnheard},
 		{Name: "expiry-without-value", Bug: "difference-unchecked", Run: expiryWithoutValue},
 		{Name: "expired-by-lone-clock", Bug: "trust-uncompared-clock", Run: expiredByLoneClock},
-	}, hiddenScenarios()...)
+	}, slices.Concat(hiddenScenarios(), lateScenarios())...)
 }
 
 func TestLifeScenarios(t *testing.T) { coretest.RunScenarios(t, lifeScenarios()) }
@@ -216,7 +216,6 @@ func expiryStays(t *testing.T) string {
 	a.exchange(b)
 	a.expire(100)
 	a.del()
-	b.wall = 150
 	b.sadd("late")
 	a.exchange(b)
 	return a.differs(200, "")
@@ -262,16 +261,6 @@ func runWithTwoOwners(t *testing.T, tests map[string]func(a, b *owner) string) {
 
 func TestLives(t *testing.T) {
 	runWithTwoOwners(t, map[string]func(a, b *owner) string{
-		"a life expires with what is added later by a node that has not heard of the expiry": func(a, b *owner) string {
-			a.incr()
-			a.exchange(b)
-			a.expire(100)
-			a.wall, b.wall = 150, 150
-			a.incr()
-			b.incr()
-			a.exchange(b)
-			return a.differs(160, "1")
-		},
 		"a counter that two nodes begin at once expires as a whole": func(a, b *owner) string {
 			a.incr()
 			a.expire(100)
@@ -294,15 +283,6 @@ func TestLives(t *testing.T) {
 			a.exchange(b)
 			a.sadd("z")
 			return a.differs(50, "x y z until 100") + a.differs(100, "")
-		},
-		"an expiry wins over a concurrent removal of the expiry": func(a, b *owner) string {
-			a.set("x", 100)
-			a.exchange(b)
-			a.expire(0)
-			bad := a.differs(150, "x")
-			b.expire(200)
-			a.exchange(b)
-			return bad + a.differs(150, "x until 200")
 		},
 		"the removal of an expiry holds for a concurrent count": func(a, b *owner) string {
 			a.set("5", 100)

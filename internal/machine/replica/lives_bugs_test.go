@@ -14,7 +14,7 @@ func TestLivesModelNeedsTheRules(t *testing.T) {
 	t.Cleanup(func() { bug.Set(bug.None) })
 	for _, b := range []bug.Bug{
 		"replace-hidden", "drop-hidden", "removal-skips-hidden", "void-other-lives", "share-changes-life",
-		"lives-expire-alone", "join-only-first", "no-links",
+		"lives-expire-alone", "join-only-first", "no-links", "nothing-is-late", "renew-whole-life", "late-counts-stay", "deadline-beats-never",
 	} {
 		bug.Set(b)
 		problem := ""

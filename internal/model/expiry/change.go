@@ -7,19 +7,30 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// Longest returns the life that changes continue, of the visible ones with their expiries: the one that lasts longest. In a tie it
-// prefers the life that has this expiry itself, and then the older one.
+// Longest returns the life that changes continue, of the visible ones with their expiries: the one that lasts longest.
 func (w *View) Longest(visible map[version.Life]int64) (best version.Life) {
 	for name, expires := range visible {
 		order := cmp.Compare(uint64(visible[best]-1), uint64(expires-1)) // 0, which means never, becomes the highest
-		if a, b := w.Find(name), w.Find(best); w.Hides && best != 0 {
-			order = cmp.Or(order, cmp.Compare(b.Own, a.Own), cmp.Compare(a.Born, b.Born))
+		if w.Hides && best != 0 && order == 0 {
+			order = w.compareForChange(w.Find(name), w.Find(best))
 		}
 		if best == 0 || cmp.Or(order, cmp.Compare(name, best)) < 0 {
 			best = name
 		}
 	}
 	return best
+}
+
+// compareForChange orders two lives with the same expiry. The first is a life that is not over, then the life that has this expiry
+// itself, and then the older one.
+func (w *View) compareForChange(a, b *Life) int {
+	switch over := w.IsOver(a.Name); {
+	case over == w.IsOver(b.Name):
+		return cmp.Or(cmp.Compare(b.end(), a.end()), cmp.Compare(a.Born, b.Born))
+	case over:
+		return 1
+	}
+	return -1
 }
 
 // NextBirth returns the birth of a life that begins at a wall time. It is later than the births of the other lives.
@@ -85,13 +96,14 @@ func (w *View) Links(set version.Siblings, write version.WriteID, shrunk []versi
 // Expire returns the set with a copy of an expiry version for each of the visible lives. It replaces only expiry versions.
 func (w *View) Expire(set version.Siblings, lives []version.Life, actor version.Actor, write version.Write) version.Siblings {
 	for _, l := range w.Lives { // an emptied life extends the others through its link, or when a concurrent addition arrives
-		if w.Hides && !l.HasContent && l.Own > max(w.At, write.Expires) {
+		lastsLonger := l.Own > max(w.At, write.Expires) || l.Name.IsSetOrMap() && l.end() == Never && write.Expires != 0
+		if w.Hides && !l.HasContent && lastsLonger {
 			lives = append(lives, l.Name)
 		}
 	}
 	replaced := w.SurplusExpiries(set)
 	for i := range set.Versions {
-		if v := &set.Versions[i]; v.Kind == version.Expiry && !v.IsLink() && slices.Contains(lives, v.Life) {
+		if v := &set.Versions[i]; v.Kind == version.Expiry && slices.Contains(lives, v.Life) && w.replaces(v) {
 			replaced = append(replaced, *v)
 		}
 	}
@@ -103,9 +115,28 @@ func (w *View) Expire(set version.Siblings, lives []version.Life, actor version.
 	for i, name := range lives {
 		writes[i] = write
 		writes[i].Life = name
+		if !w.Hides {
+			continue
+		}
+		l := w.Find(name)
+		if isPast(write.Expires, l.written) {
+			// A clock that is ahead has written content that this TTL has seen. That content must not count as late.
+			writes[i].Timestamp = max(write.Timestamp, l.written)
+		}
+		if w.needsLateTTL(l) {
+			writes[i].Born = -w.lateFrom(set, name)
+		}
 	}
 	set, _ = set.PutAll(version.DotsOf(replaced), actor, writes)
 	return set
+}
+
+// replaces reports whether a new TTL for a life replaces one of its expiry versions. Those that hide content must stay.
+func (w *View) replaces(v *version.Version) bool {
+	if v.IsLateTTL() {
+		return !isPast(v.Expires, w.At)
+	}
+	return v.IsLifeTTL() && !w.needsLateTTL(w.Find(v.Life))
 }
 
 // KeepExpiries returns the result of a put or delete with the expiry versions that the key had before, up to MaxPastExpiries.

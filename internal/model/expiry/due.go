@@ -11,8 +11,8 @@ import (
 // Never is the time of work that a key does not need.
 const Never = math.MaxInt64
 
-// Due has the times from which a key needs background work, or Never. They are stored in the due index, so the times of a
-// given set must be the same in each release.
+// Due has the times from which a key needs background work, or Never. They are stored in the due index, so a release may
+// make the times of a given set later, but never earlier.
 type Due struct {
 	Drop    int64 // the next value expires whose data can be dropped
 	Expired int64 // all content has expired, and the key can be removed
@@ -38,8 +38,8 @@ func DueOf(set version.Siblings) Due {
 	}
 	for _, l := range k.Lives {
 		if k.Hides && l.HasContent {
-			stays = stays || deleted || l.Expires == 0
-			latest = max(latest, l.Expires)
+			stays = stays || deleted || l.NeededUntil == 0
+			latest = max(latest, l.NeededUntil)
 		}
 	}
 	switch {
@@ -63,7 +63,12 @@ func (k *Key) Expiries(room []int64, until int64) []int64 {
 	times := room[:0]
 	for _, l := range k.Lives {
 		if k.Hides && l.isHidden(until) {
-			times = append(times, l.Expires)
+			times = append(times, l.NeededUntil)
+		}
+	}
+	for i := 0; k.late != nil && i < len(k.late.expiries); i++ {
+		if at := k.late.expiries[i]; isPast(at, until) {
+			times = append(times, at)
 		}
 	}
 	slices.Sort(times)
@@ -71,5 +76,5 @@ func (k *Key) Expiries(room []int64, until int64) []int64 {
 }
 
 func (l *Life) isHidden(at int64) bool {
-	return l.matters() && isPast(l.Expires, at) && l.Name != version.Unnamed
+	return l.matters() && isPast(l.NeededUntil, at) && l.Name != version.Unnamed
 }

@@ -39,3 +39,20 @@ func (k *Key) lapsedBefore(set version.Siblings, at int64) (latest int64) {
 func (w *View) hasLapsed(v *version.Version) bool {
 	return v.Life == 0 && v.Timestamp <= w.lapsed && w.ExpiryOf(v) == 0
 }
+
+// joinOldCounters lets each life that release 0.9 may have begun last as long as the older lives of its counter that it overlaps.
+// That release did so for all lives, and an upgrade must not let them expire earlier.
+func joinOldCounters(all []Life) {
+	var latest int64 // of the older lives
+	for i := range all {
+		l := &all[i]
+		if !l.isCounter() || l.Own == 0 || l.Born == bornUnknown {
+			continue
+		}
+		mayBeOld := !l.Name.IsCounter() && !l.hasPut
+		if mayBeOld && l.Born < latest {
+			l.Expires = max(l.Own, latest)
+		}
+		latest = max(latest, l.Own)
+	}
+}

@@ -85,7 +85,7 @@ func Surplus(hidden []int64, unsure bool) []int64 {
 // ExpiringAt returns the names of the lives that become hidden at one of the times.
 func ExpiringAt(set version.Siblings, times []int64) (names []version.Life) {
 	for _, l := range collect(set, true, make([]Life, 0, UsualLives)).Lives {
-		if l.isHidden(Never) && slices.Contains(times, l.Expires) {
+		if l.isHidden(Never) && slices.Contains(times, l.NeededUntil) {
 			names = append(names, l.Name)
 		}
 	}
@@ -103,13 +103,13 @@ func OldestHidden(set version.Siblings, until int64) (versions version.Clock, la
 	latest = hidden[min(len(hidden), KeptLives)-1]
 	dots, keyStays := make([]version.Dot, 0, UsualLives), false
 	for i := range set.Versions {
-		if v := &set.Versions[i]; !v.IsDelete() && k.Find(v.LifeOf()).isHidden(latest) {
+		if v := &set.Versions[i]; !v.IsDelete() && k.isRemovable(v, latest) {
 			dots = append(dots, v.Dot)
 		} else if v.Kind != version.Expiry {
 			keyStays = true
 		}
 	}
-	if !keyStays {
+	if !keyStays || len(dots) == 0 {
 		return version.Clock{}, 0
 	}
 	return version.ClockOfDots(dots), latest

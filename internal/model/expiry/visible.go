@@ -13,6 +13,9 @@ func (k *Key) ExpiryOf(v *version.Version) int64 {
 		return v.Expires
 	}
 	l := k.Find(v.LifeOf())
+	if k.late != nil && l.hasLate() {
+		return k.lateExpiryOf(v, l)
+	}
 	if l.hasExpiry || k.Hides && l.Name != version.Unnamed {
 		return l.Expires
 	}
@@ -45,7 +48,7 @@ func viewOf(k Key, set version.Siblings, at int64) View {
 	if k.Hides {
 		at = max(at, k.latestBirth(at))
 	}
-	onHeap := Key{Lives: append([]Life(nil), k.Lives...), Hides: k.Hides}
+	onHeap := Key{Lives: append([]Life(nil), k.Lives...), Hides: k.Hides, byName: k.byName, late: k.late}
 	return View{Key: onHeap, At: at, lapsed: k.lapsedBefore(set, at)}
 }
 

@@ -109,10 +109,14 @@ func (c *content) findLife(set version.Siblings) {
 	var previous *version.Version           // most members and fields have the life and the expiry of the previous one
 	for i := range set.Versions {
 		v := &set.Versions[i]
-		repeats := c.typ != Value && previous != nil && v.LifeOf() == previous.LifeOf() && v.Expires == previous.Expires
+		repeats := c.typ != Value && !c.HasLate() && previous != nil && v.LifeOf() == previous.LifeOf() && v.Expires == previous.Expires
 		if h := headOf(v); !repeats && h.typ == c.typ && !c.isGone(v, h) {
 			previous = v
-			visible[v.LifeOf()] = max(visible[v.LifeOf()], c.ExpiryOf(v))
+			latest, found := visible[v.LifeOf()]
+			visible[v.LifeOf()] = max(latest, c.ExpiryOf(v))
+			if found && v.Born != 0 { // a late addition may never expire
+				visible[v.LifeOf()] = expiry.Later(latest, c.ExpiryOf(v))
+			}
 		}
 	}
 	c.life = c.Longest(visible)

@@ -10,7 +10,7 @@ import (
 )
 
 // An excerpt is a small sibling set that stands for a large one, as far as some fields are concerned. It has the whole clock, the
-// versions of these fields, those that belong to no field, and one other field of each life as a sample. So it has the type and the
+// versions of these fields, those that belong to no field, and of each life its newest field and a sample. So it has the type and the
 // lives of the whole key, and the code for small keys reads and changes it with the same results. An excerpt must never be stored or
 // merged into a replica, because its clock covers the versions that it leaves out.
 
@@ -96,6 +96,10 @@ func (x *Index) Excerpt(names Names) version.Siblings {
 		found = x.appendField(found, name)
 	}
 	for _, g := range x.groups {
+		if g.typ != None {
+			// Another owner may know a deadline from before this addition. Their merge must show that it is late.
+			found = x.appendField(found, g.newest.name)
+		}
 		for _, e := range g.entries {
 			if slices.Contains(names, e.name) { // a change may remove it
 				continue

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -41,6 +42,7 @@ type group struct {
 	fields  int     // the number of different names
 	expires int64   // of the first version
 	mixed   bool    // another version has had another time
+	newest  entry   // by isNewer; it shows whether the life has late additions
 }
 
 // entry is a version with the hash of its field's name.
@@ -60,7 +62,9 @@ func NewIndex(set version.Siblings) *Index {
 	for i := range set.Versions {
 		v := &set.Versions[i]
 		if g := x.admit(v); g != nil {
-			g.entries = append(g.entries, entry{hashName(nameOf(v)), v})
+			e := entry{hashName(nameOf(v)), v}
+			g.entries = append(g.entries, e)
+			g.noteNewest(e)
 		}
 	}
 	if !x.IsRegular() {
@@ -93,12 +97,27 @@ func (x *Index) IsRegular() bool {
 			return false
 		}
 	}
-	return !x.unfit && typ != None && len(x.groups) <= maxGroups
+	return !x.unfit && typ != None && len(x.groups) <= maxGroups && !x.hasLate()
+}
+
+// hasLate reports whether something was added to a life after its deadline.
+func (x *Index) hasLate() bool {
+	versions := make([]version.Version, 0, maxGroups)
+	for _, v := range x.shared {
+		if v.Kind == version.Expiry {
+			versions = append(versions, *v)
+		}
+	}
+	for _, g := range x.groups {
+		versions = append(versions, *g.newest.version)
+	}
+	k := expiry.Of(version.Siblings{Versions: versions})
+	return k.HasLate()
 }
 
 // hasExpiry reports whether a life has an expiry version, which overrides the times in its other versions.
 func (x *Index) hasExpiry(life version.Life) bool {
-	return slices.ContainsFunc(x.shared, func(v *version.Version) bool { return v.Kind == version.Expiry && !v.IsLink() && v.Life == life })
+	return slices.ContainsFunc(x.shared, func(v *version.Version) bool { return v.IsLifeTTL() && v.Life == life })
 }
 
 // Set returns the versions. Only Apply may change them.
@@ -194,6 +213,13 @@ func (g *group) add(e entry) {
 		g.fields++
 	}
 	g.entries = slices.Insert(g.entries, i, e)
+	g.noteNewest(e)
+}
+
+func (g *group) noteNewest(e entry) {
+	if g.newest.version == nil || isNewer(e.version, g.newest.version) {
+		g.newest = e
+	}
 }
 
 func (g *group) remove(e entry) {
@@ -202,6 +228,12 @@ func (g *group) remove(e entry) {
 	g.entries = slices.Delete(g.entries, i, i+1)
 	if !hasName(g.entries[first:], e) {
 		g.fields--
+	}
+	if e == g.newest {
+		g.newest = entry{}
+		for _, other := range g.entries {
+			g.noteNewest(other)
+		}
 	}
 }
 

@@ -12,15 +12,15 @@ func (w *writer) chooseLife() version.Life {
 	switch {
 	case w.content.life == version.Unnamed:
 		return 0
-	case w.content.life != 0:
+	case w.content.life != 0 && !w.content.IsOver(w.content.life):
 		return w.content.life
 	}
 
-	// The key is missing, so the change begins a new life. An expiry version of the previous life may remain, and the
-	// new content would otherwise expire by that old TTL.
+	// The key is missing or has only late additions, so the change begins a new life with the expiry that the key shows. An
+	// expiry version of the previous life may remain, and the new content would otherwise expire by that old TTL.
 	next := version.Dot{Actor: w.stamp.Actor, Counter: w.set.Clock.Max(w.stamp.Actor) + 1}
 	if w.content.typ == Value {
-		return version.ValueLife(next)
+		return version.CounterLife(next)
 	}
 	return version.SetOrMapLife(next)
 }
@@ -41,12 +41,12 @@ func (w *writer) chooseBirth() {
 func (w *writer) linkLives(ttlFollows bool) {
 	hasContent := func(out version.Write) bool { return !out.Tombstone }
 	var born int64 // of the life that the change begins
-	if w.content.life == 0 && w.life.IsSetOrMap() && slices.ContainsFunc(w.writes, hasContent) {
+	if w.content.Find(w.life) == nil && w.life.IsSetOrMap() && slices.ContainsFunc(w.writes, hasContent) {
 		born = w.born
 	}
 	links, replaced := w.content.Links(w.set, w.stamp.ID, w.shrunk, born)
 	w.writes, w.replaced = append(w.writes, links...), append(w.replaced, replaced...)
-	if born != 0 && !ttlFollows && w.content.WasEmptied() {
+	if born != 0 && w.content.life == 0 && !ttlFollows && w.content.WasEmptied() {
 		w.refuseOldTTLs()
 	}
 }

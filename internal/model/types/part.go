@@ -94,7 +94,7 @@ type part struct {
 const (
 	typeBits = 3
 	hasText  = 1 << 2
-	hasShare = 1 << 3
+	hasShare = version.ShareFlag
 	hasSeen  = 1 << 4
 	hasOrder = 1 << 5 // since release 0.5; without it all generations are 0
 	allFlags = typeBits | hasText | hasShare | hasSeen | hasOrder

@@ -22,7 +22,7 @@ type Version struct {
 	Dropped   bool    // the value has expired, and this copy has no Data any more, unless it is a Count
 	Kind      Kind
 	Life      Life   // 0 for whole values, deletes, and versions without a name; see LifeOf
-	Born      int64  // when Life began, in Unix nanoseconds; 0 for puts and expiry versions, and before release 0.5
+	Born      int64  // when Life began, in Unix nanoseconds; 0 for puts and expiry versions, and before release 0.5. See IsLateTTL too.
 	Data      []byte // immutable
 }
 

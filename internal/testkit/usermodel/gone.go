@@ -28,24 +28,11 @@ func (v verdicts) hasExpired(i int) bool {
 		if e.Expiry == 0 || !v.read.Seen.Has(n) || !v.hasPassed(e.Expiry, v.read.Began) {
 			return false
 		}
-		applies := n == i || e.ChangesTTL() && (e.Seen.Has(i) && !v.mayOutlast(i, n) || v.keepsExpiry(i, n))
-		return applies && v.hasPassed(v.latestExpiry(n, i), v.read.Began)
-	})
-}
-
-// mayOutlast reports whether increment i may have been hidden from write n by the TTL of another life, and has come back: "A
-// counter's life that has taken the TTL of others comes back if a node that has not heard of that TTL increments it after the expiry."
-func (v verdicts) mayOutlast(i, n int) bool {
-	w := &v.Writes[i]
-	if w.Type != Value || w.RemovesAll {
-		return false
-	}
-	return v.Any(func(m int, ttl *Write) bool {
-		incrementsLater := func(_ int, o *Write) bool {
-			return o.Type == Value && !o.RemovesAll && !o.Seen.Has(m) && v.MayHavePassed(ttl, o.Ended)
+		if !v.Writes[i].RemovesAll && v.mayFollowLate(-1, n) {
+			return (n == i || e.ChangesTTL() && e.Seen.Has(i)) && v.hasPassed(v.lastExpiry(), v.read.Began)
 		}
-		isOfOtherLife := m != n && m != i && !w.Seen.Has(m) && !ttl.Seen.Has(i)
-		return isOfOtherLife && v.MayHavePassed(ttl, v.Writes[n].Ended) && v.Any(incrementsLater)
+		applies := n == i || e.ChangesTTL() && (e.Seen.Has(i) || v.keepsExpiry(i, n))
+		return applies && v.hasPassed(v.latestExpiry(n, i), v.read.Began)
 	})
 }
 

@@ -39,7 +39,7 @@ func (v verdicts) mayBeRemoved(i int, item Item) bool {
 // mayHaveExpired reports whether the items of write i may have expired: an expiry has passed that nobody had changed in time.
 func (v verdicts) mayHaveExpired(i int) bool {
 	return v.Any(func(n int, e *Write) bool {
-		return v.MayHavePassed(e, v.read.Ended) && v.mayApply(n, i) && !v.isChanged(n, i)
+		return v.MayHavePassed(e, v.read.Ended) && v.mayApply(n, i) && !v.survives(i, n, v.read.Ended) && !v.isChanged(n, i)
 	})
 }
 
@@ -54,10 +54,9 @@ func (v verdicts) mayApply(n, i int) bool {
 	case e.RemovesAll && w.Type != Value: // "A counter is also a value", and a set or map is none
 		return false
 	case v.hasPassed(e.Expiry, w.Began) && (e.RemovesAll || w.Seen.Has(n)): // the write has found the key expired, or extended
-		removesTTL := func(k int, r *Write) bool { return r.Expiry == Never && !r.Seen.Has(n) && !e.Seen.Has(k) }
-		return !e.RemovesAll && v.Any(removesTTL) // it may have replaced the extension, and loses against write n
+		return !e.RemovesAll && w.counts() && v.mayFollowLate(i, -1) // it has taken the expiry that a late increment shows
 	}
-	return !v.isDeletedBetween(n, i) // "Even content that a node has added without knowing of the TTL expires with the key."
+	return !v.isDeletedBetween(n, i) // "An addition before the deadline expires with the key"
 }
 
 // isDeletedBetween reports whether a put or delete has removed the whole key, and so its TTL, between two writes.
@@ -82,6 +81,9 @@ func (v verdicts) isChanged(n, i int) bool {
 		if !o.ChangesTTL() || !v.read.Seen.Has(k) || v.MayHavePassed(e, o.Ended) || !v.winsOver(o, n) {
 			return false
 		}
+		if v.mayFollowLate(i, -1) && k != i && !o.Seen.Has(i) && !v.Writes[i].Seen.Has(k) {
+			return false // a late addition has "the expiry that its node knew"
+		}
 		return k == i || v.reaches(o, n, i)
 	})
 }
@@ -95,7 +97,7 @@ func (v verdicts) reaches(o *Write, n, i int) bool {
 		return true
 	case w.RemovesAll:
 		return false
-	case w.Type == Value && !knowsLife: // "In a counter, a newer life does not delay the expiry of an older life."
+	case w.Type == Value && !knowsLife: // "Each life of a counter expires by its own TTL."
 		return false
 	}
 	// "If one of two lives was emptied before a node knew of both, the emptied life does not delay the other life's expiry."
@@ -112,17 +114,16 @@ func (v verdicts) mayFindExpired(o *Write, i int) bool {
 		changesInTime := func(k int, c *Write) bool {
 			return c.ChangesTTL() && o.Seen.Has(k) && c.Seen.Has(n) && !v.MayHavePassed(e, c.Ended)
 		}
-		return v.MayHavePassed(e, o.Ended) && !v.Any(changesInTime) && v.mayApply(n, i)
+		return v.MayHavePassed(e, o.Ended) && !v.Any(changesInTime) && v.mayApply(n, i) && !v.survives(i, n, o.Ended)
 	})
 }
 
 // winsOver reports whether the TTL of a write counts in place of that of write n: "If two clients set a key's expiry
-// concurrently, the expiry that is further in the future wins, and setting a TTL wins over concurrently removing the TTL."
+// concurrently, the expiry that is further in the future wins, and removing the TTL wins over both."
 func (v verdicts) winsOver(o *Write, n int) bool {
 	if o.Seen.Has(n) {
 		return true
 	}
 	e := &v.Writes[n]
-	removesTTL := func(_ int, r *Write) bool { return r.ChangesTTL() && r.Expiry == Never && !r.precedes(o) }
-	return e.ChangesTTL() && e.precedes(o) && o.Expiry > e.Expiry && !v.Any(removesTTL)
+	return e.ChangesTTL() && e.precedes(o) && o.Expiry > e.Expiry
 }

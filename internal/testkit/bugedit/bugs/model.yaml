@@ -133,18 +133,11 @@
     - in: model/expiry.View.Links
       start: return nil, nil
 
-- name: younger-extends-older
-  mistake: A life of a counter also extends an older one.
-  edits:
-    - in: model/expiry.joinCounters
-      before: latest = max
-      code: if overlapsOlder { all[i-1].Expires = l.Expires }
-
 - name: join-persisted
   mistake: A life whose TTL was removed takes that of another life.
   edits:
-    - in: model/expiry.Life.joins
-      skip: if wasPersisted
+    - in: model/expiry.Life.end
+      start: return l.Own
 
 - name: join-emptied
   mistake: A life that begins after a delete takes the TTL of the deleted one.

@@ -1,0 +1,64 @@
+package usermodel
+
+import (
+	"slices"
+	"time"
+)
+
+// This file has the rules for late additions: "An addition after the deadline survives it".
+
+// counts reports whether the write is an increment.
+func (w *Write) counts() bool {
+	return slices.ContainsFunc(w.Adds, func(item Item) bool { return item.Increment })
+}
+
+// survives reports whether write i has certainly come after the deadline of write n, which so has not ended its items at a time.
+func (v verdicts) survives(i, n int, at time.Duration) bool {
+	w, e := &v.Writes[i], &v.Writes[n]
+	isLate := v.hasPassed(e.Expiry, w.Began) && e.Ended+2*v.ClockError < w.Began
+	if !isLate || w.RemovesAll {
+		return false
+	}
+	// "A late increment whose node knew no TTL lasts for the length of the TTL that it has missed."
+	return !w.counts() || at+3*v.ClockError < w.Began+e.Expiry-e.Ended
+}
+
+// mayBeLate reports whether write i may have added something after a deadline that it had not heard of.
+func (v verdicts) mayBeLate(i int) bool {
+	w := &v.Writes[i]
+	if len(w.Adds) == 0 || w.RemovesAll {
+		return false
+	}
+	return v.Any(func(n int, e *Write) bool { return n != i && !w.Seen.Has(n) && v.MayHavePassed(e, w.Ended) })
+}
+
+// mayFollowLate reports whether an addition may be late, or may have taken its expiry from a late one. It considers only write i, or
+// if that is -1, all additions that write n has not seen.
+func (v verdicts) mayFollowLate(i, n int) bool {
+	return v.Any(func(k int, w *Write) bool {
+		if k != i && (i >= 0 || k == n || v.Writes[n].Seen.Has(k)) || len(w.Adds) == 0 || w.RemovesAll {
+			return false
+		}
+		return v.Any(func(m int, late *Write) bool { return !w.precedes(late) && v.mayBeLate(m) })
+	})
+}
+
+// lastExpiry returns the latest expiry that a late addition can give to content that has a TTL. An expired count may come back with
+// a late increment, but "never comes back to stay".
+func (v verdicts) lastExpiry() (last time.Duration) {
+	var longest time.Duration
+	v.Any(func(_ int, e *Write) bool {
+		last, longest = max(last, e.Expiry), max(longest, e.Expiry-e.Began)
+		return false
+	})
+	if last == Never {
+		return Never
+	}
+	v.Any(func(i int, w *Write) bool {
+		if w.counts() && v.mayBeLate(i) {
+			last = max(last, min(w.Ended, v.read.Ended)+longest+2*v.ClockError+1)
+		}
+		return false
+	})
+	return last
+}
