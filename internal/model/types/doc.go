@@ -8,7 +8,7 @@
 //     the shares, and of the number that was put before them.
 //
 // Package expiry says which versions are visible, and explains lives. A change continues the life of the value that is shown,
-// and otherwise the life that lasts longest. A node has one share of a counter in each life.
+// and otherwise the life that lasts longest, unless its deadline has passed. A node has one share of a counter in each life.
 //
 // A delete or put of a counter must remove what it has seen of each share, and no more. So it keeps a list of the
 // shares that it has seen. If a share continues elsewhere, only the difference counts.
