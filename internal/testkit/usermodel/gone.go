@@ -28,7 +28,7 @@ func (v verdicts) hasExpired(i int) bool {
 		if e.Expiry == 0 || !v.read.Seen.Has(n) || !v.hasPassed(e.Expiry, v.read.Began) {
 			return false
 		}
-		if !v.Writes[i].RemovesAll && v.mayFollowLate(-1, n) {
+		if !v.Writes[i].RemovesAll && v.mayMissLate(n) {
 			return (n == i || e.ChangesTTL() && e.Seen.Has(i)) && v.hasPassed(v.lastExpiry(), v.read.Began)
 		}
 		applies := n == i || e.ChangesTTL() && (e.Seen.Has(i) || v.keepsExpiry(i, n))
@@ -87,7 +87,7 @@ func (v verdicts) mayExtend(k, n, i int) bool {
 		return false
 	}
 	isIncrement := adder.Type == Value && !adder.RemovesAll
-	mayBeOlderLife := isIncrement && !adder.precedes(other) // a put can be the older life of a counter
+	mayBeOlderLife := isIncrement && !adder.precedes(other) // a count whose put was replaced lasts as long as older lives
 	return other.ChangesTTL() || mayBeOlderLife
 }
 

@@ -32,15 +32,18 @@ func (v verdicts) mayBeLate(i int) bool {
 	return v.Any(func(n int, e *Write) bool { return n != i && !w.Seen.Has(n) && v.MayHavePassed(e, w.Ended) })
 }
 
-// mayFollowLate reports whether an addition may be late, or may have taken its expiry from a late one. It considers only write i, or
-// if that is -1, all additions that write n has not seen.
-func (v verdicts) mayFollowLate(i, n int) bool {
-	return v.Any(func(k int, w *Write) bool {
-		if k != i && (i >= 0 || k == n || v.Writes[n].Seen.Has(k)) || len(w.Adds) == 0 || w.RemovesAll {
-			return false
-		}
-		return v.Any(func(m int, late *Write) bool { return !w.precedes(late) && v.mayBeLate(m) })
-	})
+// mayFollowLate reports whether write i may be a late addition, or an addition that has taken its expiry from a late one.
+func (v verdicts) mayFollowLate(i int) bool {
+	w := &v.Writes[i]
+	if len(w.Adds) == 0 || w.RemovesAll {
+		return false
+	}
+	return v.Any(func(n int, late *Write) bool { return !w.precedes(late) && v.mayBeLate(n) })
+}
+
+// mayMissLate reports whether write n has not seen such an addition, whose life may then outlast the TTL of write n.
+func (v verdicts) mayMissLate(n int) bool {
+	return v.Any(func(i int, _ *Write) bool { return i != n && !v.Writes[n].Seen.Has(i) && v.mayFollowLate(i) })
 }
 
 // lastExpiry returns the latest expiry that a late addition can give to content that has a TTL. An expired count may come back with

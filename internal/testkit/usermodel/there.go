@@ -54,7 +54,7 @@ func (v verdicts) mayApply(n, i int) bool {
 	case e.RemovesAll && w.Type != Value: // "A counter is also a value", and a set or map is none
 		return false
 	case v.hasPassed(e.Expiry, w.Began) && (e.RemovesAll || w.Seen.Has(n)): // the write has found the key expired, or extended
-		return !e.RemovesAll && w.counts() && v.mayFollowLate(i, -1) // it has taken the expiry that a late increment shows
+		return !e.RemovesAll && w.counts() && v.mayFollowLate(i) // it has taken the expiry that a late increment shows
 	}
 	return !v.isDeletedBetween(n, i) // "An addition before the deadline expires with the key"
 }
@@ -81,7 +81,7 @@ func (v verdicts) isChanged(n, i int) bool {
 		if !o.ChangesTTL() || !v.read.Seen.Has(k) || v.MayHavePassed(e, o.Ended) || !v.winsOver(o, n) {
 			return false
 		}
-		if v.mayFollowLate(i, -1) && k != i && !o.Seen.Has(i) && !v.Writes[i].Seen.Has(k) {
+		if v.mayFollowLate(i) && k != i && !o.Seen.Has(i) && !v.Writes[i].Seen.Has(k) {
 			return false // a late addition has "the expiry that its node knew"
 		}
 		return k == i || v.reaches(o, n, i)
