@@ -23,7 +23,7 @@ type Version struct {
 	Kind      Kind
 	Retry     uint8  // how many attempts at the write came before the one that has minted the version; below MaxAttempts
 	Life      Life   // 0 for whole values, deletes, and versions without a name; see LifeOf
-	Born      int64  // when Life began, in Unix nanoseconds; 0 for puts and expiry versions, and before release 0.5
+	Born      int64  // when Life began, in Unix nanoseconds; 0 for puts and expiry versions, and before release 0.5. See IsLateTTL too.
 	Data      []byte // immutable
 }
 
