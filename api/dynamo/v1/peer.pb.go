@@ -888,6 +888,9 @@ type Envelope struct {
 	//	*Envelope_Confirmed
 	//	*Envelope_Forget
 	//	*Envelope_Forgotten
+	//	*Envelope_Poll
+	//	*Envelope_Polled
+	//	*Envelope_Trim
 	//	*Envelope_Vote
 	//	*Envelope_Voted
 	//	*Envelope_List
@@ -1242,6 +1245,33 @@ func (x *Envelope) GetForgotten() *Forgotten {
 	return nil
 }
 
+func (x *Envelope) GetPoll() *Poll {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_Poll); ok {
+			return x.Poll
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetPolled() *Polled {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_Polled); ok {
+			return x.Polled
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetTrim() *Trim {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_Trim); ok {
+			return x.Trim
+		}
+	}
+	return nil
+}
+
 func (x *Envelope) GetVote() *Vote {
 	if x != nil {
 		if x, ok := x.Message.(*Envelope_Vote); ok {
@@ -1590,6 +1620,18 @@ type Envelope_Forgotten struct {
 	Forgotten *Forgotten `protobuf:"bytes,38,opt,name=forgotten,proto3,oneof"`
 }
 
+type Envelope_Poll struct {
+	Poll *Poll `protobuf:"bytes,110,opt,name=poll,proto3,oneof"`
+}
+
+type Envelope_Polled struct {
+	Polled *Polled `protobuf:"bytes,111,opt,name=polled,proto3,oneof"`
+}
+
+type Envelope_Trim struct {
+	Trim *Trim `protobuf:"bytes,112,opt,name=trim,proto3,oneof"`
+}
+
 type Envelope_Vote struct {
 	Vote *Vote `protobuf:"bytes,41,opt,name=vote,proto3,oneof"`
 }
@@ -1747,6 +1789,12 @@ func (*Envelope_Confirmed) isEnvelope_Message() {}
 func (*Envelope_Forget) isEnvelope_Message() {}
 
 func (*Envelope_Forgotten) isEnvelope_Message() {}
+
+func (*Envelope_Poll) isEnvelope_Message() {}
+
+func (*Envelope_Polled) isEnvelope_Message() {}
+
+func (*Envelope_Trim) isEnvelope_Message() {}
 
 func (*Envelope_Vote) isEnvelope_Message() {}
 
@@ -4393,8 +4441,10 @@ type Track struct {
 	FilterBytes uint32 `protobuf:"varint,4,opt,name=filter_bytes,json=filterBytes,proto3" json:"filter_bytes,omitempty"`
 	// Collect asks for the changes since the first Track of the round.
 	Collect bool `protobuf:"varint,5,opt,name=collect,proto3" json:"collect,omitempty"`
-	// Cutoff is the latest expiry of the hidden lives that the round removes, in Unix nanoseconds.
-	Cutoff        int64 `protobuf:"varint,6,opt,name=cutoff,proto3" json:"cutoff,omitempty"`
+	// Cutoff is not used.
+	Cutoff int64 `protobuf:"varint,6,opt,name=cutoff,proto3" json:"cutoff,omitempty"`
+	// Silent has the members that the round leaves out, because they are down. It needs format 22.
+	Silent        []string `protobuf:"bytes,7,rep,name=silent,proto3" json:"silent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4471,6 +4521,13 @@ func (x *Track) GetCutoff() int64 {
 	return 0
 }
 
+func (x *Track) GetSilent() []string {
+	if x != nil {
+		return x.Silent
+	}
+	return nil
+}
+
 // Tracked answers a Track.
 type Tracked struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4479,7 +4536,11 @@ type Tracked struct {
 	// Empty is set if the holder is no owner, and had nothing of the partition when the track began.
 	Empty bool `protobuf:"varint,2,opt,name=empty,proto3" json:"empty,omitempty"`
 	// Changed is a Bloom filter of the changed keys, or empty.
-	Changed       []byte `protobuf:"bytes,3,opt,name=changed,proto3" json:"changed,omitempty"`
+	Changed []byte `protobuf:"bytes,3,opt,name=changed,proto3" json:"changed,omitempty"`
+	// Quiet is as in Polled. It is set if the Track has silent members, and so is epochs.
+	Quiet int64 `protobuf:"varint,4,opt,name=quiet,proto3" json:"quiet,omitempty"`
+	// Epochs is below the sequence number of each actor that the holder creates from now on.
+	Epochs        uint64 `protobuf:"varint,5,opt,name=epochs,proto3" json:"epochs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4535,6 +4596,20 @@ func (x *Tracked) GetChanged() []byte {
 	return nil
 }
 
+func (x *Tracked) GetQuiet() int64 {
+	if x != nil {
+		return x.Quiet
+	}
+	return 0
+}
+
+func (x *Tracked) GetEpochs() uint64 {
+	if x != nil {
+		return x.Epochs
+	}
+	return 0
+}
+
 // Confirm asks a holder to confirm keys of a removal round. An owner confirms that it has exactly
 // these sibling sets durably. Any other member confirms that it has nothing for these keys of the
 // envelope's partition.
@@ -4543,9 +4618,11 @@ type Confirm struct {
 	// Round and members are those of the Track.
 	Round uint64 `protobuf:"varint,1,opt,name=round,proto3" json:"round,omitempty"`
 	// Again is not used.
-	Again         bool         `protobuf:"varint,2,opt,name=again,proto3" json:"again,omitempty"`
-	Members       uint64       `protobuf:"fixed64,3,opt,name=members,proto3" json:"members,omitempty"`
-	Keys          []*KeyDigest `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
+	Again   bool         `protobuf:"varint,2,opt,name=again,proto3" json:"again,omitempty"`
+	Members uint64       `protobuf:"fixed64,3,opt,name=members,proto3" json:"members,omitempty"`
+	Keys    []*KeyDigest `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
+	// Discard_hints tells the holder to remove its hints for the keys. It needs format 22.
+	DiscardHints  bool `protobuf:"varint,5,opt,name=discard_hints,json=discardHints,proto3" json:"discard_hints,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4608,11 +4685,20 @@ func (x *Confirm) GetKeys() []*KeyDigest {
 	return nil
 }
 
+func (x *Confirm) GetDiscardHints() bool {
+	if x != nil {
+		return x.DiscardHints
+	}
+	return false
+}
+
 // KeyDigest is a key with a digest of the clock and the dots of its sibling set.
 type KeyDigest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Digest        uint64                 `protobuf:"fixed64,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Key    []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Digest uint64                 `protobuf:"fixed64,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	// Clock is the clock of the set in a Confirm with silent members, and has the versions to remove in a Trim.
+	Clock         []byte `protobuf:"bytes,3,opt,name=clock,proto3" json:"clock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4659,6 +4745,13 @@ func (x *KeyDigest) GetDigest() uint64 {
 		return x.Digest
 	}
 	return 0
+}
+
+func (x *KeyDigest) GetClock() []byte {
+	if x != nil {
+		return x.Clock
+	}
+	return nil
 }
 
 // Confirmed answers a Confirm.
@@ -4768,7 +4861,7 @@ func (x *Forget) GetKeys() []*KeyDigest {
 	return nil
 }
 
-// Forgotten answers a Forget.
+// Forgotten answers a Forget or a Trim.
 type Forgotten struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Except has the indexes of the keys that the owner has not forgotten, in ascending order.
@@ -4814,6 +4907,194 @@ func (x *Forgotten) GetExcept() []uint32 {
 	return nil
 }
 
+// Poll asks a member for its copies of some keys, unless they have these digests. It needs format 22.
+type Poll struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Members and silent are as in Track.
+	Members       uint64       `protobuf:"fixed64,1,opt,name=members,proto3" json:"members,omitempty"`
+	Silent        []string     `protobuf:"bytes,2,rep,name=silent,proto3" json:"silent,omitempty"`
+	Keys          []*KeyDigest `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Poll) Reset() {
+	*x = Poll{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Poll) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Poll) ProtoMessage() {}
+
+func (x *Poll) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Poll.ProtoReflect.Descriptor instead.
+func (*Poll) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *Poll) GetMembers() uint64 {
+	if x != nil {
+		return x.Members
+	}
+	return 0
+}
+
+func (x *Poll) GetSilent() []string {
+	if x != nil {
+		return x.Silent
+	}
+	return nil
+}
+
+func (x *Poll) GetKeys() []*KeyDigest {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+// Polled answers a Poll.
+type Polled struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Each copy is the merge of the member's replica and hint.
+	Copies []*Item `protobuf:"bytes,1,rep,name=copies,proto3" json:"copies,omitempty"`
+	// Except has the indexes of the keys whose copies did not fit, in ascending order.
+	Except []uint32 `protobuf:"varint,2,rep,packed,name=except,proto3" json:"except,omitempty"`
+	// Wall is the member's time in Unix nanoseconds, or 0 if it knows that its clock is wrong.
+	Wall int64 `protobuf:"varint,3,opt,name=wall,proto3" json:"wall,omitempty"`
+	// Quiet is for how many nanoseconds the member has exchanged no message with a silent member.
+	Quiet         int64 `protobuf:"varint,4,opt,name=quiet,proto3" json:"quiet,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Polled) Reset() {
+	*x = Polled{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Polled) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Polled) ProtoMessage() {}
+
+func (x *Polled) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Polled.ProtoReflect.Descriptor instead.
+func (*Polled) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *Polled) GetCopies() []*Item {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
+func (x *Polled) GetExcept() []uint32 {
+	if x != nil {
+		return x.Except
+	}
+	return nil
+}
+
+func (x *Polled) GetWall() int64 {
+	if x != nil {
+		return x.Wall
+	}
+	return 0
+}
+
+func (x *Polled) GetQuiet() int64 {
+	if x != nil {
+		return x.Quiet
+	}
+	return 0
+}
+
+// Trim asks a member to remove the versions of expired lives. It needs format 22.
+type Trim struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Members       uint64                 `protobuf:"fixed64,1,opt,name=members,proto3" json:"members,omitempty"`
+	Keys          []*KeyDigest           `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Trim) Reset() {
+	*x = Trim{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Trim) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Trim) ProtoMessage() {}
+
+func (x *Trim) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Trim.ProtoReflect.Descriptor instead.
+func (*Trim) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *Trim) GetMembers() uint64 {
+	if x != nil {
+		return x.Members
+	}
+	return 0
+}
+
+func (x *Trim) GetKeys() []*KeyDigest {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
 // Propose asks a node to run a client's request in its next round for a guarded key. It may be
 // repeated, also to other nodes.
 type Propose struct {
@@ -4842,7 +5123,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4854,7 +5135,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4867,7 +5148,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Propose) GetDatabase() uint32 {
@@ -4968,7 +5249,7 @@ type ProposedStep struct {
 
 func (x *ProposedStep) Reset() {
 	*x = ProposedStep{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4980,7 +5261,7 @@ func (x *ProposedStep) String() string {
 func (*ProposedStep) ProtoMessage() {}
 
 func (x *ProposedStep) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4993,7 +5274,7 @@ func (x *ProposedStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedStep.ProtoReflect.Descriptor instead.
 func (*ProposedStep) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ProposedStep) GetKind() uint32 {
@@ -5084,7 +5365,7 @@ type ProposedWrite struct {
 
 func (x *ProposedWrite) Reset() {
 	*x = ProposedWrite{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5096,7 +5377,7 @@ func (x *ProposedWrite) String() string {
 func (*ProposedWrite) ProtoMessage() {}
 
 func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5109,7 +5390,7 @@ func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedWrite.ProtoReflect.Descriptor instead.
 func (*ProposedWrite) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ProposedWrite) GetCondition() WriteIf {
@@ -5172,7 +5453,7 @@ type ProposedValue struct {
 
 func (x *ProposedValue) Reset() {
 	*x = ProposedValue{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5184,7 +5465,7 @@ func (x *ProposedValue) String() string {
 func (*ProposedValue) ProtoMessage() {}
 
 func (x *ProposedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5197,7 +5478,7 @@ func (x *ProposedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedValue.ProtoReflect.Descriptor instead.
 func (*ProposedValue) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ProposedValue) GetType() uint32 {
@@ -5284,7 +5565,7 @@ type Proposed struct {
 
 func (x *Proposed) Reset() {
 	*x = Proposed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5296,7 +5577,7 @@ func (x *Proposed) String() string {
 func (*Proposed) ProtoMessage() {}
 
 func (x *Proposed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5309,7 +5590,7 @@ func (x *Proposed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposed.ProtoReflect.Descriptor instead.
 func (*Proposed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Proposed) GetCode() Code {
@@ -5372,7 +5653,7 @@ type Postponed struct {
 
 func (x *Postponed) Reset() {
 	*x = Postponed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5384,7 +5665,7 @@ func (x *Postponed) String() string {
 func (*Postponed) ProtoMessage() {}
 
 func (x *Postponed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5397,7 +5678,7 @@ func (x *Postponed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Postponed.ProtoReflect.Descriptor instead.
 func (*Postponed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Postponed) GetBytes() uint32 {
@@ -5419,7 +5700,7 @@ type GuardName struct {
 
 func (x *GuardName) Reset() {
 	*x = GuardName{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5431,7 +5712,7 @@ func (x *GuardName) String() string {
 func (*GuardName) ProtoMessage() {}
 
 func (x *GuardName) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5444,7 +5725,7 @@ func (x *GuardName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardName.ProtoReflect.Descriptor instead.
 func (*GuardName) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *GuardName) GetNumber() uint64 {
@@ -5488,7 +5769,7 @@ type Prepare struct {
 
 func (x *Prepare) Reset() {
 	*x = Prepare{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5500,7 +5781,7 @@ func (x *Prepare) String() string {
 func (*Prepare) ProtoMessage() {}
 
 func (x *Prepare) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5513,7 +5794,7 @@ func (x *Prepare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepare.ProtoReflect.Descriptor instead.
 func (*Prepare) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Prepare) GetGuard() *GuardName {
@@ -5619,7 +5900,7 @@ type Prepared struct {
 
 func (x *Prepared) Reset() {
 	*x = Prepared{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5631,7 +5912,7 @@ func (x *Prepared) String() string {
 func (*Prepared) ProtoMessage() {}
 
 func (x *Prepared) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5644,7 +5925,7 @@ func (x *Prepared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepared.ProtoReflect.Descriptor instead.
 func (*Prepared) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Prepared) GetDisk() uint64 {
@@ -5773,7 +6054,7 @@ type Accept struct {
 
 func (x *Accept) Reset() {
 	*x = Accept{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5785,7 +6066,7 @@ func (x *Accept) String() string {
 func (*Accept) ProtoMessage() {}
 
 func (x *Accept) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5798,7 +6079,7 @@ func (x *Accept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accept.ProtoReflect.Descriptor instead.
 func (*Accept) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Accept) GetGuard() *GuardName {
@@ -5922,7 +6203,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5934,7 +6215,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5947,7 +6228,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Accepted) GetDisk() uint64 {
@@ -6006,7 +6287,7 @@ type Erase struct {
 
 func (x *Erase) Reset() {
 	*x = Erase{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6018,7 +6299,7 @@ func (x *Erase) String() string {
 func (*Erase) ProtoMessage() {}
 
 func (x *Erase) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6031,7 +6312,7 @@ func (x *Erase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erase.ProtoReflect.Descriptor instead.
 func (*Erase) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Erase) GetGuard() *GuardName {
@@ -6090,7 +6371,7 @@ type Scan struct {
 
 func (x *Scan) Reset() {
 	*x = Scan{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6102,7 +6383,7 @@ func (x *Scan) String() string {
 func (*Scan) ProtoMessage() {}
 
 func (x *Scan) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6115,7 +6396,7 @@ func (x *Scan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scan.ProtoReflect.Descriptor instead.
 func (*Scan) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Scan) GetGuard() *GuardName {
@@ -6226,7 +6507,7 @@ type Scanned struct {
 
 func (x *Scanned) Reset() {
 	*x = Scanned{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6238,7 +6519,7 @@ func (x *Scanned) String() string {
 func (*Scanned) ProtoMessage() {}
 
 func (x *Scanned) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6251,7 +6532,7 @@ func (x *Scanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scanned.ProtoReflect.Descriptor instead.
 func (*Scanned) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Scanned) GetDisk() uint64 {
@@ -6342,7 +6623,7 @@ type AcceptedState struct {
 
 func (x *AcceptedState) Reset() {
 	*x = AcceptedState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6354,7 +6635,7 @@ func (x *AcceptedState) String() string {
 func (*AcceptedState) ProtoMessage() {}
 
 func (x *AcceptedState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6367,7 +6648,7 @@ func (x *AcceptedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptedState.ProtoReflect.Descriptor instead.
 func (*AcceptedState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *AcceptedState) GetDatabase() uint32 {
@@ -6426,7 +6707,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6438,7 +6719,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6451,7 +6732,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Vote) GetBallot() *Ballot {
@@ -6495,7 +6776,7 @@ type Voted struct {
 
 func (x *Voted) Reset() {
 	*x = Voted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6507,7 +6788,7 @@ func (x *Voted) String() string {
 func (*Voted) ProtoMessage() {}
 
 func (x *Voted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6520,7 +6801,7 @@ func (x *Voted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voted.ProtoReflect.Descriptor instead.
 func (*Voted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Voted) GetBallot() *Ballot {
@@ -6583,7 +6864,7 @@ type Ballot struct {
 
 func (x *Ballot) Reset() {
 	*x = Ballot{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6595,7 +6876,7 @@ func (x *Ballot) String() string {
 func (*Ballot) ProtoMessage() {}
 
 func (x *Ballot) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6608,7 +6889,7 @@ func (x *Ballot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ballot.ProtoReflect.Descriptor instead.
 func (*Ballot) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Ballot) GetRound() uint64 {
@@ -6641,7 +6922,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6653,7 +6934,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6666,7 +6947,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Refused) GetWhy() Refusal {
@@ -6707,7 +6988,7 @@ type Gossip struct {
 
 func (x *Gossip) Reset() {
 	*x = Gossip{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6719,7 +7000,7 @@ func (x *Gossip) String() string {
 func (*Gossip) ProtoMessage() {}
 
 func (x *Gossip) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6732,7 +7013,7 @@ func (x *Gossip) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gossip.ProtoReflect.Descriptor instead.
 func (*Gossip) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Gossip) GetState() *GossipState {
@@ -6752,7 +7033,7 @@ type GossipReply struct {
 
 func (x *GossipReply) Reset() {
 	*x = GossipReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6764,7 +7045,7 @@ func (x *GossipReply) String() string {
 func (*GossipReply) ProtoMessage() {}
 
 func (x *GossipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6777,7 +7058,7 @@ func (x *GossipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipReply.ProtoReflect.Descriptor instead.
 func (*GossipReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *GossipReply) GetState() *GossipState {
@@ -6844,7 +7125,7 @@ type GossipState struct {
 
 func (x *GossipState) Reset() {
 	*x = GossipState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6856,7 +7137,7 @@ func (x *GossipState) String() string {
 func (*GossipState) ProtoMessage() {}
 
 func (x *GossipState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6869,7 +7150,7 @@ func (x *GossipState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipState.ProtoReflect.Descriptor instead.
 func (*GossipState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *GossipState) GetCluster() uint64 {
@@ -7051,7 +7332,7 @@ type SiteVersion struct {
 
 func (x *SiteVersion) Reset() {
 	*x = SiteVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7063,7 +7344,7 @@ func (x *SiteVersion) String() string {
 func (*SiteVersion) ProtoMessage() {}
 
 func (x *SiteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7076,7 +7357,7 @@ func (x *SiteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteVersion.ProtoReflect.Descriptor instead.
 func (*SiteVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SiteVersion) GetName() string {
@@ -7139,7 +7420,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7151,7 +7432,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7164,7 +7445,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{68}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Bucket) GetIndex() uint32 {
@@ -7209,7 +7490,7 @@ type RecordVersion struct {
 
 func (x *RecordVersion) Reset() {
 	*x = RecordVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7221,7 +7502,7 @@ func (x *RecordVersion) String() string {
 func (*RecordVersion) ProtoMessage() {}
 
 func (x *RecordVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7234,7 +7515,7 @@ func (x *RecordVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordVersion.ProtoReflect.Descriptor instead.
 func (*RecordVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{69}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RecordVersion) GetMember() uint64 {
@@ -7338,7 +7619,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7350,7 +7631,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7363,7 +7644,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{70}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Member) GetId() string {
@@ -7647,7 +7928,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7659,7 +7940,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7672,7 +7953,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{71}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Fill) GetPartitions() uint32 {
@@ -7755,7 +8036,7 @@ type Options struct {
 
 func (x *Options) Reset() {
 	*x = Options{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7767,7 +8048,7 @@ func (x *Options) String() string {
 func (*Options) ProtoMessage() {}
 
 func (x *Options) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7780,7 +8061,7 @@ func (x *Options) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Options.ProtoReflect.Descriptor instead.
 func (*Options) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{72}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Options) GetR() uint32 {
@@ -7875,7 +8156,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7887,7 +8168,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7900,7 +8181,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{73}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Result) GetCode() Code {
@@ -7988,7 +8269,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"PartAnswer\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\x06R\amessage\x12\x18\n" +
-	"\arefused\x18\x02 \x01(\bR\arefused\"\x9c\x16\n" +
+	"\arefused\x18\x02 \x01(\bR\arefused\"\x97\x17\n" +
 	"\bEnvelope\x12\x10\n" +
 	"\x03req\x18\x01 \x01(\x06R\x03req\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12#\n" +
@@ -8030,6 +8311,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\tconfirmed\x18$ \x01(\v2\x14.dynamo.v1.ConfirmedH\x00R\tconfirmed\x12+\n" +
 	"\x06forget\x18% \x01(\v2\x11.dynamo.v1.ForgetH\x00R\x06forget\x124\n" +
 	"\tforgotten\x18& \x01(\v2\x14.dynamo.v1.ForgottenH\x00R\tforgotten\x12%\n" +
+	"\x04poll\x18n \x01(\v2\x0f.dynamo.v1.PollH\x00R\x04poll\x12+\n" +
+	"\x06polled\x18o \x01(\v2\x11.dynamo.v1.PolledH\x00R\x06polled\x12%\n" +
+	"\x04trim\x18p \x01(\v2\x0f.dynamo.v1.TrimH\x00R\x04trim\x12%\n" +
 	"\x04vote\x18) \x01(\v2\x0f.dynamo.v1.VoteH\x00R\x04vote\x12(\n" +
 	"\x05voted\x18* \x01(\v2\x10.dynamo.v1.VotedH\x00R\x05voted\x12%\n" +
 	"\x04list\x18+ \x01(\v2\x0f.dynamo.v1.ListH\x00R\x04list\x12+\n" +
@@ -8258,26 +8542,31 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04done\x18\x03 \x01(\bR\x04done\x12\x12\n" +
 	"\x04same\x18\x04 \x01(\bR\x04same\x12\x1a\n" +
 	"\bunfilled\x18\x05 \x01(\bR\bunfilled\x12\x14\n" +
-	"\x05pause\x18\x06 \x01(\x03R\x05pause\"\xa0\x01\n" +
+	"\x05pause\x18\x06 \x01(\x03R\x05pause\"\xb8\x01\n" +
 	"\x05Track\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x06R\x05round\x12\x18\n" +
 	"\amembers\x18\x02 \x01(\x06R\amembers\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\rR\x04kind\x12!\n" +
 	"\ffilter_bytes\x18\x04 \x01(\rR\vfilterBytes\x12\x18\n" +
 	"\acollect\x18\x05 \x01(\bR\acollect\x12\x16\n" +
-	"\x06cutoff\x18\x06 \x01(\x03R\x06cutoff\"Q\n" +
+	"\x06cutoff\x18\x06 \x01(\x03R\x06cutoff\x12\x16\n" +
+	"\x06silent\x18\a \x03(\tR\x06silent\"\x7f\n" +
 	"\aTracked\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\x06R\x06serial\x12\x14\n" +
 	"\x05empty\x18\x02 \x01(\bR\x05empty\x12\x18\n" +
-	"\achanged\x18\x03 \x01(\fR\achanged\"y\n" +
+	"\achanged\x18\x03 \x01(\fR\achanged\x12\x14\n" +
+	"\x05quiet\x18\x04 \x01(\x03R\x05quiet\x12\x16\n" +
+	"\x06epochs\x18\x05 \x01(\x04R\x06epochs\"\x9e\x01\n" +
 	"\aConfirm\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x04R\x05round\x12\x14\n" +
 	"\x05again\x18\x02 \x01(\bR\x05again\x12\x18\n" +
 	"\amembers\x18\x03 \x01(\x06R\amembers\x12(\n" +
-	"\x04keys\x18\x04 \x03(\v2\x14.dynamo.v1.KeyDigestR\x04keys\"5\n" +
+	"\x04keys\x18\x04 \x03(\v2\x14.dynamo.v1.KeyDigestR\x04keys\x12#\n" +
+	"\rdiscard_hints\x18\x05 \x01(\bR\fdiscardHints\"K\n" +
 	"\tKeyDigest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\x06R\x06digest\"#\n" +
+	"\x06digest\x18\x02 \x01(\x06R\x06digest\x12\x14\n" +
+	"\x05clock\x18\x03 \x01(\fR\x05clock\"#\n" +
 	"\tConfirmed\x12\x16\n" +
 	"\x06except\x18\x01 \x03(\rR\x06except\"b\n" +
 	"\x06Forget\x12\x14\n" +
@@ -8285,7 +8574,19 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\amembers\x18\x02 \x01(\x06R\amembers\x12(\n" +
 	"\x04keys\x18\x03 \x03(\v2\x14.dynamo.v1.KeyDigestR\x04keys\"#\n" +
 	"\tForgotten\x12\x16\n" +
-	"\x06except\x18\x01 \x03(\rR\x06except\"\xa5\x02\n" +
+	"\x06except\x18\x01 \x03(\rR\x06except\"b\n" +
+	"\x04Poll\x12\x18\n" +
+	"\amembers\x18\x01 \x01(\x06R\amembers\x12\x16\n" +
+	"\x06silent\x18\x02 \x03(\tR\x06silent\x12(\n" +
+	"\x04keys\x18\x03 \x03(\v2\x14.dynamo.v1.KeyDigestR\x04keys\"s\n" +
+	"\x06Polled\x12'\n" +
+	"\x06copies\x18\x01 \x03(\v2\x0f.dynamo.v1.ItemR\x06copies\x12\x16\n" +
+	"\x06except\x18\x02 \x03(\rR\x06except\x12\x12\n" +
+	"\x04wall\x18\x03 \x01(\x03R\x04wall\x12\x14\n" +
+	"\x05quiet\x18\x04 \x01(\x03R\x05quiet\"J\n" +
+	"\x04Trim\x12\x18\n" +
+	"\amembers\x18\x01 \x01(\x06R\amembers\x12(\n" +
+	"\x04keys\x18\x02 \x03(\v2\x14.dynamo.v1.KeyDigestR\x04keys\"\xa5\x02\n" +
 	"\aPropose\x12\x1a\n" +
 	"\bdatabase\x18\x01 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12.\n" +
@@ -8678,7 +8979,7 @@ func file_dynamo_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
+var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 77)
 var file_dynamo_v1_peer_proto_goTypes = []any{
 	(Phase)(0),            // 0: dynamo.v1.Phase
 	(State)(0),            // 1: dynamo.v1.State
@@ -8734,35 +9035,38 @@ var file_dynamo_v1_peer_proto_goTypes = []any{
 	(*Confirmed)(nil),     // 51: dynamo.v1.Confirmed
 	(*Forget)(nil),        // 52: dynamo.v1.Forget
 	(*Forgotten)(nil),     // 53: dynamo.v1.Forgotten
-	(*Propose)(nil),       // 54: dynamo.v1.Propose
-	(*ProposedStep)(nil),  // 55: dynamo.v1.ProposedStep
-	(*ProposedWrite)(nil), // 56: dynamo.v1.ProposedWrite
-	(*ProposedValue)(nil), // 57: dynamo.v1.ProposedValue
-	(*Proposed)(nil),      // 58: dynamo.v1.Proposed
-	(*Postponed)(nil),     // 59: dynamo.v1.Postponed
-	(*GuardName)(nil),     // 60: dynamo.v1.GuardName
-	(*Prepare)(nil),       // 61: dynamo.v1.Prepare
-	(*Prepared)(nil),      // 62: dynamo.v1.Prepared
-	(*Accept)(nil),        // 63: dynamo.v1.Accept
-	(*Accepted)(nil),      // 64: dynamo.v1.Accepted
-	(*Erase)(nil),         // 65: dynamo.v1.Erase
-	(*Scan)(nil),          // 66: dynamo.v1.Scan
-	(*Scanned)(nil),       // 67: dynamo.v1.Scanned
-	(*AcceptedState)(nil), // 68: dynamo.v1.AcceptedState
-	(*Vote)(nil),          // 69: dynamo.v1.Vote
-	(*Voted)(nil),         // 70: dynamo.v1.Voted
-	(*Ballot)(nil),        // 71: dynamo.v1.Ballot
-	(*Refused)(nil),       // 72: dynamo.v1.Refused
-	(*Gossip)(nil),        // 73: dynamo.v1.Gossip
-	(*GossipReply)(nil),   // 74: dynamo.v1.GossipReply
-	(*GossipState)(nil),   // 75: dynamo.v1.GossipState
-	(*SiteVersion)(nil),   // 76: dynamo.v1.SiteVersion
-	(*Bucket)(nil),        // 77: dynamo.v1.Bucket
-	(*RecordVersion)(nil), // 78: dynamo.v1.RecordVersion
-	(*Member)(nil),        // 79: dynamo.v1.Member
-	(*Fill)(nil),          // 80: dynamo.v1.Fill
-	(*Options)(nil),       // 81: dynamo.v1.Options
-	(*Result)(nil),        // 82: dynamo.v1.Result
+	(*Poll)(nil),          // 54: dynamo.v1.Poll
+	(*Polled)(nil),        // 55: dynamo.v1.Polled
+	(*Trim)(nil),          // 56: dynamo.v1.Trim
+	(*Propose)(nil),       // 57: dynamo.v1.Propose
+	(*ProposedStep)(nil),  // 58: dynamo.v1.ProposedStep
+	(*ProposedWrite)(nil), // 59: dynamo.v1.ProposedWrite
+	(*ProposedValue)(nil), // 60: dynamo.v1.ProposedValue
+	(*Proposed)(nil),      // 61: dynamo.v1.Proposed
+	(*Postponed)(nil),     // 62: dynamo.v1.Postponed
+	(*GuardName)(nil),     // 63: dynamo.v1.GuardName
+	(*Prepare)(nil),       // 64: dynamo.v1.Prepare
+	(*Prepared)(nil),      // 65: dynamo.v1.Prepared
+	(*Accept)(nil),        // 66: dynamo.v1.Accept
+	(*Accepted)(nil),      // 67: dynamo.v1.Accepted
+	(*Erase)(nil),         // 68: dynamo.v1.Erase
+	(*Scan)(nil),          // 69: dynamo.v1.Scan
+	(*Scanned)(nil),       // 70: dynamo.v1.Scanned
+	(*AcceptedState)(nil), // 71: dynamo.v1.AcceptedState
+	(*Vote)(nil),          // 72: dynamo.v1.Vote
+	(*Voted)(nil),         // 73: dynamo.v1.Voted
+	(*Ballot)(nil),        // 74: dynamo.v1.Ballot
+	(*Refused)(nil),       // 75: dynamo.v1.Refused
+	(*Gossip)(nil),        // 76: dynamo.v1.Gossip
+	(*GossipReply)(nil),   // 77: dynamo.v1.GossipReply
+	(*GossipState)(nil),   // 78: dynamo.v1.GossipState
+	(*SiteVersion)(nil),   // 79: dynamo.v1.SiteVersion
+	(*Bucket)(nil),        // 80: dynamo.v1.Bucket
+	(*RecordVersion)(nil), // 81: dynamo.v1.RecordVersion
+	(*Member)(nil),        // 82: dynamo.v1.Member
+	(*Fill)(nil),          // 83: dynamo.v1.Fill
+	(*Options)(nil),       // 84: dynamo.v1.Options
+	(*Result)(nil),        // 85: dynamo.v1.Result
 }
 var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	12,  // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
@@ -8773,11 +9077,11 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	34,  // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
 	37,  // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
 	38,  // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
-	72,  // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
+	75,  // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
 	39,  // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
 	40,  // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
-	73,  // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
-	74,  // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
+	76,  // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
+	77,  // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
 	41,  // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
 	42,  // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
 	24,  // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
@@ -8792,86 +9096,92 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	51,  // 24: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
 	52,  // 25: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
 	53,  // 26: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
-	69,  // 27: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
-	70,  // 28: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
-	45,  // 29: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
-	46,  // 30: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
-	22,  // 31: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
-	23,  // 32: dynamo.v1.Envelope.relayed:type_name -> dynamo.v1.Relayed
-	26,  // 33: dynamo.v1.Envelope.barrier:type_name -> dynamo.v1.Barrier
-	27,  // 34: dynamo.v1.Envelope.barrier_reply:type_name -> dynamo.v1.BarrierReply
-	54,  // 35: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
-	58,  // 36: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
-	61,  // 37: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
-	62,  // 38: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
-	63,  // 39: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
-	64,  // 40: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
-	65,  // 41: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
-	66,  // 42: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
-	67,  // 43: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
-	59,  // 44: dynamo.v1.Envelope.postponed:type_name -> dynamo.v1.Postponed
-	28,  // 45: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
-	29,  // 46: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
-	43,  // 47: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
-	17,  // 48: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
-	18,  // 49: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
-	20,  // 50: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
-	21,  // 51: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
-	13,  // 52: dynamo.v1.Envelope.published:type_name -> dynamo.v1.Published
-	14,  // 53: dynamo.v1.Envelope.script_ask:type_name -> dynamo.v1.ScriptAsk
-	15,  // 54: dynamo.v1.Envelope.script_reply:type_name -> dynamo.v1.ScriptReply
-	44,  // 55: dynamo.v1.Follow.repairs:type_name -> dynamo.v1.Item
-	44,  // 56: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
-	19,  // 57: dynamo.v1.Followed.marks:type_name -> dynamo.v1.RowMark
-	32,  // 58: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
-	2,   // 59: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
-	81,  // 60: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
-	82,  // 61: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
-	44,  // 62: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
-	44,  // 63: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
-	16,  // 64: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
-	44,  // 65: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
-	50,  // 66: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
-	50,  // 67: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
-	56,  // 68: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
-	55,  // 69: dynamo.v1.Propose.step:type_name -> dynamo.v1.ProposedStep
-	8,   // 70: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
-	57,  // 71: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
-	4,   // 72: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
-	57,  // 73: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
-	60,  // 74: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
-	60,  // 75: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
-	60,  // 76: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
-	60,  // 77: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
-	68,  // 78: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
-	29,  // 79: dynamo.v1.Scanned.cells:type_name -> dynamo.v1.CellsReply
-	71,  // 80: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
-	71,  // 81: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
-	71,  // 82: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
-	71,  // 83: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
-	6,   // 84: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
-	75,  // 85: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
-	75,  // 86: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
-	79,  // 87: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
-	0,   // 88: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
-	77,  // 89: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
-	78,  // 90: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
-	76,  // 91: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
-	0,   // 92: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
-	1,   // 93: dynamo.v1.Member.state:type_name -> dynamo.v1.State
-	0,   // 94: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
-	80,  // 95: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
-	3,   // 96: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
-	7,   // 97: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
-	4,   // 98: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
-	5,   // 99: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
-	9,   // 100: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
-	9,   // 101: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
-	101, // [101:102] is the sub-list for method output_type
-	100, // [100:101] is the sub-list for method input_type
-	100, // [100:100] is the sub-list for extension type_name
-	100, // [100:100] is the sub-list for extension extendee
-	0,   // [0:100] is the sub-list for field type_name
+	54,  // 27: dynamo.v1.Envelope.poll:type_name -> dynamo.v1.Poll
+	55,  // 28: dynamo.v1.Envelope.polled:type_name -> dynamo.v1.Polled
+	56,  // 29: dynamo.v1.Envelope.trim:type_name -> dynamo.v1.Trim
+	72,  // 30: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
+	73,  // 31: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
+	45,  // 32: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
+	46,  // 33: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
+	22,  // 34: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
+	23,  // 35: dynamo.v1.Envelope.relayed:type_name -> dynamo.v1.Relayed
+	26,  // 36: dynamo.v1.Envelope.barrier:type_name -> dynamo.v1.Barrier
+	27,  // 37: dynamo.v1.Envelope.barrier_reply:type_name -> dynamo.v1.BarrierReply
+	57,  // 38: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
+	61,  // 39: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
+	64,  // 40: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
+	65,  // 41: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
+	66,  // 42: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
+	67,  // 43: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
+	68,  // 44: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
+	69,  // 45: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
+	70,  // 46: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
+	62,  // 47: dynamo.v1.Envelope.postponed:type_name -> dynamo.v1.Postponed
+	28,  // 48: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
+	29,  // 49: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
+	43,  // 50: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
+	17,  // 51: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
+	18,  // 52: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
+	20,  // 53: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
+	21,  // 54: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
+	13,  // 55: dynamo.v1.Envelope.published:type_name -> dynamo.v1.Published
+	14,  // 56: dynamo.v1.Envelope.script_ask:type_name -> dynamo.v1.ScriptAsk
+	15,  // 57: dynamo.v1.Envelope.script_reply:type_name -> dynamo.v1.ScriptReply
+	44,  // 58: dynamo.v1.Follow.repairs:type_name -> dynamo.v1.Item
+	44,  // 59: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
+	19,  // 60: dynamo.v1.Followed.marks:type_name -> dynamo.v1.RowMark
+	32,  // 61: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
+	2,   // 62: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
+	84,  // 63: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
+	85,  // 64: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
+	44,  // 65: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
+	44,  // 66: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
+	16,  // 67: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
+	44,  // 68: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
+	50,  // 69: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
+	50,  // 70: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
+	50,  // 71: dynamo.v1.Poll.keys:type_name -> dynamo.v1.KeyDigest
+	44,  // 72: dynamo.v1.Polled.copies:type_name -> dynamo.v1.Item
+	50,  // 73: dynamo.v1.Trim.keys:type_name -> dynamo.v1.KeyDigest
+	59,  // 74: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
+	58,  // 75: dynamo.v1.Propose.step:type_name -> dynamo.v1.ProposedStep
+	8,   // 76: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
+	60,  // 77: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
+	4,   // 78: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
+	60,  // 79: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
+	63,  // 80: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
+	63,  // 81: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
+	63,  // 82: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
+	63,  // 83: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
+	71,  // 84: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
+	29,  // 85: dynamo.v1.Scanned.cells:type_name -> dynamo.v1.CellsReply
+	74,  // 86: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
+	74,  // 87: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
+	74,  // 88: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
+	74,  // 89: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
+	6,   // 90: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
+	78,  // 91: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
+	78,  // 92: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
+	82,  // 93: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
+	0,   // 94: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
+	80,  // 95: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
+	81,  // 96: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
+	79,  // 97: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
+	0,   // 98: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
+	1,   // 99: dynamo.v1.Member.state:type_name -> dynamo.v1.State
+	0,   // 100: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
+	83,  // 101: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
+	3,   // 102: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
+	7,   // 103: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
+	4,   // 104: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
+	5,   // 105: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
+	9,   // 106: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
+	9,   // 107: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
+	107, // [107:108] is the sub-list for method output_type
+	106, // [106:107] is the sub-list for method input_type
+	106, // [106:106] is the sub-list for extension type_name
+	106, // [106:106] is the sub-list for extension extendee
+	0,   // [0:106] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_peer_proto_init() }
@@ -8903,6 +9213,9 @@ func file_dynamo_v1_peer_proto_init() {
 		(*Envelope_Confirmed)(nil),
 		(*Envelope_Forget)(nil),
 		(*Envelope_Forgotten)(nil),
+		(*Envelope_Poll)(nil),
+		(*Envelope_Polled)(nil),
+		(*Envelope_Trim)(nil),
 		(*Envelope_Vote)(nil),
 		(*Envelope_Voted)(nil),
 		(*Envelope_List)(nil),
@@ -8939,7 +9252,7 @@ func file_dynamo_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_peer_proto_rawDesc), len(file_dynamo_v1_peer_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   74,
+			NumMessages:   77,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -10,8 +10,6 @@ func storageFamilies(r *Reading) []family {
 	return []family{
 		gauge("keys", r.Counters.Keys, "Keys that this node stores, without deleted ones, as estimated from a sample; usually within 5 %."),
 		counter("ended_values_dropped_total", r.Counters.Dropped, "Copies of expired values whose data this node has dropped."),
-		counter("expired_evicted_by_writes_total", r.Counters.Evictions.ByWrites, "Expired lives of counters, sets and maps that a write has destroyed before all nodes confirmed their expiry. A life is the content that a key gets from its creation until it expires."),
-		counter("expired_evicted_for_space_total", r.Counters.Evictions.ForSpace, "Copies of sets and maps whose expired content this node has dropped because it is nearly full."),
 		gauge("partition_keys_max", r.Counters.LargestPartition, "Keys in this node's largest partition, with rows and tombstones. A large collection raises it."),
 		counter("range_skipped_rows_total", r.Counters.SkippedRows, "Deleted and expired rows that ranges had to read."),
 		gauge("storage_keys", r.Storage.Keys, "Keys in the storage engine, including the node's own records; -1 means that the engine does not count them."),

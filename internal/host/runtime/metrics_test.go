@@ -25,7 +25,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
@@ -602,14 +601,6 @@ func (w *watched) join() {
 	}
 }
 
-// evictions lets a counter expire more often than it keeps hidden lives.
-func (w *watched) evictions() {
-	for range 2*expiry.KeptLives + 2 {
-		w.want(contract.CodeOK, w.do(0, clientop.OpUpdate, "window", clientop.Options{Expires: time.Now().Add(time.Second).UnixNano()}, usual))
-		w.pass(2*time.Second, time.Second)
-	}
-}
-
 // removal deletes keys, writes a long clock, and cancels a removal round.
 func (w *watched) removal() {
 	expires := time.Now().Add(time.Minute).UnixNano()
@@ -804,7 +795,6 @@ func excuses() map[string]string {
 		"dynamo_certificate_files_unusable":          "dynamo.TestRenewedCertificates",
 		"dynamo_client_certificate_end_time_seconds": "dynamo.TestExpiringClientCertificate",
 		"dynamo_datacentre_leaving":                  "cluster.TestDrainDatacentre",
-		"dynamo_expired_evicted_for_space_total":     "removal.TestNearlyFullNodeEvicts",
 		"dynamo_forgetting_overdue_seconds":          "metrics.TestOverdue",
 		"dynamo_forgetting_paused":                   "metrics.TestOverdue",
 		"dynamo_users_file_unusable":                 "dynamo.TestUnusableFileOfUsers",
@@ -899,7 +889,7 @@ func TestEveryMetricMoves(t *testing.T) {
 		w := newWatched(t, 4)
 		for _, scenario := range []func(){
 			w.healthy, w.unreachable, w.dead, w.stale, w.refill, w.disks, w.limits, w.alarms, w.invalidGossip, w.stall,
-			w.guarded, w.join, w.removal, w.evictions, w.stops,
+			w.guarded, w.join, w.removal, w.stops,
 		} {
 			scenario()
 		}

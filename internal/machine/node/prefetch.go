@@ -60,7 +60,7 @@ func (s *Shard) PrefetchForPeer(e *core.Envelope) core.Prefetch {
 		return s.handoff.PrefetchFor(e.Partition, m)
 	case *core.BucketAsk:
 		return s.antientropy.PrefetchFor(e.Partition, m)
-	case *core.Confirm, *core.Forget:
+	case *core.Confirm, *core.Forget, *core.Poll, *core.Trim:
 		return s.removal.PrefetchFor(m)
 	}
 	return nil

@@ -26,6 +26,8 @@ type exchange struct {
 	message     core.Message
 	unconfirmed []bool // by index of the request's keys
 	batch       uint64 // must be durable before this node's own answer counts
+	// contactAt is the latest Mono at which a node that has answered may have been in contact with a silent member, or noContact.
+	contactAt time.Duration
 }
 
 // participant is a member that takes part in a round.
@@ -38,6 +40,7 @@ type participant struct {
 	serial  uint64 // of its track
 	empty   bool   // see track.empty
 	changed bool   // its collected filter has a key
+	epochs  uint64 // see core.Tracked
 }
 
 // isAskedIn reports whether a participant gets the requests of a phase.
@@ -45,7 +48,7 @@ func (a *participant) isAskedIn(p phase) bool {
 	if p == comparing {
 		return !a.empty
 	}
-	return p != removing || a.owner
+	return a.owner || p != removing && p != pollingOwners
 }
 
 // ask executes a request at this node, and sends it to the other participants.
@@ -54,7 +57,7 @@ func (rm *Remover) ask(now core.Now, r *round, message core.Message, out *core.O
 	answer, batch := rm.answer(now, r.partition.number, message, out)
 	r.exchange = exchange{
 		Request: peercall.Request{ID: rm.sender.NewID(0), Partition: r.partition.number},
-		message: message, unconfirmed: make([]bool, len(keys)), batch: batch,
+		message: message, unconfirmed: make([]bool, len(keys)), batch: batch, contactAt: noContact,
 	}
 	if !rm.accept(now, r, rm.config.Self, answer) || out.Failed != nil {
 		rm.cancel(r)
@@ -85,10 +88,17 @@ func (rm *Remover) accept(now core.Now, r *round, from id.Node, answer core.Mess
 	switch m := answer.(type) {
 	case *core.Tracked:
 		ok = r.acceptTrack(from, m)
+		r.noteQuiet(now, m.Quiet)
 	case *core.Confirmed:
 		ok, except = r.phase == comparing, m.Except
 	case *core.Forgotten:
-		ok = r.phase == removing
+		ok = r.phase == removing || r.phase == reading
+	case *core.Polled:
+		ok, except = r.lives != nil, m.Except
+		if ok {
+			r.noteQuiet(now, m.Quiet)
+			r.lives.add(m)
+		}
 	}
 	for _, i := range except {
 		if int(i) < len(r.unconfirmed) {
@@ -107,6 +117,7 @@ func (r *round) acceptTrack(from id.Node, m *core.Tracked) bool {
 	if r.phase == announcing {
 		a.serial = m.Serial
 		a.empty = m.Empty
+		a.epochs = m.Epochs
 		return m.Serial != 0
 	}
 	a.changed = len(m.Changed) > 0
@@ -146,6 +157,10 @@ func (rm *Remover) retry(now core.Now, r *round, out *core.Out) {
 		if t.Node == r.partition.delay.blocker || rm.sender.IsDown(t.Node) {
 			attempts = 1
 		}
+		if t.Tries >= attempts && r.kind == core.RoundLives {
+			rm.cancel(r) // the member may have extended a life
+			return
+		}
 		if t.Tries >= attempts {
 			// A silent participant may still have a deleted value. If the round removed the tombstone without it, the
 			// value would come back when the participant returns.
@@ -161,7 +176,7 @@ func (rm *Remover) retry(now core.Now, r *round, out *core.Out) {
 // A round that has not waited yet is cancelled instead, which loses little.
 func (rm *Remover) postpone(now core.Now, r *round) {
 	due := now.Mono + min(rm.config.Interval, rm.gap()/2)
-	if r.phase < waiting || due >= r.deadline {
+	if !r.hasWaited() || due >= r.deadline {
 		rm.cancel(r)
 		return
 	}

@@ -20,9 +20,8 @@ type Records interface {
 	DropExpired(until int64, limit kvstore.Limit, out *core.Out) (bytes int)
 	// DropExpiredRows is DropExpired for rows only. done is false if it must be called again.
 	DropExpiredRows(until int64, limit kvstore.Limit, out *core.Out) (bytes int, done bool)
-	// IsNearlyFull reports whether the node is nearly full. EvictHidden then drops hidden data too, in the way of DropExpiredRows.
+	// IsNearlyFull reports whether the node is nearly full.
 	IsNearlyFull() bool
-	EvictHidden(until int64, limit kvstore.Limit, out *core.Out) (bytes int, done bool)
 	// BuildsDue reports whether the index may lack records, for example of earlier releases. BuildDue
 	// adds them, up to the limit, and returns the bytes that it has read.
 	BuildsDue() bool
@@ -34,7 +33,6 @@ type Records interface {
 	// These return what the steps above would read.
 	PrefetchExpired(until int64, limit kvstore.Limit) core.Prefetch
 	PrefetchExpiredRows(until int64, limit kvstore.Limit) core.Prefetch
-	PrefetchHidden(until int64, limit kvstore.Limit) core.Prefetch
 	PrefetchBuildDue(limit kvstore.Limit) core.Prefetch
 	PrefetchBuildRows(limit kvstore.Limit) core.Prefetch
 }
@@ -58,9 +56,6 @@ const (
 	dropPause   = 40 * time.Millisecond
 	dropOverdue = 15 * time.Minute
 
-	// evictionPause is the time between two passes over the hidden data of a nearly full node.
-	evictionPause = 30 * time.Second
-
 	// clockPause is the time after which a node looks again whether it can trust its clock.
 	clockPause = 10 * time.Second
 
@@ -79,7 +74,6 @@ type Expiry struct {
 	pause   time.Duration // Mono, before which nothing is done
 	rest    time.Duration // Mono, before which only a step with credit drops values
 	rowsAt  time.Duration // Mono, when rows go first again
-	evictAt time.Duration // Mono, when a nearly full node goes on dropping hidden data
 	latest  time.Duration // Mono, of the latest step
 
 	gate       core.PrefetchGate
@@ -102,7 +96,7 @@ func NewExpiry(r Records, t *Tracker, pool *admission.SlotPool) *Expiry {
 // SetView installs a new view.
 func (x *Expiry) SetView(now core.Now, v *core.View) {
 	x.clock, x.origin, x.pause = v.Clock, now.Wall-now.Mono, 0
-	x.releaseIfIdle(now) // the wall clock may have been set back, or space may have been freed
+	x.releaseIfIdle(now) // the wall clock may have been set back
 }
 
 // Tick does the next step, if one is due.
@@ -124,12 +118,6 @@ func (x *Expiry) Tick(now core.Now, out *core.Out) {
 		x.pause = now.Mono + clockPause
 	case x.records.NextExpiry() <= until:
 		x.drop(now, x.planDrop(until, now), out)
-	case x.records.IsNearlyFull() && now.Mono >= x.evictAt:
-		cost, done := x.records.EvictHidden(until, limit, out)
-		x.budget.charge(now.Mono, admission.MessageCost+cost)
-		if done {
-			x.evictAt = now.Mono + evictionPause
-		}
 	}
 	x.prefetched = nil
 	x.releaseIfIdle(now)
@@ -186,14 +174,6 @@ func (x *Expiry) due() time.Duration {
 	if x.records.BuildsRows() || x.records.BuildsDue() || x.pause == core.Never {
 		return x.pause
 	}
-	if x.records.IsNearlyFull() {
-		return min(max(x.pause, x.evictAt), x.dropDue())
-	}
-	return x.dropDue()
-}
-
-// dropDue returns when the next values are dropped.
-func (x *Expiry) dropDue() time.Duration {
 	expiry := x.records.NextExpiry()
 	if expiry == math.MaxInt64 {
 		return core.Never

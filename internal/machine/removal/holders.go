@@ -51,15 +51,16 @@ func (rm *Remover) holdersOf(p ring.Partition) *holders {
 }
 
 // participantsOf returns the members that a round must ask, beginning with this node. These are the holders, and each other member
-// until it is released, because it may have been a holder in an earlier layout. Releases count only in contact with a majority.
-func (rm *Remover) participantsOf(p *partition, out *core.Out) []participant {
+// until it is released, because it may have been a holder in an earlier layout. Releases count only in contact with a majority,
+// and not with everyMember.
+func (rm *Remover) participantsOf(p *partition, everyMember bool, out *core.Out) []participant {
 	all := []participant{{node: rm.config.Self, start: rm.config.Start, owner: true}}
 	starts := rm.holdersOf(p.number).starts
 	for i := range rm.view.Peers {
 		peer := &rm.view.Peers[i]
 		_, holds := starts[peer.ID]
 		owner := rm.owns(peer.ID, p.number)
-		mayLeaveOut := !holds && rm.isReleased(p, peer.ID, out) && rm.informedSince != core.Never
+		mayLeaveOut := !everyMember && !holds && rm.isReleased(p, peer.ID, out) && rm.informedSince != core.Never
 		if mayLeaveOut {
 			continue
 		}
@@ -70,9 +71,9 @@ func (rm *Remover) participantsOf(p *partition, out *core.Out) []participant {
 	return all
 }
 
-// owns reports whether a member owns a partition in the layout of its datacentre.
+// owns reports whether a member owns a partition in a live layout of its datacentre.
 func (rm *Remover) owns(n id.Node, p ring.Partition) bool {
-	return rm.layout.Owns(n, p) || slices.ContainsFunc(rm.view.OtherDatacentres, func(s core.Datacentre) bool { return s.Layouts.Newest().Owns(n, p) })
+	return rm.view.Layouts.Owns(n, p) || slices.ContainsFunc(rm.view.OtherDatacentres, func(s core.Datacentre) bool { return s.Layouts.Owns(n, p) })
 }
 
 // isReleased reports whether a member has stored nothing of a partition throughout a round in the live layouts.
@@ -130,7 +131,7 @@ func (rm *Remover) watchMajority(now core.Now) {
 // holders-cut-off). Gossip gets half a gap to bring that news. A layout that is even newer does not matter, because no
 // replaced version was left by then.
 func (rm *Remover) mayMissHolder(now core.Now, r *round) bool {
-	asksAll := len(r.participants) == len(rm.starts)
+	asksAll := len(r.participants)+len(r.silent) == len(rm.starts)
 	return rm.view.LimitsFallbacks() && !asksAll && rm.informedSince > now.Mono-rm.gap()/2
 }
 

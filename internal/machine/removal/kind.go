@@ -10,7 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// kindRules has the rules of one core.RoundKind. The leader calls the first three methods, and each participant the others.
+// kindRules has the rules of a core.RoundKind whose rounds have tracks. The leader calls the first three methods, and each participant the others.
 type kindRules interface {
 	// limit returns how many keys all such rounds of a shard may have.
 	limit() int
@@ -28,12 +28,30 @@ type kindRules interface {
 }
 
 func (rm *Remover) rulesOf(k core.RoundKind) kindRules {
-	return [core.RoundKinds]kindRules{
+	return [...]kindRules{
 		core.RoundKeys:         wholeKeys{equalSets{rm}},
 		core.RoundIdleClocks:   idleClocks{equalSets{rm}},
 		core.RoundActiveClocks: activeClocks{rm},
-		core.RoundLives:        oldLives{rm},
 	}[k]
+}
+
+// dueSpans returns where the due index has the keys for a round of any kind. It returns none if such a round cannot run.
+func (rm *Remover) dueSpans(now core.Now, p *partition, k core.RoundKind) []span {
+	switch {
+	case k == core.RoundLives && rm.view.Agreed >= core.FormatSilentMembers:
+		return []span{spanOf(p.number, kvstore.DueHidden, 0, rm.expiredBy(now))}
+	case k == core.RoundLives, rm.layout == nil:
+		return nil
+	}
+	return rm.rulesOf(k).dueSpans(now, p.number)
+}
+
+// limitOf returns how many keys all rounds of a kind may have.
+func (rm *Remover) limitOf(k core.RoundKind) int {
+	if k == core.RoundLives {
+		return maxLives
+	}
+	return rm.rulesOf(k).limit()
 }
 
 // candidate is a key with the leader's digest, and what this node stores for it.

@@ -7,8 +7,10 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // update returns a set after actor n has changed it. A TTL of 0 sets none.
@@ -35,30 +37,204 @@ func (c *cluster) changeAtOwners(u *types.Update, ttl time.Duration) version.Sib
 // wantLives says which owner has another number of lives with content.
 func (c *cluster) wantLives(want int) string {
 	for _, m := range c.owners {
-		if n := len(c.read(m).Live()); n != want {
+		if n := len(c.read(m).Live()); n != want && !m.down {
 			return fmt.Sprintf("%s has %d lives, want %d", m.id, n, want)
 		}
 	}
 	return ""
 }
 
-// extendedInHint: all owners have a hidden life and a later one. After a delay, only a fallback gets the extension of the first.
-func extendedInHint(t *testing.T, delay time.Duration) string {
+// livesScenarios are the counterexamples about rounds for hidden lives.
+func livesScenarios() []coretest.Scenario {
+	return []coretest.Scenario{
+		{Name: "life-extended-in-hint", Bug: "remove-lives-uncompared", Run: lifeExtendedInHint},
+		{Name: "hint-moves-in-round", Bug: "poll-once", Run: hintMovesInRound},
+		{Name: "life-at-slow-clock", Bug: "poll-ignores-clocks", Run: lifeAtSlowClock},
+		{Name: "missed-shorter-ttl", Bug: "trust-merged-lives", Run: missedShorterTTL},
+		{Name: "borrowed-ttl", Bug: "remove-lender", Run: borrowedTTL},
+		{Name: "half-a-life", Bug: "trim-unseen-life", Run: halfALife},
+		{Name: "life-with-delete", Bug: "remove-delete-records", Run: lifeWithDelete},
+		{Name: "extended-before-crash", Bug: "poll-after-restart", Run: extendedBeforeCrash},
+		{Name: "crowded-key", Bug: "no-crowded-rounds", Run: crowdedKey},
+	}
+}
+
+func TestLivesScenarios(t *testing.T) { coretest.RunScenarios(t, livesScenarios()) }
+
+// newSettled returns a cluster whose members have not started lately.
+func newSettled(t *testing.T) *cluster {
 	t.Helper()
 	c := newCluster(t)
-	extended := c.update(c.changeAtOwners(increment(), time.Second), 2, types.ExpireUpdate(), 24*time.Hour)
+	c.run(2 * id.MaxMessageAge)
+	return c
+}
+
+// hideLife gives the owners a hidden life and a later one. It returns the set of a node that has extended the first life.
+func (c *cluster) hideLife() (extended version.Siblings) {
+	extended = c.update(c.changeAtOwners(increment(), time.Second), 2, types.ExpireUpdate(), 24*time.Hour)
 	c.run(2 * time.Second)
 	c.changeAtOwners(increment(), 0)
-	c.run(delay)
-	c.other.replica.Hint(c.Time(), &core.Hint{Key: newKey(c.key), Set: extended, Owner: c.owners[0].id}, false, &c.other.out)
+	return extended
+}
+
+// hintFor gives the member that is no owner a hint for an owner.
+func (c *cluster) hintFor(owner *member, set version.Siblings) {
+	c.other.replica.Hint(c.Time(), &core.Hint{Key: newKey(c.key), Set: set, Owner: owner.id}, false, &c.other.out)
 	c.collect(c.other)
+}
+
+// crowd lets the first owner run a round for the key at once.
+func (c *cluster) crowd() {
+	c.owners[0].tracker.Crowded(newKey(c.key))
+	c.run(time.Millisecond)
+}
+
+// Only a fallback has the extension of a life.
+func lifeExtendedInHint(t *testing.T) string {
+	c := newSettled(t)
+	c.hintFor(c.owners[0], c.hideLife())
 	c.run(2 * removalTime)
 	return c.wantLives(2)
 }
 
-func lifeExtendedInHint(t *testing.T) string { return extendedInHint(t, 0) }
+// The fallback delivers the extension after the owners have answered, and before it answers itself.
+func hintMovesInRound(t *testing.T) string {
+	c := newSettled(t)
+	extended := c.hideLife()
+	c.hintFor(c.owners[1], extended)
+	c.failSend = func(e *core.Envelope) bool { return e.To == c.other.id }
+	c.crowd()
+	c.store(extended, c.owners[1])
+	c.other.replica.RemoveHint(newKey(c.key), c.owners[1].id, extended, &c.other.out)
+	c.collect(c.other)
+	c.failSend = nil
+	c.run(2 * retryPause)
+	return c.wantLives(2)
+}
 
-func lifeExtendedInRound(t *testing.T) string { return extendedInHint(t, roundGap/2) }
+// The clock of a fallback is behind. It can extend the life for some more seconds.
+func lifeAtSlowClock(t *testing.T) string {
+	c := newSettled(t)
+	c.other.skew = -5 * time.Second
+	c.view()
+	c.hideLife()
+	c.crowd()
+	before := c.wantLives(2)
+	c.run(5 * time.Second)
+	c.crowd()
+	return before + c.wantLives(1)
+}
+
+// The last owner has missed that a TTL was shortened. It shows the life, and may extend it.
+func missedShorterTTL(t *testing.T) string {
+	c := newSettled(t)
+	set := c.update(c.changeAtOwners(increment(), time.Hour), 1, types.ExpireUpdate(), time.Second)
+	c.run(2 * time.Second)
+	c.store(c.update(set, 1, increment(), 0), c.owners[:2]...)
+	c.crowd()
+	if n := len(c.read(c.owners[0]).Live()); n != 2 {
+		return fmt.Sprintf("%d lives are left, want 2", n)
+	}
+	return ""
+}
+
+// Two nodes have begun a counter, and one has set no TTL. The leader has not heard of that life, which expires with the other one.
+func borrowedTTL(t *testing.T) string {
+	c := newSettled(t)
+	withoutTTL := c.update(version.Siblings{}, 2, increment(), 0)
+	c.hideLife()
+	c.store(withoutTTL, c.owners[1])
+	c.crowd()
+	c.store(c.read(c.owners[0]), c.owners[1])
+	if _, fields := types.Read(c.read(c.owners[1]), int64(c.Time().Wall)); len(fields) != 1 || string(fields[0].Value) != "1" {
+		return fmt.Sprintf("the counter is %q, want 1", fields)
+	}
+	return ""
+}
+
+// An owner has missed a member of a set that a round removes, and gets it later.
+func halfALife(t *testing.T) string {
+	c := newSettled(t)
+	add := func(member string) *types.Update {
+		return &types.Update{Type: types.Set, Changes: []types.Change{{Action: types.Put, Field: []byte(member)}}}
+	}
+	unaware := c.update(c.changeAtOwners(add("tea"), 0), 2, add("jam"), 0)
+	c.changeAtOwners(types.ExpireUpdate(), time.Second)
+	c.run(2 * time.Second)
+	c.changeAtOwners(add("milk"), 0)
+	c.store(unaware, c.owners[0])
+	c.crowd()
+	c.store(unaware, c.owners[1])
+	if _, fields := types.Read(c.read(c.owners[1]), int64(c.Time().Wall)); len(fields) != 1 {
+		return fmt.Sprintf("the set has %q, want only the milk", fields)
+	}
+	return ""
+}
+
+// An owner sends an extension, and loses it in a crash. The message is still on its way.
+func extendedBeforeCrash(t *testing.T) string {
+	c := newSettled(t)
+	extended := c.hideLife()
+	c.restart(c.owners[1], c.owners[1].store.Store)
+	c.view()
+	c.crowd()
+	c.store(extended, c.owners...)
+	return c.wantLives(2)
+}
+
+// countInWindows lets the first owner begin lives of a counter, and returns the most that the key has had at once.
+func (c *cluster) countInWindows(n int, window time.Duration) (most int) {
+	for range n {
+		c.write(core.LocalWrite{Update: increment(), Write: version.Write{Expires: int64(c.Time().Wall + window)}})
+		most = max(most, len(c.read(c.owners[0]).Live()))
+		c.run(window)
+	}
+	return most
+}
+
+// A rate limiter cannot wait for the next search.
+func crowdedKey(t *testing.T) string {
+	if most := newSettled(t).countInWindows(30, 100*time.Millisecond); most > 10 {
+		return fmt.Sprintf("the key has had %d lives", most)
+	}
+	return ""
+}
+
+func TestLivesAreRemovedDuringLayoutChange(t *testing.T) {
+	c := newSettled(t)
+	for _, m := range c.members {
+		c.viewAt(m, core.PhaseCopy, c.layout, c.layout)
+	}
+	if most := c.countInWindows(30, time.Second); most > 10 {
+		t.Errorf("the key has had %d lives", most)
+	}
+}
+
+func TestLivesAreBoundedDuringUpgrade(t *testing.T) {
+	c := newSettled(t)
+	for _, m := range c.members {
+		v := *m.view
+		v.Agreed = core.FormatOldest
+		m.SetView(c.at(m), &v)
+	}
+	first := c.changeAtOwners(increment(), time.Nanosecond).Versions[0].Dot
+	c.run(time.Second)
+	most := c.countInWindows(3*upgradeLives, time.Second)
+	if most > 2*upgradeLives+10 || c.read(c.owners[0]).Versions[len(c.read(c.owners[0]).Versions)-2].Dot != first || count[*core.Poll](c) > 0 {
+		t.Errorf("the key has had %d lives, and is %v after %d polls", most, c.read(c.owners[0]), count[*core.Poll](c))
+	}
+}
+
+func TestExpiredSiblingsAreRemoved(t *testing.T) {
+	c := newSettled(t)
+	for range 30 {
+		c.write(core.LocalWrite{Write: version.Write{Data: []byte("v"), Timestamp: int64(c.Time().Wall), Expires: int64(c.Time().Wall + time.Second)}})
+		c.run(time.Second)
+	}
+	if n := len(c.read(c.owners[2]).Versions); n > 10 {
+		t.Errorf("the key has %d siblings", n)
+	}
+}
 
 // lifeWithDelete: a hidden share records the delete of a share that has continued elsewhere.
 func lifeWithDelete(t *testing.T) string {
@@ -88,7 +264,7 @@ func TestLifeIsRemovedOnlyByTheClocksOfAllOwners(t *testing.T) {
 	if diff := c.wantLives(2); diff != "" {
 		t.Errorf("before the expiry: %s", diff)
 	}
-	c.owners[1].skew, c.owners[2].skew = ahead, ahead
+	c.owners[1].skew, c.owners[2].skew, c.other.skew = ahead, ahead, ahead
 	c.view()
 	c.run(2 * removalTime)
 	if diff := c.wantLives(1); diff != "" {
@@ -96,7 +272,7 @@ func TestLifeIsRemovedOnlyByTheClocksOfAllOwners(t *testing.T) {
 	}
 }
 
-// A rate limiter uses its key all the time, and its writes evict lives. Rounds still remove the oldest ones, and at last the key.
+// A rate limiter uses its key all the time. Searches find its hidden lives, and at last the key.
 func TestLivesOfBusyKeyAreRemoved(t *testing.T) {
 	c := newCluster(t)
 	const window = 5 * time.Second
@@ -131,20 +307,15 @@ func TestExpiredSetWithTombstoneIsRemoved(t *testing.T) {
 	c.expect("after the second round", "---")
 }
 
-// While a dead member blocks the rounds, only a nearly full node drops hidden members.
-func TestNearlyFullNodeEvicts(t *testing.T) {
+// A node that is nearly full keeps hidden members, which a dead node may have extended.
+func TestNearlyFullNodeKeepsHiddenMembers(t *testing.T) {
 	c := newCluster(t)
 	c.other.down = true
 	c.changeAtOwners(&types.Update{Type: types.Set, Changes: []types.Change{{Action: types.Put, Field: []byte("tea")}}}, time.Minute)
-	for i, m := range c.owners {
-		m.replica.SetSpace(&core.Space{State: core.SpaceLow, NearlyFull: i == 0, Allowance: core.UnlimitedSpace, Measurement: 1})
-	}
+	c.owners[0].replica.SetSpace(&core.Space{State: core.SpaceLow, NearlyFull: true, Allowance: core.UnlimitedSpace, Measurement: 1})
 	c.view()
 	c.run(removalTime)
-	for i, m := range c.owners {
-		kept, evicted := len(c.read(m).Live()), int(m.replica.Evictions().ForSpace)
-		if kept != min(i, 1) || evicted != 1-kept {
-			t.Errorf("owner %d has %d members, and counts %d evictions", i, kept, evicted)
-		}
+	if diff := c.wantLives(1); diff != "" {
+		t.Error(diff)
 	}
 }

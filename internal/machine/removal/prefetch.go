@@ -24,8 +24,6 @@ func (x *Expiry) prefetch(now core.Now) core.Prefetch {
 			return rows
 		}
 		return x.records.PrefetchExpired(d.until, d.limit)
-	case x.records.IsNearlyFull():
-		return x.records.PrefetchHidden(until, limit)
 	}
 	return nil
 }
@@ -46,7 +44,7 @@ func (rm *Remover) PrefetchFor(request core.Message) core.Prefetch {
 // prefetchRound returns what advance would read: entries of the due index, or the records of the entries that it has.
 func (rm *Remover) prefetchRound(r *round) core.Prefetch {
 	switch {
-	case r.phase == waiting:
+	case r.phase == waiting, r.lives != nil:
 		return nil
 	case r.phase == announcing, r.phase == collecting:
 		return prefetchSpans(r.spans)
@@ -72,13 +70,13 @@ func (rm *Remover) prefetchSearch(now core.Now) (read core.Prefetch) {
 		}
 		s = new(search)
 	}
-	if !p.leads {
+	if !rm.leads(p.number) {
 		return read
 	}
 	spans := slices.Clone(s.cursor.spans)
 	for kind := s.kind; kind < core.RoundKinds; kind++ {
 		if kind > s.kind || s.cursor.isDone() {
-			spans = append(spans, rm.rulesOf(kind).dueSpans(now, p.number)...)
+			spans = append(spans, rm.dueSpans(now, p, kind)...)
 		}
 	}
 	return read.Then(prefetchSpans(spans))

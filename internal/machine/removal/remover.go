@@ -46,7 +46,11 @@ type Local interface {
 	// unchanged.
 	Remove(key kvstore.Key, set version.Siblings, out *core.Out) bool
 	RemoveClockEntries(key kvstore.Key, set version.Siblings, out *core.Out) (actors int)
-	// RemoveVersions removes versions, and keeps the clock.
+	// DiscardHint removes the hint and the markers of a key.
+	DiscardHint(key kvstore.Key, out *core.Out)
+	// Epochs returns a number below the Seq of all actors that are created from now on.
+	Epochs() uint64
+	// RemoveVersions removes versions from the replica and the hint, and keeps their clocks.
 	RemoveVersions(key kvstore.Key, versions version.Clock, out *core.Out)
 	// Drop removes some clock entries, even if the set has changed.
 	Drop(key kvstore.Key, gone version.Clock, out *core.Out) (actors int)
@@ -62,8 +66,8 @@ type Config struct {
 	Seed          uint64
 }
 
-// Remover removes tombstones and clock entries from the partitions of a shard. It leads the rounds of the partitions whose first
-// owner this node is, and answers the leaders of the others.
+// Remover removes tombstones, hidden lives and clock entries from the partitions of a shard. It leads the rounds of the partitions
+// whose first reachable owner this node is, and answers the leaders of the others.
 type Remover struct {
 	config  Config
 	local   Local
@@ -73,12 +77,13 @@ type Remover struct {
 	sender  peercall.Sender
 
 	view    *core.View
-	layout  *ring.Layout                // the live one; nil while removal is paused
+	layout  *ring.Layout                // the live one; nil while only hidden lives are removed
 	layouts uint64                      // see digestOfLayouts
 	starts  map[id.Node]uint64          // of all members
 	holders map[ring.Partition]*holders // cache of holdersOf
 	// informedSince is the Mono since which core.View.KnowsHolders is true, or core.Never.
 	informedSince time.Duration
+	contacts      contacts
 
 	partitions []*partition // sorted by their next search
 	search     *search      // of the first partition; nil: it has not begun
@@ -87,6 +92,7 @@ type Remover struct {
 	active    peercall.Table[*round] // that exchange messages, oldest first
 	suspended []*round               // sorted by dueAt
 	keys      [core.RoundKinds]int   // in these rounds
+	urgent    int                    // the active rounds for crowded keys
 	roundKeys int                    // maxRoundKeys; tests set it lower
 	numbers   uint64                 // how often newNumber was called
 	durable   uint64                 // the latest durable batch
@@ -106,6 +112,8 @@ func New(c Config, local Local, t *Tracker, pool *admission.SlotPool) *Remover {
 		view:    &core.View{Self: c.Self},
 		holders: make(map[ring.Partition]*holders),
 		next:    core.Never,
+
+		contacts: contacts{startedAt: core.Never, latest: make(map[id.Node]time.Duration)},
 	}
 }
 
@@ -116,6 +124,7 @@ func (rm *Remover) Progress() core.Removal { return rm.progress }
 // it takes part.
 func (rm *Remover) SetView(now core.Now, v *core.View) {
 	rm.view = v
+	rm.contacts.startedAt = min(rm.contacts.startedAt, now.Mono)
 	rm.sender.SetView(v)
 	if v.ReadLayout() == nil && rm.starts == nil {
 		return
@@ -145,7 +154,7 @@ func (rm *Remover) SetView(now core.Now, v *core.View) {
 	rm.schedule(now)
 }
 
-// pauseOf returns why no round can run in a view.
+// pauseOf returns why no key and no clock entry can be removed in a view.
 func pauseOf(v *core.View) core.RemovalPause {
 	changing := slices.ContainsFunc(v.OtherDatacentres, func(s core.Datacentre) bool { return s.Layouts.Phase != core.PhaseDone })
 	if len(v.Layouts.Live) != 1 || v.Layouts.Phase != core.PhaseDone || changing {
@@ -184,10 +193,10 @@ func (rm *Remover) cancelInvalidRounds(now core.Now) {
 // Tick does one step that is due. Rounds that have begun go first.
 func (rm *Remover) Tick(now core.Now, out *core.Out) {
 	rm.tracker.expire(now.Mono)
-	if now.Mono < rm.next || !rm.budget.mayStep(now.Mono) {
+	if now.Mono < rm.stepDue() || !rm.budget.mayStep(now.Mono) {
 		return
 	}
-	for len(rm.active) < maxActive && len(rm.suspended) > 0 && rm.suspended[0].dueAt <= now.Mono {
+	for rm.hasRoom() && len(rm.suspended) > 0 && rm.suspended[0].dueAt <= now.Mono {
 		rm.active = append(rm.active, rm.suspended[0])
 		rm.suspended = slices.Delete(rm.suspended, 0, 1)
 	}
@@ -199,6 +208,8 @@ func (rm *Remover) Tick(now core.Now, out *core.Out) {
 			r.gate.Reset()
 			rm.advance(now, r, out)
 		}
+	case rm.hasCrowded():
+		rm.beginCrowded(now, out)
 	case rm.searchDue() <= now.Mono && rm.searchGate.Ready(out, func() core.Prefetch { return rm.prefetchSearch(now) }):
 		rm.searchGate.Reset()
 		rm.stepSearch(now, out)
@@ -208,9 +219,20 @@ func (rm *Remover) Tick(now core.Now, out *core.Out) {
 
 // Next returns when Tick is due, and false if it is not needed.
 func (rm *Remover) Next() (time.Duration, bool) {
-	at := min(rm.budget.allowedAt(rm.next), rm.tracker.next())
+	at := min(rm.budget.allowedAt(rm.stepDue()), rm.tracker.next())
 	return at, at != core.Never
 }
+
+// stepDue returns when the next step is due. Writes may have reported crowded keys since the latest step.
+func (rm *Remover) stepDue() time.Duration {
+	if rm.hasCrowded() {
+		return 0
+	}
+	return rm.next
+}
+
+// hasRoom reports whether another round may become active. The rounds for crowded keys have a limit of their own.
+func (rm *Remover) hasRoom() bool { return len(rm.active)-rm.urgent < maxActive }
 
 // Durable notes that batch n and all earlier ones are durable.
 func (rm *Remover) Durable(now core.Now, n uint64) {
@@ -223,20 +245,20 @@ func (rm *Remover) Durable(now core.Now, n uint64) {
 // schedule computes when the next step is due. It releases the slot, unless that step can start at once.
 func (rm *Remover) schedule(now core.Now) {
 	rm.next = rm.searchDue()
-	if len(rm.suspended) > 0 && len(rm.active) < maxActive {
+	if len(rm.suspended) > 0 && rm.hasRoom() {
 		rm.next = min(rm.next, rm.suspended[0].dueAt)
 	}
 	for _, r := range rm.active {
 		rm.next = min(rm.next, rm.dueOf(r))
 	}
-	if rm.next > now.Mono {
+	if rm.stepDue() > now.Mono {
 		rm.budget.release(now.Mono)
 	}
 }
 
 // searchDue returns when the next step of a search is due.
 func (rm *Remover) searchDue() time.Duration {
-	if len(rm.partitions) == 0 || len(rm.active) >= maxActive {
+	if len(rm.partitions) == 0 || !rm.hasRoom() {
 		return core.Never
 	}
 	return max(rm.partitions[0].due, rm.searchGate.RetryAt())

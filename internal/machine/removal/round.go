@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -42,6 +43,11 @@ const (
 	waiting
 	collecting
 	removing
+
+	// A round for hidden lives goes through these phases for each batch of keys.
+	reading
+	polling
+	pollingOwners
 )
 
 // round removes keys, hidden lives or clock entries from one partition. Only its leader has this state.
@@ -49,10 +55,14 @@ type round struct {
 	partition    *partition
 	kind         core.RoundKind
 	number       uint64
-	cutoff       int64 // see core.Track
 	phase        phase
 	participants []participant // this node is the first one
-	own          *track        // of this node
+	silent       []id.Node     // the members that it leaves out
+	own          *track        // of this node; nil in a round for hidden lives
+	begunAt      time.Duration // Mono
+	fence        *fence        // nil without silent members
+	lives        *livesBatch   // the keys whose hidden lives it is polling for, or nil
+	isUrgent     bool          // it is for crowded keys, and not from a search
 
 	// keys has the sorted hashes of the keys that the search has found. After the comparison it has only the confirmed keys.
 	keys      []uint64
@@ -91,7 +101,7 @@ func (r *round) includes(key kvstore.Key, hash uint64) bool {
 		// may still have the deleted value, which would come back.
 		return false
 	}
-	return !r.own.changed.mayHave(key.Position()) && !r.changed.mayHave(key.Position())
+	return r.own == nil || !r.own.changed.mayHave(key.Position()) && !r.changed.mayHave(key.Position())
 }
 
 // begin announces a round.
@@ -99,23 +109,28 @@ func (rm *Remover) begin(now core.Now, r *round, out *core.Out) {
 	p := r.partition
 	r.number, r.deadline = rm.newNumber(), now.Mono+rm.gap()/2
 	r.changed = filter{seed: r.number, size: filterSizeFor(len(r.keys))}
-	r.cutoff = rm.expiredBy(now)
+	r.begunAt = now.Mono
 	slices.Sort(r.keys)
 	rm.keys[r.kind] += len(r.keys)
 	rm.active, p.rounds = append(rm.active, r), append(p.rounds, r)
+	if r.kind == core.RoundLives {
+		r.beginScan(reading)
+		return
+	}
 	rm.ask(now, r, r.trackRequest(rm.holdersOf(p.number)), out)
 	r.own = rm.tracker.find(p.number, r.number) // if it is nil, ask has cancelled the round
 }
 
 func (r *round) trackRequest(h *holders) *core.Track {
-	return &core.Track{Round: r.number, Members: h.digest, Kind: r.kind, Cutoff: r.cutoff, FilterBytes: r.changed.size, Collect: r.phase == collecting}
+	return &core.Track{Round: r.number, Members: h.digest, Kind: r.kind, Silent: r.silent, FilterBytes: r.changed.size, Collect: r.phase == collecting}
 }
 
 // advance does the next step of a round, when all participants have answered the latest request.
 func (rm *Remover) advance(now core.Now, r *round, out *core.Out) {
 	switch r.phase {
 	case announcing:
-		rm.unblock(r.partition)
+		rm.noteAnswered(r)
+		r.keepFence()
 		r.beginScan(comparing)
 		rm.compare(now, r, out)
 	case comparing:
@@ -124,11 +139,11 @@ func (rm *Remover) advance(now core.Now, r *round, out *core.Out) {
 		r.phase = collecting
 		rm.ask(now, r, r.trackRequest(r.own.holders), out)
 	case collecting:
-		if rm.mayMissHolder(now, r) {
+		if rm.mayMissHolder(now, r) || !r.wasQuietSince(r.begunAt) {
 			rm.cancel(r)
 			return
 		}
-		rm.unblock(r.partition)
+		rm.noteAnswered(r)
 		if r.removesKeys() {
 			// A former holder is released only here, after a whole round in which it has stored nothing. After an earlier
 			// release it could return with a snapshot that has deleted values, and is too recent to count as an old disk.
@@ -138,6 +153,15 @@ func (rm *Remover) advance(now core.Now, r *round, out *core.Out) {
 		rm.remove(now, r, out)
 	case removing:
 		rm.remove(now, r, out)
+	case reading, polling, pollingOwners:
+		rm.advanceLives(now, r, out)
+	}
+}
+
+// noteAnswered notes that all participants have answered. Silent members go on blocking the keys that they may know.
+func (rm *Remover) noteAnswered(r *round) {
+	if len(r.silent) == 0 {
+		rm.unblock(r.partition)
 	}
 }
 
@@ -146,10 +170,20 @@ func (r *round) beginScan(next phase) { r.phase, r.cursor = next, cursor{spans: 
 // compare notes which keys of the latest batch are confirmed, and sends the next batch.
 func (rm *Remover) compare(now core.Now, r *round, out *core.Out) {
 	_, _, sent := fieldsOf(r.message)
+	var confirmed []core.KeyDigest
 	for i, k := range sent {
 		if !r.unconfirmed[i] {
-			r.confirmed = append(r.confirmed, rm.hashOf(k.Key))
+			confirmed = append(confirmed, k)
 		}
+	}
+	if m, ok := r.message.(*core.Confirm); ok && len(confirmed) > 0 && len(r.silent) > 0 && !m.DiscardHints {
+		// The hints for silent owners must go before the wait, because they may have replaced values. They must not go
+		// before all other owners have confirmed the key, or a delete would have too few copies.
+		rm.ask(now, r, &core.Confirm{Round: m.Round, Members: m.Members, Keys: confirmed, DiscardHints: true}, out)
+		return
+	}
+	for _, k := range confirmed {
+		r.confirmed = append(r.confirmed, rm.hashOf(k.Key))
 	}
 	r.exchange = exchange{}
 	if now.Mono >= r.deadline {
@@ -191,8 +225,25 @@ func (rm *Remover) remove(now core.Now, r *round, out *core.Out) {
 	}
 }
 
-// nextBatch reads the next keys of a round. It may return none before the end.
+// nextBatch returns the next keys of a round with tracks. It may return none before the end.
 func (rm *Remover) nextBatch(now core.Now, r *round, out *core.Out) (keys []core.KeyDigest) {
+	for _, item := range rm.readBatch(now, r, out) {
+		digest, ok := r.own.rules.digest(r.own, item.Set)
+		key := core.KeyDigest{Key: item.Key, Digest: digest}
+		if len(r.silent) > 0 {
+			// A silent member may have a value that an older key has replaced.
+			ok = ok && r.fence.isOlderThan(item.Set.Clock)
+			key.Clock = item.Set.Clock
+		}
+		if ok {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// readBatch reads the next keys of a round. It may return none before the end.
+func (rm *Remover) readBatch(now core.Now, r *round, out *core.Out) (items []clientop.Item) {
 	hadEntries, most := len(r.cursor.entries) > 0, batchKeys
 	rm.read(now, &r.cursor, out)
 	if out.PrefetchMode != core.PrefetchNothing {
@@ -210,15 +261,12 @@ func (rm *Remover) nextBatch(now core.Now, r *round, out *core.Out) (keys []core
 		}
 		set, current := rm.local.DueSet(entry, out)
 		records, size = records+1, size+key.Len()+set.Size()
-		if !current || r.leavesToOther(key, hash) {
-			continue
-		}
-		if digest, ok := r.own.rules.digest(r.own, set); ok {
-			keys = append(keys, core.KeyDigest{Key: key, Digest: digest})
+		if current && !r.leavesToOther(key, hash) {
+			items = append(items, clientop.Item{Key: key, Set: set})
 		}
 	}
 	rm.budget.chargeRemote(now.Mono, records*admission.ItemCost+size)
-	return keys
+	return items
 }
 
 // leavesToOther reports whether this round would remove a part of a key that another round removes as a whole. That change would
@@ -247,7 +295,13 @@ func (rm *Remover) end(r *round) {
 	rm.active.Remove(r)
 	r.partition.rounds.Remove(r)
 	rm.keys[r.kind] -= len(r.keys)
-	if r.phase >= waiting {
+	if r.hasWaited() {
 		rm.progress.Waiting -= len(r.keys)
 	}
+	if r.isUrgent {
+		rm.urgent--
+	}
 }
+
+// hasWaited reports whether a round has reached its wait.
+func (r *round) hasWaited() bool { return waiting <= r.phase && r.phase <= removing }

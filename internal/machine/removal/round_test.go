@@ -15,9 +15,6 @@ import (
 // roundScenarios are the counterexamples about tracks and filters.
 func roundScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
-		{Name: "life-extended-in-hint", Bug: "remove-lives-uncompared", Run: lifeExtendedInHint},
-		{Name: "life-extended-in-round", Bug: "changes-untracked", Run: lifeExtendedInRound},
-		{Name: "life-with-delete", Bug: "evict-deletes", Run: lifeWithDelete},
 		{Name: "removal-extended-in-hint", Bug: "reap-without-others", Run: removalExtendedInHint},
 		{Name: "removal-between-scans", Bug: "reap-uncompared", Run: removalBetweenScans},
 		{Name: "removal-unwritten-entry", Bug: "reap-uncompared", Run: removalUnwrittenEntry},

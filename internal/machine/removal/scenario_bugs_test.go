@@ -11,5 +11,5 @@ import (
 
 // Each scenario must fail when the bug turns its rule off.
 func TestScenariosNeedTheirRules(t *testing.T) {
-	coretest.RunScenariosWithBugs(t, slices.Concat(scenarios(), roundScenarios(), clockScenarios(), expiryScenarios()))
+	coretest.RunScenariosWithBugs(t, slices.Concat(scenarios(), roundScenarios(), clockScenarios(), expiryScenarios(), livesScenarios(), silentScenarios()))
 }

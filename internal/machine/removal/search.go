@@ -32,11 +32,11 @@ const (
 // partition is a partition that this node owns.
 type partition struct {
 	number   ring.Partition
-	leads    bool          // this node runs its rounds
 	due      time.Duration // Mono, of the next search
 	rounds   peercall.Table[*round]
 	released map[uint64]bool // see releaseOf; nil: not read yet
 	delay    delay
+	fences   []*fence // for the different silent members that its rounds have had
 }
 
 // search looks for keys of a partition that are due and in no round. It reads only the due index.
@@ -48,6 +48,7 @@ type search struct {
 	spans     []span   // in which these keys were found
 	spansLeft int      // of the cursor, at the latest of these keys
 	began     bool     // the search has found work for a round
+	isBlocked bool     // it has found work that must wait for a member
 }
 
 // planSearches lists the partitions that this node owns. Their first searches are spread over an interval.
@@ -58,13 +59,10 @@ func (rm *Remover) planSearches(now core.Now) {
 	}
 	rm.partitions, rm.search = nil, nil
 	l := rm.view.ReadLayout()
-	firstDatacentre := len(rm.view.OtherDatacentres) == 0 || rm.view.HomeID <= rm.view.OtherDatacentres[0].ID
 	for n := rm.config.Shard; l != nil && n < l.Partitions(); n += rm.config.Shards {
 		if p := ring.Partition(n); l.Owns(rm.config.Self, p) {
-			rm.partitions = append(rm.partitions, &partition{
-				number: p, leads: rm.layout != nil && firstDatacentre && l.Owners(p)[0] == rm.config.Self,
-				due: now.Mono + time.Duration(rm.rng.Int64N(int64(rm.config.Interval))), delay: delays[p],
-			})
+			due := now.Mono + time.Duration(rm.rng.Int64N(int64(rm.config.Interval)))
+			rm.partitions = append(rm.partitions, &partition{number: p, due: due, delay: delays[p]})
 		}
 	}
 	slices.SortStableFunc(rm.partitions, func(a, b *partition) int { return cmp.Compare(a.due, b.due) })
@@ -75,7 +73,8 @@ func (rm *Remover) stepSearch(now core.Now, out *core.Out) {
 	p := rm.partitions[0]
 	if rm.search == nil {
 		rm.checkOverdue(now, p, out)
-		if !p.leads {
+		if !rm.leads(p.number) {
+			rm.unblock(p)
 			rm.endSearch(now, overdueInterval)
 			return
 		}
@@ -84,12 +83,11 @@ func (rm *Remover) stepSearch(now core.Now, out *core.Out) {
 	s := rm.search
 	for ; s.kind < core.RoundKinds; s.kind++ {
 		if s.cursor.isDone() { // the search for this kind begins
-			s.cursor = cursor{spans: rm.rulesOf(s.kind).dueSpans(now, p.number)}
+			s.cursor = cursor{spans: rm.dueSpans(now, p, s.kind)}
 		}
 		rm.collectKeys(now, s, out)
 		if blocked := rm.beginRound(now, s, out); blocked {
-			rm.endSearch(now, 0)
-			return
+			s.cursor, s.keys, s.spans = cursor{}, nil, nil // a long backlog is not read in vain
 		}
 		if !s.cursor.isDone() {
 			return
@@ -99,7 +97,7 @@ func (rm *Remover) stepSearch(now core.Now, out *core.Out) {
 		rm.endSearch(now, rm.gap()/maxSearchesPerGap)
 		return
 	}
-	if len(p.rounds) == 0 {
+	if len(p.rounds) == 0 && !s.isBlocked {
 		rm.unblock(p)
 	}
 	rm.endSearch(now, 0)
@@ -107,7 +105,7 @@ func (rm *Remover) stepSearch(now core.Now, out *core.Out) {
 
 // collectKeys adds the keys of the next entries to a search. At the limit of memory, it leaves the rest to a later search.
 func (rm *Remover) collectKeys(now core.Now, s *search, out *core.Out) {
-	if rm.keys[s.kind]+len(s.keys) >= rm.rulesOf(s.kind).limit() {
+	if rm.keys[s.kind]+len(s.keys) >= rm.limitOf(s.kind) {
 		s.cursor = cursor{}
 	}
 	rm.read(now, &s.cursor, out)
@@ -128,30 +126,36 @@ func (rm *Remover) collectKeys(now core.Now, s *search, out *core.Out) {
 	}
 }
 
-// beginRound begins a round for the keys of a search, when these are complete. A round without keys can release former holders.
-// beginRound reports whether a member blocks the partition, so that a long backlog is not read in vain.
+// beginRound begins a round for the keys of a search, when these are complete. A round without keys can release former holders, or
+// set a fence. beginRound reports whether a member blocks the rounds of this kind.
 func (rm *Remover) beginRound(now core.Now, s *search, out *core.Out) (blocked bool) {
 	p := s.partition
-	mayRelease := s.kind == core.RoundKeys && len(p.rounds) == 0 && rm.view.LimitsFallbacks()
-	if len(s.keys) == 0 && !mayRelease {
+	r := &round{partition: p, kind: s.kind, keys: s.keys, spans: s.spans}
+	mayBeUseful := r.removesKeys() && rm.layout != nil && len(p.rounds) == 0 && (rm.view.LimitsFallbacks() || rm.hasSilent())
+	if len(s.keys) == 0 && !mayBeUseful {
 		return false // without listing the participants, which may read the disk
 	}
-	r := &round{partition: p, kind: s.kind, keys: s.keys, spans: s.spans, participants: rm.participantsOf(p, out)}
-	if !r.hasWork() {
-		return false // it has no keys, and all former holders are released
-	}
-	for _, a := range r.participants {
-		if rm.sender.IsDown(a.node) {
-			// The round cannot leave this member out. It may have a deleted value, which would come back with it once
-			// the tombstone is removed.
-			rm.block(now, p, a.node)
+	r.participants = rm.participantsOf(p, r.kind == core.RoundLives, out)
+	mayLeaveOut := rm.hasSilent() && (r.removesKeys() || r.kind == core.RoundLives)
+	if i := slices.IndexFunc(r.participants, func(a participant) bool { return rm.sender.IsDown(a.node) }); i >= 0 {
+		if r.hasWork() && r.kind != core.RoundLives {
+			// This member may have a deleted value, which would come back with it once the tombstone is removed.
+			rm.block(now, p, r.participants[i].node)
+			s.isBlocked = true
+		}
+		if mayLeaveOut {
+			rm.leaveOutSilent(r, out)
+		} else if r.hasWork() {
 			return true
 		}
+	}
+	if !r.hasWork() && len(r.silent) == 0 {
+		return false // it has no keys, and all former holders are released
 	}
 	if complete := s.cursor.isDone() || len(s.keys) == rm.roundKeys; complete {
 		s.keys = nil
 		s.spans = nil
-		s.began = true
+		s.began = s.began || r.hasWork()
 		rm.begin(now, r, out)
 	}
 	return false

@@ -26,6 +26,10 @@ func (rm *Remover) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 // refuse returns why a request is refused, or 0 if it is valid.
 func (rm *Remover) refuse(e *core.Envelope) core.Refusal {
 	l, stamp := rm.layout, rm.view.Stamp()
+	forLives := isForLives(e.Msg)
+	if forLives {
+		l = rm.view.ReadLayout() // these rounds go on during a layout change
+	}
 	if p, ok := rm.view.Peer(e.From); ok && l != nil && rm.view.IsForeign(e.From) {
 		dc := rm.view.FindDatacentre(p.HomeID)
 		if dc == nil {
@@ -42,7 +46,7 @@ func (rm *Remover) refuse(e *core.Envelope) core.Refusal {
 		return core.RefusedInvalid
 	case members != rm.holdersOf(e.Partition).digest:
 		return core.RefusedBehind
-	case l.Owners(e.Partition)[0] != e.From:
+	case !forLives && !l.Owns(e.From, e.Partition):
 		return core.RefusedNotOwner
 	}
 	return 0
@@ -57,12 +61,19 @@ func fieldsOf(request core.Message) (number, members uint64, keys []core.KeyDige
 		return m.Round, m.Members, m.Keys
 	case *core.Forget:
 		return m.Round, m.Members, m.Keys
+	case *core.Poll:
+		return 0, m.Members, m.Keys
+	case *core.Trim:
+		return 0, m.Members, m.Keys
 	}
 	return 0, 0, nil
 }
 
 // answer executes a valid request, which may be this node's own. It returns the answer, and the batch that the answer must wait for.
 func (rm *Remover) answer(now core.Now, p ring.Partition, request core.Message, out *core.Out) (answer core.Message, batch uint64) {
+	if isForLives(request) {
+		return rm.answerForLives(now, request, out)
+	}
 	if rm.mayRegainVersions(p) {
 		delete(rm.tracker.tracks, p)
 		return &core.Refused{Why: core.RefusedBehind}, 0
@@ -70,13 +81,17 @@ func (rm *Remover) answer(now core.Now, p ring.Partition, request core.Message, 
 	number, _, keys := fieldsOf(request)
 	k := rm.tracker.find(p, number)
 	if m, ok := request.(*core.Track); ok {
-		return rm.track(now, p, k, m, out), 0
+		tracked := rm.track(now, p, k, m, out)
+		if len(m.Silent) > 0 {
+			tracked.Quiet, tracked.Epochs = rm.quietFor(now, m.Silent, out), rm.local.Epochs()
+		}
+		return tracked, 0
 	}
 	if k == nil {
 		return &core.Refused{Why: core.RefusedBehind}, 0
 	}
-	if _, ok := request.(*core.Confirm); ok {
-		return rm.confirm(now, p, k, keys, out)
+	if m, ok := request.(*core.Confirm); ok {
+		return rm.confirm(now, p, k, m, out)
 	}
 	return rm.removeConfirmed(now, p, k, keys, out), 0
 }
@@ -95,6 +110,8 @@ func (rm *Remover) mayRegainVersions(p ring.Partition) bool {
 // track begins a track, or returns its changes. k is the track of this round, or nil.
 func (rm *Remover) track(now core.Now, p ring.Partition, k *track, m *core.Track, out *core.Out) *core.Tracked {
 	switch {
+	case m.Kind == core.RoundLives: // the leader runs release 0.9, and gives up its round
+		return &core.Tracked{}
 	case m.Collect && k == nil:
 		return &core.Tracked{}
 	case m.Collect:
@@ -102,7 +119,7 @@ func (rm *Remover) track(now core.Now, p ring.Partition, k *track, m *core.Track
 		return &core.Tracked{Serial: k.serial, Empty: k.empty, Changed: slices.Clone(k.changed.bits)}
 	case k == nil:
 		k = &track{
-			round: m.Round, rules: rm.rulesOf(m.Kind), cutoff: m.Cutoff, serial: rm.newNumber(), holders: rm.holdersOf(p), until: now.Mono + trackGaps*rm.gap(),
+			round: m.Round, rules: rm.rulesOf(m.Kind), silent: m.Silent, serial: rm.newNumber(), holders: rm.holdersOf(p), until: now.Mono + trackGaps*rm.gap(),
 			empty:     !rm.layout.Owns(rm.config.Self, p) && rm.holdsNothing(p, out),
 			confirmed: filter{seed: ^m.Round, size: m.FilterBytes},
 			changed:   filter{seed: m.Round, size: m.FilterBytes},
@@ -127,12 +144,12 @@ func (rm *Remover) holdsNothing(p ring.Partition, out *core.Out) bool {
 }
 
 // confirm compares keys with what this node stores, and returns the batch that must be durable before the answer.
-func (rm *Remover) confirm(now core.Now, p ring.Partition, k *track, keys []core.KeyDigest, out *core.Out) (answer *core.Confirmed, batch uint64) {
+func (rm *Remover) confirm(now core.Now, p ring.Partition, k *track, m *core.Confirm, out *core.Out) (answer *core.Confirmed, batch uint64) {
 	answer = &core.Confirmed{}
 	owner := rm.layout.Owns(rm.config.Self, p)
-	for i, key := range keys {
+	for i, key := range m.Keys {
 		set, setBatch := rm.local.Read(key.Key, out)
-		hinted, hintBatch := rm.local.HoldsHint(key.Key, out)
+		hinted, hintBatch := rm.blockingHint(k, key, m.DiscardHints, out)
 
 		// If the answer did not wait, this node could confirm a tombstone, lose power, and have the deleted value again
 		// while the others remove the tombstone (scenario reap-volatile).

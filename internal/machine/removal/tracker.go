@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -20,6 +21,7 @@ type Tracker struct {
 	tracks  map[ring.Partition][]*track
 	sweepAt time.Duration // Mono
 	dropped dropped
+	crowded crowdedKeys
 
 	roundCredit, expiryCredit credit
 }
@@ -31,21 +33,23 @@ type track struct {
 	rules   kindRules
 	serial  uint64 // see core.Tracked
 	holders *holders
-	cutoff  int64         // see core.Track
+	silent  []id.Node     // see core.Track
 	until   time.Duration // Mono, when the track expires
 
 	// empty is set if this node is no owner, and has stored nothing of the partition when the track began. It then confirms all
 	// keys without seeing them.
 	empty     bool
 	confirmed filter
-	// digests replaces confirmed if the keys may be in use. It has the confirmed holders.endedDigest or hiddenLives.digest of each key.
+	// digests replaces confirmed if the keys may be in use. It has the confirmed holders.endedDigest of each key.
 	digests  map[ring.Position]uint64
 	changed  filter // the confirmed keys that have changed since
 	removing bool   // the current change is this round's own removal
 }
 
 // NewTracker returns a Tracker without tracks.
-func NewTracker() *Tracker { return &Tracker{tracks: make(map[ring.Partition][]*track)} }
+func NewTracker() *Tracker {
+	return &Tracker{tracks: make(map[ring.Partition][]*track), crowded: crowdedKeys{queued: make(map[string]bool)}}
+}
 
 // Changed notes a change. set is the new replica or hint at a position. It is empty if something was removed.
 func (t *Tracker) Changed(at ring.Position, set version.Siblings) {
@@ -56,7 +60,7 @@ func (t *Tracker) Changed(at ring.Position, set version.Siblings) {
 	for _, k := range t.tracks[t.layout.At(at)] {
 		if !k.removing && k.rules.invalidates(k, at, set) {
 			// The confirmation of this key no longer holds. This node may have got a deleted value again, which would stay
-			// if the round removed the tombstone, or a later expiry for what the round would remove.
+			// if the round removed the tombstone, or a later expiry for a key that the round would remove.
 			k.changed.add(at)
 		}
 	}

@@ -14,6 +14,8 @@ type droppedClock struct{ clock version.Clock }
 
 func (*droppedClock) Changed(ring.Position, version.Siblings) {}
 
+func (*droppedClock) Crowded(kvstore.Key) {}
+
 func (r *droppedClock) Dropped(kvstore.Key) version.Clock { return r.clock }
 
 func (*droppedClock) NeedsWhole(ring.Position) bool { return true }

@@ -83,9 +83,6 @@ func expiredSiblings(t *testing.T) string {
 	if r.Code != contract.CodeOK {
 		return fmt.Sprintf("no value is left, but the next put is refused: %v", r.Code)
 	}
-	if len(r.Set.Versions) != 1 {
-		return fmt.Sprintf("%d siblings stay with the new value", len(r.Set.Versions)-1)
-	}
 	return ""
 }
 

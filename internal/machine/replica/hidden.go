@@ -4,22 +4,36 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/model/ring"
-	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // This file has what a replica does with the hidden content of counters, sets and maps (see package expiry).
 
-// eviction is the state of EvictHidden.
-type eviction struct {
-	ranges    int            // of the due index that this pass has finished; each partition has two
-	from      map[int][]byte // where each range goes on
-	evictions telemetry.Evictions
+const (
+	// crowdedLives is the number of expired lives for which a write asks for a removal round.
+	crowdedLives = 8
+	// crowdedBytes is the size from which a key asks for that round with fewer lives.
+	crowdedBytes = 1 << 20
+)
+
+// noteHidden asks for a removal round if a write has begun a life beside many expired ones.
+func (r *Replica) noteHidden(key kvstore.Key, set version.Siblings, hidden int) {
+	if hidden == 0 || r.config.Watch == nil {
+		return
+	}
+	// Some lives may have to stay for long, while a member is down. A round for each further life would be a waste.
+	hasGrown := hidden%crowdedLives == 0
+	if hasGrown || hidden >= expiry.MaxHiddenLives || set.Size() > crowdedBytes {
+		r.config.Watch.Crowded(key)
+	}
 }
 
-// Evictions returns how often this shard has destroyed hidden content without a removal round.
-func (r *Replica) Evictions() telemetry.Evictions { return r.eviction.evictions }
+// noteExpiredSiblings is noteHidden for a put or delete, which leaves the expired siblings that its context does not cover.
+func (r *Replica) noteExpiredSiblings(set version.Siblings, w *core.LocalWrite) {
+	if len(set.Versions) >= crowdedLives && !set.Hides() {
+		r.noteHidden(w.Key, set, len(set.Versions)-expiry.CountUnexpired(set, w.Wall))
+	}
+}
 
 // hidingTimes returns when content of a row becomes hidden. Each time has an entry of the kind DueDrop, so that watchers hear of it.
 func hidingTimes(storeKey []byte, set version.Siblings) []int64 {
@@ -45,71 +59,47 @@ func (r *Replica) unwatched(change func()) {
 	r.store.watch = r.config.Watch
 }
 
-// RemoveVersions removes versions from a key, and keeps its clock. The caller must know from a removal round that they have expired
-// on all holders.
+// RemoveVersions removes versions from the replica and the hint of a key, and keeps their clocks. The caller must know from a
+// removal round that no node extends their lives.
 func (r *Replica) RemoveVersions(key kvstore.Key, versions version.Clock, out *core.Out) {
-	if rec, found, _, _ := r.load(key.Data(), out); found {
-		after := rec
-		after.set = rec.set.WithoutVersions(versions)
-		r.put(key.Data(), rec, after, out)
+	if rec, _, _, ok := r.load(key.Data(), out); ok {
+		if after, changed := rec.withoutVersions(versions); changed {
+			r.put(key.Data(), rec, after, out)
+		}
+	}
+	if rec, _, ok := r.getHint(key, out); ok {
+		if after, changed := rec.withoutVersions(versions); changed {
+			r.putHint(key, rec, after, out)
+		}
 	}
 }
+
+// withoutVersions returns the record without some versions, if it has seen all of them and keeps another one.
+func (rec record) withoutVersions(versions version.Clock) (after record, changed bool) {
+	if !rec.set.Clock.Dominates(versions) {
+		// This copy would lose the expiry version of a life, and could get a member later that then never expires. It
+		// loses the whole life in its next merge instead.
+		return rec, false
+	}
+	after = rec
+	after.set = rec.set.WithoutVersions(versions)
+	left := len(after.set.Versions)
+	return after, 0 < left && left < len(rec.set.Versions)
+}
+
+// DiscardHint removes the hint and the markers of a key. The caller must know from a removal round that the key is deleted or has
+// expired, and that the owners of the hint have never heard of it.
+func (r *Replica) DiscardHint(key kvstore.Key, out *core.Out) {
+	if before, _, _ := r.getHint(key, out); len(before.owners) > 0 {
+		after := before
+		after.owners = nil
+		r.putHint(key, before, after, out)
+		r.hints.markDirty(r.hints.partitionOf(key)) // an owner that returns before the end of the round lacks the key
+	}
+}
+
+// Epochs returns a number that is at least the Seq of each epoch that this shard has used since the start, and below all later ones.
+func (r *Replica) Epochs() uint64 { return r.epochs*uint64(r.config.Shards) + uint64(r.config.Shard) }
 
 // IsNearlyFull reports whether the node is nearly full.
 func (r *Replica) IsNearlyFull() bool { return r.space.NearlyFull }
-
-// EvictHidden drops the data of members and fields that have expired until a time, up to the limit. A nearly full node does that
-// instead of waiting for a removal round, which a dead member can block. done is true after the last partition.
-func (r *Replica) EvictHidden(until int64, limit kvstore.Limit, out *core.Out) (bytes int, done bool) {
-	e := &r.eviction
-	kind, from, to := r.hiddenRange(until)
-	if from == nil {
-		e.ranges = 0
-		return 0, true
-	}
-	if e.from == nil {
-		e.from = make(map[int][]byte)
-	}
-	entries, next := r.DueEntries(from, to, limit, out)
-	for _, entry := range entries {
-		if bytes >= limit.Bytes {
-			next = entry
-			break
-		}
-		bytes += len(entry) + r.evictHidden(entry, until, out)
-	}
-	e.from[e.ranges] = next
-	if next == nil && kind == kvstore.DueExpired { // these keys get no more hidden lives, so the next pass skips them
-		e.from[e.ranges] = to
-	}
-	if next == nil {
-		e.ranges++
-	}
-	return bytes, false
-}
-
-// hiddenRange returns the entries that EvictHidden reads next, or nil at the end of a pass.
-func (r *Replica) hiddenRange(until int64) (kind kvstore.DueKind, from, to []byte) {
-	e, kinds := &r.eviction, [...]kvstore.DueKind{kvstore.DueExpired, kvstore.DueHidden}
-	if e.ranges >= len(kinds)*len(r.due.expiries) {
-		return 0, nil, nil
-	}
-	kind = kinds[e.ranges%len(kinds)]
-	from, to = kvstore.DueRange(ring.Partition(e.ranges/len(kinds)*r.config.Shards+r.config.Shard), kind, 0, until)
-	if earlier := e.from[e.ranges]; earlier != nil && string(earlier) < string(to) {
-		from = earlier
-	}
-	return kind, from, to
-}
-
-func (r *Replica) evictHidden(entry []byte, until int64, out *core.Out) (bytes int) {
-	_, _, _, storeKey, _ := kvstore.ParseDueKey(entry)
-	rec, current := r.loadDue(entry, out)
-	after := rec
-	after.set = expiry.DropHidden(rec.set, until)
-	if current && !after.set.Equal(rec.set) {
-		r.eviction.evictions.ForSpace++
-		r.unwatched(func() { r.put(storeKey, rec, after, out) })
-	}
-	return rec.set.Size()
-}

@@ -1,12 +1,12 @@
 package replica
 
 import (
-	"fmt"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -22,8 +22,7 @@ func hiddenScenarios() []coretest.Scenario {
 		{Name: "hidden-count", Bug: "void-other-lives", Run: hiddenCount},
 		{Name: "share-for-each-life", Bug: "share-changes-life", Run: shareForEachLife},
 		{Name: "back-to-older-life", Bug: "continue-older-share", Run: backToOlderLife},
-		{Name: "twenty-lives", Bug: "evict-oldest", Run: twentyLives},
-		{Name: "hidden-delete", Bug: "evict-deletes", Run: hiddenDelete},
+		{Name: "twenty-lives", Bug: "evict-lives", Run: twentyLives},
 		{Name: "added-again", Bug: "lives-expire-alone", Run: addedAgain},
 		{Name: "chain-of-lives", Bug: "join-only-first", Run: chainOfLives},
 		{Name: "emptied-life", Bug: "no-links", Run: emptiedLife},
@@ -130,32 +129,7 @@ func twentyLives(t *testing.T) string {
 	us.at(3000).putWith(version.Clock{}, "a blind put")
 	us.do(core.LocalWrite{Context: version.DotsOf(us.read().Versions[len(us.read().Versions)-1:]), Write: version.Write{Tombstone: true}})
 	us.exchange(eu)
-	if n := us.Evictions().ByWrites; n != 12 {
-		return fmt.Sprintf("%d lives were evicted, want 12", n)
-	}
-	return us.differs(4000, "A B C P Q R S T milk tea until 9000")
-}
-
-// US deletes EU's share, and counts in windows. The share of the fifth window records the delete, and is evicted.
-func hiddenDelete(t *testing.T) string {
-	us, eu := twoOwners(t)
-	add := func(o *owner, field string, n int64) {
-		o.change(types.Map, types.Change{Action: types.Add, Field: []byte(field), Number: n})
-	}
-	add(eu, "n", 100)
-	eu.expire(0)
-	us.exchange(eu)
-	us.del()
-	add(eu, "n", 1)
-	for i, field := range strings.Split("a a a a n a a a a a", " ") {
-		add(us.at(200+100*int64(i)), field, 7)
-		us.expire(us.wall + 50)
-	}
-	us.exchange(eu)
-	if _, fields := types.Read(us.read(), 5000); len(fields) != 1 || string(fields[0].Value) != "1" {
-		return fmt.Sprintf("the map is %q, want n=1", fields)
-	}
-	return ""
+	return us.differs(4000, "A B C D E F G H I J K L M N O P Q R S T milk tea until 9000")
 }
 
 func addedAgain(t *testing.T) string {
@@ -255,31 +229,23 @@ func bornInTheFuture(t *testing.T) string {
 	return withoutTTL + us.differs(250, "jam until 300")
 }
 
-func TestLargeKeyEvicts(t *testing.T) {
+// A key whose hidden lives are not removed refuses another life, and destroys none.
+func TestHiddenLivesAreLimited(t *testing.T) {
 	us, _ := twoOwners(t)
-	for i := range int64(3) {
-		us.at(100*i).change(types.Map, types.Change{Action: types.Put, Field: []byte{'a' + byte(i)}, Value: make([]byte, 12<<20)})
-		us.expire(100*i + 50)
+	var writes []version.Write
+	for i := range int64(expiry.MaxHiddenLives) {
+		life := version.SetOrMapLife(version.Dot{Counter: uint64(i)})
+		writes = append(writes, version.Write{Kind: version.Part, Life: life, Born: 10*i + 10, Expires: 10*i + 15, Data: []byte{0}})
 	}
-	if n := us.Evictions().ByWrites; n != 1 {
-		t.Errorf("%d lives were evicted, want 1", n)
-	}
-}
-
-// A nearly full node drops hidden members, and gets back those that the other side has.
-func TestEvictionForSpace(t *testing.T) {
-	us, eu := extendedSet(t)
-	us.at(60).sadd("jam")
-	for _, until := range []int64{99, 200, int64(time.Hour)} {
-		for done := false; !done; us.commit() {
-			_, done = us.EvictHidden(until, kvstore.Limit{Keys: 1, Bytes: 1}, &us.out)
+	set, _ := version.Siblings{}.PutAll(version.Clock{}, peerActor("eu", 1), writes)
+	add := &types.Update{Type: types.Set, Changes: []types.Change{{Action: types.Put, Field: []byte("tea")}}}
+	for wall, want := range map[int64]contract.Code{1000: contract.CodeOK, int64(time.Hour): contract.CodeSetTooLarge} {
+		known := set
+		if want == contract.CodeOK {
+			known.Versions = known.Versions[:50]
 		}
-		if n := us.Evictions().ForSpace; n != uint64(min(1, until/100)) {
-			t.Errorf("%d evictions until %d", n, until)
+		if _, r := us.applyWrite(record{set: known}, core.LocalWrite{Key: newKey("k"), Update: add, Wall: wall}); r.Code != want {
+			t.Errorf("with %d hidden lives an addition gets %v; want %v", len(known.Versions), r.Code, want)
 		}
-	}
-	us.exchange(eu)
-	if diff := us.differs(300, "milk tea until 9000"); diff != "" {
-		t.Error(diff)
 	}
 }

@@ -36,14 +36,12 @@ func (r *Replica) writeLarge(w core.LocalWrite, out *core.Out) (result core.Loca
 	if t := w.Update.Transaction; t != nil && (t.Reads == nil || len(t.Expected) > 0) {
 		w.Found = types.SnapshotOf(k.index.Set().Siblings(), w.Wall)
 	}
-	before, evictions := k.excerpt(names), r.eviction.evictions
+	before := k.excerpt(names)
 	after, result := r.applyWrite(before, w)
-	evicts := r.eviction.evictions != evictions // the excerpt has only a part of the evicted life
-	r.eviction.evictions = evictions
 	if result.Code != contract.CodeOK {
 		return result, true
 	}
-	if evicts || k.index.NeedsWhole(before.set, after.set, version.Actor{Node: r.config.Self, Epoch: after.epoch}, w.Wall) {
+	if k.index.NeedsWhole(before.set, after.set, version.Actor{Node: r.config.Self, Epoch: after.epoch}, w.Wall) {
 		return result, false
 	}
 	if k.isChecked() {

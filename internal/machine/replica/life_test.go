@@ -345,22 +345,18 @@ func TestDataIsDroppedWhenItsLifeExpires(t *testing.T) {
 
 // A key that is always in use is never removed, and must not grow with each of its lives.
 func TestExpiriesOfPastLivesAreLimited(t *testing.T) {
-	const hiddenLives = 2 * expiry.KeptLives // the oldest and the newest ones
-	for name, test := range map[string]struct {
-		begin func(*owner)
-		lives int // with content, each of which has one version and one expiry version
-	}{
-		"counter": {(*owner).incr, 1 + hiddenLives},
-		"set":     {func(o *owner) { o.sadd("x") }, 1 + hiddenLives},
-		"value":   {func(o *owner) { o.set("x", 0) }, 1},
+	for name, begin := range map[string]func(*owner){
+		"counter": func(o *owner) { o.del(); o.incr() },
+		"set":     func(o *owner) { o.del(); o.sadd("x") },
+		"value":   func(o *owner) { o.set("x", 0) },
 	} {
 		a, _ := twoOwners(t)
 		for range 30 {
-			test.begin(a)
+			begin(a)
 			a.expire(a.wall + 5)
 			a.wall += 10
 		}
-		if n := len(a.read().Versions); n > expiry.MaxPastExpiries+2*test.lives {
+		if n := len(a.read().Versions); n > expiry.MaxPastExpiries+2 {
 			t.Errorf("a %s has %d versions", name, n)
 		}
 	}

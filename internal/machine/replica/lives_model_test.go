@@ -30,7 +30,6 @@ type livesModel struct {
 	owners        [3]modelOwner
 	history       usermodel.History
 	lives         []version.Life // of each write
-	evicted       []version.Life
 	withoutExpiry []version.Life // whose expiry versions may have exceeded expiry.MaxPastExpiries
 	digits        int
 	log           []string
@@ -94,7 +93,7 @@ func (m *livesModel) write(o *modelOwner) {
 	w.Began, w.Ended = time.Duration(m.now), time.Duration(m.now)
 	local.Wall, local.Write.Timestamp, local.Write.ID = m.now, m.now, version.WriteID{1, byte(w.Number)}
 	local.ReplaceExpired = true
-	before, evictions := o.record.set, o.Evictions()
+	before := o.record.set
 	o.record, _ = o.applyWrite(o.record, local)
 	after := o.record.set
 	if !expiry.Exists(after, m.now) {
@@ -103,9 +102,6 @@ func (m *livesModel) write(o *modelOwner) {
 	key := expiry.Of(after)
 	for _, l := range expiry.Of(before).Lives {
 		left := key.Find(l.Name)
-		if evictions != o.Evictions() && (left == nil || !left.HasContent) {
-			m.evicted = append(m.evicted, l.Name)
-		}
 		if (left == nil || !left.HasContent) && before.CountExpiries() > expiry.MaxPastExpiries {
 			m.withoutExpiry = append(m.withoutExpiry, l.Name)
 		}
@@ -135,7 +131,7 @@ func (m *livesModel) step() *modelOwner {
 	switch n := m.rng.IntN(40); {
 	case n == 0: // a removal round, whose last message only one owner gets
 		m.mergeAll()
-		gone, _ := types.Removable(o.record.set, m.now)
+		gone := types.Removable([]version.Siblings{o.record.set}, expiry.Bounds{ExpiredBy: m.now})
 		o.record.set = o.record.set.WithoutVersions(gone)
 		m.log = append(m.log, fmt.Sprint(o.config.Self, " removes ", gone))
 	case n == 1:
@@ -158,10 +154,9 @@ func (m *livesModel) check(o *modelOwner) string {
 		read.Type, read.Fields = m.modelType(), append(read.Fields, usermodel.Field{Name: string(f.Name), Number: max(number, 1)})
 	}
 	for _, p := range m.history.Check(&read) {
-		wasEvicted := p.Write >= 0 && p.Promise != "counts once" && slices.Contains(m.evicted, m.lives[p.Write])
 		isLate := func(l expiry.Life) bool { return l.HasContent && slices.Contains(m.withoutExpiry, l.Name) }
 		lostTTL := p.Promise == "stays gone" && slices.ContainsFunc(expiry.Of(o.record.set).Lives, isLate)
-		if !wasEvicted && !lostTTL {
+		if !lostTTL {
 			return fmt.Sprintf("%s\nat %d %s: %s\n%+v", strings.Join(m.log, "\n"), at, o.config.Self, p.Detail, expiry.Of(o.record.set).Lives)
 		}
 	}
@@ -169,7 +164,7 @@ func (m *livesModel) check(o *modelOwner) string {
 }
 
 // playLives plays one history, and returns its first problem.
-func playLives(typ types.Type, seed uint64) (problem string, evicts bool) {
+func playLives(typ types.Type, seed uint64) (problem string) {
 	m := &livesModel{rng: core.Stream(seed, "lives"), typ: typ, ttl: []int64{2, 8, 20}[seed%3]}
 	for i := range m.owners {
 		m.owners[i].Replica = &Replica{config: Config{Self: id.Node(rune('a' + i)), Start: 1, Shards: 1}} // applyWrite needs no store
@@ -182,27 +177,22 @@ func playLives(typ types.Type, seed uint64) (problem string, evicts bool) {
 		problem = m.check(&m.owners[0])
 		m.now += 20
 	}
-	return problem, len(m.evicted) > 0
+	return problem
 }
 
 func TestLivesModel(t *testing.T) {
 	histories := long.Or[uint64](4000, 60)
 	for _, typ := range []types.Type{types.Value, types.Set, types.Map} {
 		var problems []string
-		evicting := 0
 		for seed := range histories {
-			problem, evicts := playLives(typ, seed)
-			if problem != "" {
+			if problem := playLives(typ, seed); problem != "" {
 				problems = append(problems, problem)
-			}
-			if evicts {
-				evicting++
 			}
 		}
 		slices.SortFunc(problems, func(a, b string) int { return len(a) - len(b) })
-		if len(problems) > 0 || evicting == 0 {
-			t.Errorf("%v: %d of %d histories fail, and %d evict. The shortest failures:\n%s",
-				typ, len(problems), histories, evicting, strings.Join(problems[:min(3, len(problems))], "\n\n"))
+		if len(problems) > 0 {
+			t.Errorf("%v: %d of %d histories fail. The shortest failures:\n%s",
+				typ, len(problems), histories, strings.Join(problems[:min(3, len(problems))], "\n\n"))
 		}
 	}
 }

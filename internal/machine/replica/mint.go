@@ -34,7 +34,6 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 	}
 	epoch := r.epochFor(&rec, context)
 	invariant.Require(epoch.Start == r.config.Start, "a node mints only in an epoch of its present start")
-	rec.set = withFewExpired(rec.set, &w)
 	actor := version.Actor{Node: r.config.Self, Epoch: epoch}
 	known := rec.set
 	if !w.Known.IsEmpty() {
@@ -67,6 +66,7 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 		others = version.RangeClock(actor, first, len(w.More))
 	}
 	set = expiry.KeepExpiries(set, known)
+	r.noteExpiredSiblings(set, &w)
 	rec.epoch = epoch
 	rec.set = set
 
@@ -126,6 +126,11 @@ func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.
 	if code != contract.CodeOK {
 		return rec, core.LocalResult{Code: code}
 	}
+	r.noteHidden(w.Key, result.Set, result.Hidden)
+	if result.Hidden >= expiry.MaxHiddenLives && adds(w) {
+		// Removal rounds are blocked. The key cannot make room by itself, because another node may have extended a life.
+		return rec, core.LocalResult{Code: contract.CodeSetTooLarge}
+	}
 	if result.Grows && types.FieldsOverLimit(result.Set, w.Wall) > 0 {
 		return rec, core.LocalResult{Code: contract.CodeSetTooLarge}
 	}
@@ -134,7 +139,6 @@ func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.
 		durable := func() version.Clock { return r.store.durableClock(w.Key.Data(), rec.set.Clock) }
 		result.Set = types.Trim(result.Set, actor, before, durable)
 	}
-	r.eviction.evictions.ByWrites += uint64(result.Evicted)
 	rec.epoch = actor.Epoch
 	rec.set = result.Set
 	return rec, core.LocalResult{Code: contract.CodeOK, Number: result.Number, Context: result.Set.Clock, Previous: known}
@@ -150,7 +154,7 @@ func mintVersion(set version.Siblings, context version.Clock, a version.Actor, w
 }
 
 // maxExpired limits the siblings of a key together with those that have expired. There are many only if a
-// key is written all the time through nodes with a wrong clock, which do not replace them.
+// key gets puts without a context all the time, while removal rounds are blocked.
 const maxExpired = 100 * id.MaxSiblings
 
 // checkLimits reports whether a client's write may change a key's set from before to

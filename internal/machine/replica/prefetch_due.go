@@ -79,14 +79,6 @@ func (r *Replica) PrefetchExpiredRows(until int64, limit kvstore.Limit) core.Pre
 	return nil
 }
 
-// PrefetchHidden returns what EvictHidden needs.
-func (r *Replica) PrefetchHidden(until int64, limit kvstore.Limit) core.Prefetch {
-	if _, from, to := r.hiddenRange(until); from != nil {
-		return r.PrefetchDue(from, to, limit)
-	}
-	return nil
-}
-
 // PrefetchBuildDue returns what BuildDue needs.
 func (r *Replica) PrefetchBuildDue(limit kvstore.Limit) core.Prefetch {
 	var marks [][]byte

@@ -57,6 +57,8 @@ type Watcher interface {
 	// Dropped returns the clock entries that this node has recently removed from a key
 	// with Drop. Peers and clients may still send them, and the replica ignores them.
 	Dropped(key kvstore.Key) version.Clock
+	// Crowded asks for a removal round for a key that has many expired lives.
+	Crowded(key kvstore.Key)
 }
 
 // Replica has the replicas and hints of one shard.
@@ -65,7 +67,6 @@ type Replica struct {
 	store    overlay
 	hints    hints
 	due      dueIndex
-	eviction eviction
 	rows     rowIndex
 	epochs   uint64 // number of epochs used since the start
 	alarms   core.Alarms
@@ -298,7 +299,7 @@ func (r *Replica) freshEpoch(stored, seen version.Clock) version.Epoch {
 	invariant.Check(r.config.Shard < r.config.Shards, "the shards of a node use different epochs")
 	for {
 		r.epochs++
-		e := version.Epoch{Start: r.config.Start, Seq: r.epochs*uint64(r.config.Shards) + uint64(r.config.Shard)}
+		e := version.Epoch{Start: r.config.Start, Seq: r.Epochs()}
 		if a := (version.Actor{Node: r.config.Self, Epoch: e}); stored.Max(a) == 0 && seen.Max(a) == 0 {
 			return e
 		}

@@ -479,4 +479,6 @@ func (w *watcher) Changed(at ring.Position, _ version.Siblings) { *w = append(*w
 
 func (*watcher) NeedsWhole(ring.Position) bool { return true }
 
+func (*watcher) Crowded(kvstore.Key) {}
+
 func (w *watcher) Dropped(kvstore.Key) version.Clock { return version.Clock{} }

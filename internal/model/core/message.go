@@ -319,6 +319,12 @@ func EachKey(m Message, f func(*kvstore.Key)) {
 		eachDigest(m.Keys)
 	case *Forget:
 		eachDigest(m.Keys)
+	case *Poll:
+		eachDigest(m.Keys)
+	case *Polled:
+		each(m.Copies)
+	case *Trim:
+		eachDigest(m.Keys)
 	}
 }
 

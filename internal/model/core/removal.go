@@ -3,9 +3,14 @@ package core
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
+
+// FormatSilentMembers is the format from which rounds can leave out members that are down, and remove lives without waiting.
+const FormatSilentMembers Format = 22
 
 // RoundKind says what a removal round removes. The numbers are part of Track.
 type RoundKind uint8
@@ -15,11 +20,11 @@ const (
 	RoundKeys         RoundKind = iota // whole keys, which were deleted or have expired
 	RoundIdleClocks                    // all clock entries without a version, from keys that do not change
 	RoundActiveClocks                  // clock entries of ended actors, even from keys that change
-	RoundLives                         // hidden lives of keys that stay
+	RoundLives                         // hidden lives; such a round has no Track, unless release 0.9 leads it
 	RoundKinds                         // the number of kinds
 )
 
-// The messages of removal rounds (contributing/design.md, "Removing tombstones"). The first owner of a partition sends the requests, and may
+// The messages of removal rounds (contributing/design.md, "Removing tombstones"). The leader of a round sends the requests, and may
 // repeat them. Both sides must have the same layouts, and the same digest Members of the members and of the holders' starts.
 type (
 	// Track asks a holder to note which keys change from now on. With Collect, it asks for these changes.
@@ -30,7 +35,8 @@ type (
 		Kind        RoundKind
 		FilterBytes int // 1 to MaxFilterBytes
 		Collect     bool
-		Cutoff      int64 // of RoundLives: the latest expiry that it removes, in Unix nanoseconds
+		// Silent has the members that the round leaves out, because they are down. It needs FormatSilentMembers.
+		Silent []id.Node
 	}
 	// Tracked describes a holder's track of a round.
 	Tracked struct {
@@ -38,6 +44,10 @@ type (
 		// Empty is set if the holder is no owner, and has stored nothing of the partition when the track began. It needs no Confirm.
 		Empty   bool
 		Changed []byte // with Collect: a Bloom filter of the changed keys, or nil if there are none
+
+		// These are set if the Track has silent members.
+		Quiet  time.Duration // as in Polled
+		Epochs uint64        // the actors that the holder creates from now on have a higher Seq
 	}
 
 	// Confirm asks an owner to confirm that it durably stores exactly these sets, and any other holder that it stores nothing for
@@ -46,6 +56,9 @@ type (
 		Round   uint64
 		Members uint64
 		Keys    []KeyDigest
+		// DiscardHints tells the holder to remove its hints for the keys, which all participants have confirmed. Only a round
+		// with silent members sets it.
+		DiscardHints bool
 	}
 	// Confirmed lists the keys that are not confirmed, as ascending indexes into Confirm.Keys.
 	Confirmed struct{ Except []uint32 }
@@ -59,6 +72,28 @@ type (
 	}
 	// Forgotten lists the keys that the owner has left as they were, as ascending indexes into Forget.Keys.
 	Forgotten struct{ Except []uint32 }
+
+	// Poll asks a member for its copies of some keys, unless they have the leader's digest. It needs FormatSilentMembers.
+	// Reply: Polled.
+	Poll struct {
+		Members uint64
+		Silent  []id.Node // as in Track
+		Keys    []KeyDigest
+	}
+	// Polled has what a member knows about the lives of the keys in a Poll.
+	Polled struct {
+		Copies []clientop.Item // each is the merge of the replica and the hint
+		Except []uint32        // the keys whose copies did not fit, as ascending indexes into Poll.Keys
+		Wall   int64           // the member's time in Unix nanoseconds, or 0 if it knows that its clock is wrong
+		// Quiet is for how long the member has exchanged no message with a silent member, or Never if there is none.
+		Quiet time.Duration
+	}
+
+	// Trim asks a member to remove the versions that the Clock of each key covers. Reply: Forgotten.
+	Trim struct {
+		Members uint64
+		Keys    []KeyDigest
+	}
 )
 
 func (*Track) message()     {}
@@ -67,15 +102,20 @@ func (*Confirm) message()   {}
 func (*Confirmed) message() {}
 func (*Forget) message()    {}
 func (*Forgotten) message() {}
+func (*Poll) message()      {}
+func (*Polled) message()    {}
+func (*Trim) message()      {}
 
 // KeyDigest is a key with a digest of the clock and the dots of its sibling set. Different sets
 // of a key have different digests.
 type KeyDigest struct {
 	Key    kvstore.Key
 	Digest uint64
+	// Clock is the clock of the set in a Confirm with silent members, and has the versions to remove in a Trim. Otherwise it is empty.
+	Clock version.Clock
 }
 
-// MaxRemovalKeys limits the keys of one Confirm or Forget.
+// MaxRemovalKeys limits the keys of one request.
 const MaxRemovalKeys = 1024
 
 // MaxFilterBytes limits the filter in a Tracked.

@@ -14,6 +14,6 @@
 // it alone. At 12:10 a client in US adds tea, which begins a second life. When the link is back, the first life lasts until
 // 13:00 everywhere. Lives that overlap expire together, so the cart shows milk and tea until then.
 //
-// Hidden lives leave a key when a removal round finds them expired on all holders, or when a write evicts them because
-// there are too many. A whole value is not hidden but loses its data, because a node that extends it has a copy.
+// Hidden lives leave a key only when a removal round finds that no node has extended them, and that none will
+// (removable.go). A whole value is not hidden but loses its data, because a node that extends it has a copy.
 package expiry

@@ -55,7 +55,8 @@ func TestCart(t *testing.T) {
 
 	cart = put(cart, "us", version.Write{Kind: version.Part, Life: second, Born: 1210, Data: []byte("tea")})
 	check(cart, 1210, 1, Due{Drop: Never, Expired: Never, Deleted: Never, Hidden: 1200})
-	if versions, _ := OldestHidden(cart, 1210); !versions.Equal(version.DotsOf(cart.Versions[:2])) {
+	isNeeded := func(*version.Version) bool { return false }
+	if versions := Removable([]version.Siblings{cart}, cart, Bounds{ExpiredBy: 1210}, isNeeded); !versions.Equal(version.DotsOf(cart.Versions[:2])) {
 		t.Errorf("%v may be removed; want the milk and its expiry version", versions)
 	}
 
@@ -70,7 +71,7 @@ func TestCart(t *testing.T) {
 func TestExpiry(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, at := genSiblings(t), int64(rapid.IntRange(0, 6).Draw(t, "at"))
-		read, dropped, rest := ReadAt(s, at), Drop(s, at), WithoutExpired(s, at)
+		read, dropped := ReadAt(s, at), Drop(s, at)
 		gone, live := len(s.Versions) > 0, 0
 		for i, v := range s.Versions {
 			expires := v.Expires
@@ -92,8 +93,8 @@ func TestExpiry(t *testing.T) {
 		if IsGone(s, at) != gone {
 			t.Fatalf("at %d %v is gone: %v", at, s, !gone)
 		}
-		if len(rest.Versions) != live || CountUnexpired(s, at) != live || !rest.Clock.Equal(s.Clock) {
-			t.Fatalf("at %d %v has the rest %v", at, s, rest)
+		if CountUnexpired(s, at) != live {
+			t.Fatalf("at %d %v does not have %d versions left", at, s, live)
 		}
 		if err := dropped.Validate(); err != nil {
 			t.Fatal(err)

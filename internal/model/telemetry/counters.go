@@ -40,8 +40,7 @@ type Counters struct {
 	Guarded     GuardedCounters
 
 	// Dropped counts copies of values that have expired, whose data this node has dropped.
-	Dropped   uint64
-	Evictions Evictions
+	Dropped uint64
 
 	// SkippedRows counts the deleted and expired rows that ranges have read.
 	SkippedRows uint64
@@ -108,7 +107,6 @@ func (c *Counters) Add(o *Counters) {
 	c.Keys += o.Keys
 	c.Guarded = c.Guarded.Plus(o.Guarded)
 	c.Dropped += o.Dropped
-	c.Evictions.Add(o.Evictions)
 	c.SkippedRows += o.SkippedRows
 	c.LargestPartition = max(c.LargestPartition, o.LargestPartition)
 	c.Records.Hits += o.Records.Hits
@@ -134,18 +132,6 @@ func plus(to, from []uint64) {
 	for i, n := range from {
 		to[i] += n
 	}
-}
-
-// Evictions counts expired content of counters, sets and maps that was destroyed without a removal round.
-type Evictions struct {
-	ByWrites uint64 // lives
-	ForSpace uint64 // copies of keys
-}
-
-// Add adds o to e.
-func (e *Evictions) Add(o Evictions) {
-	e.ByWrites += o.ByWrites
-	e.ForSpace += o.ForSpace
 }
 
 // CallCounters count retries of calls to peers, and latency probes.

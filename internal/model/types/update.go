@@ -175,8 +175,8 @@ type Result struct {
 	Number int64
 	// Grows says that readers see more members or fields than before.
 	Grows bool
-	// Evicted is the number of hidden lives that the update has destroyed.
-	Evicted int
+	// Hidden is the number of the key's hidden lives if the update has begun another life, and otherwise 0.
+	Hidden int
 }
 
 // Apply applies the update to the versions of a key. If it returns another code than CodeOK, nothing has changed.
@@ -230,7 +230,9 @@ func (u *Update) changeFields(set version.Siblings, s Stamp) (Result, contract.C
 	}
 	w.linkLives(s.Expires != 0)
 	r := w.result(number)
-	r.evictSurplus(w.content.Expiries(make([]int64, 0, expiry.UsualLives), w.content.At), &s)
+	if w.life != 0 && w.content.Find(w.life) == nil {
+		r.Hidden = w.content.CountHidden(w.content.At)
+	}
 	return r, contract.CodeOK
 }
 

@@ -76,7 +76,7 @@ func setOf(set version.Siblings, now int64) Set {
 		out.Dots = append(out.Dots, dotOf(d))
 	}
 	if !set.IsEmpty() {
-		out.Digest = fmt.Sprintf("%016x", xxhash.Sum64(expiry.DropHidden(expiry.Drop(set, math.MaxInt64), math.MaxInt64).AppendBinary(nil)))
+		out.Digest = fmt.Sprintf("%016x", xxhash.Sum64(expiry.Drop(set, math.MaxInt64).AppendBinary(nil)))
 	}
 	key := expiry.Of(set)
 	for i, at := range listed {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -22,7 +23,8 @@ func ExplainTo(op clientop.Op, r clientop.Result, ifUnknown string) string {
 	}
 	if r.Code == contract.CodeSetTooLarge && (op == clientop.OpUpdate || op == clientop.OpRestore) {
 		return fmt.Sprintf("a set or map can have at most %d members or fields, and a key at most %d MiB; "+
-			"remove some of its data, or divide it among several keys", types.MaxFields, id.MaxSetBytes>>20)
+			"remove some of its data, or divide it among several keys; expired content counts until the nodes have removed it, "+
+			"and a key can keep that of %d expiries", types.MaxFields, id.MaxSetBytes>>20, expiry.MaxHiddenLives)
 	}
 	message := r.Code.Info().Message
 	if !strings.Contains(message, "{") {

@@ -83,7 +83,7 @@ func classify(e *core.Envelope) (kind string, routine bool) {
 		return "tree", m.Level == 0
 	case *core.TreeDiffer:
 		return "tree", len(m.Differ) == 0
-	case *core.Track, *core.Tracked, *core.Confirm, *core.Confirmed:
+	case *core.Track, *core.Tracked, *core.Confirm, *core.Confirmed, *core.Poll, *core.Polled:
 		return "forget", true
 	}
 	switch e.Req.Machine() {

@@ -7,7 +7,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -73,6 +72,10 @@ func (c hintChecker) hintChanged(p *process, l *loop, k *keyHistory, value []byt
 // pass the hint on to another one, which then has a hint for this owner. If it leaves and keeps no copy, W others must have
 // the data.
 func (c hintChecker) checkHintRemoved(p *process, l *loop, k *keyHistory, owner id.Node, kept version.Clock) {
+	if c.isUselessHint(p, k, kept) {
+		k.lives.lostHint = true
+		return
+	}
 	if dc := l.view.FindDatacentreOwner(owner); dc != nil && !l.view.Layouts.Owns(owner, l.view.ReadLayout().At(k.position())) {
 		c.checkRelayed(p, k, dc, kept)
 		return
@@ -177,7 +180,7 @@ func (c hintChecker) checkTallies() {
 // checkEqualByHints checks that the owners of a key are equal, in runs where only hints can
 // have made them equal.
 func (c hintChecker) checkEqualByHints(l *ring.Layout, k *keyHistory, copies []ownerCopy) {
-	if !c.plan.HintsOnly || c.report.Stats.Hints.Expired > 0 || len(copies) == 0 {
+	if !c.plan.HintsOnly || c.report.Stats.Hints.Expired > 0 || len(copies) == 0 || k.lives.lostHint {
 		return
 	}
 	c.report.Stats.Hints.EqualByHints++
@@ -197,10 +200,9 @@ func (c hintChecker) checkEqual(l *ring.Layout, k *keyHistory, copies []ownerCop
 		c.fail("convergence", "%d of %d owners have %s", len(copies), l.OwnerCount(), k.key)
 		return
 	}
-	// An owner that has missed a delete removes a value that has expired beside the deleted one. The others keep it. An owner
-	// that has missed the removal of hidden lives keeps these, and hints do not copy a removal.
+	// An owner that has missed the removal of hidden lives keeps these, and hints do not copy a removal.
 	shape := func(set version.Siblings) version.Siblings {
-		set = expiry.WithoutExpired(set, int64(epoch+c.expiredBy(k))).Shape()
+		set = set.Shape()
 		set.Versions = slices.DeleteFunc(set.Versions, k.isOfRemovedLife)
 		return set
 	}

@@ -125,17 +125,16 @@ func (c modelChecker) compare(who string, k *keyHistory, read usermodel.Read) {
 	}
 	read.Seen = read.Seen.Minus(uncertain)
 	for _, p := range h.Check(&read) {
-		if !c.isExcused(k, h, p) {
+		if !c.isExcused(k, h) {
 			c.fail(p.Promise, "%s of %s, a %q with %v: %s%s", who, k.key, read.Type, read.Fields, p.Detail, c.describe(h, &read))
 		}
 	}
 }
 
 // isExcused reports whether a limit holds for a whole item, whatever the other writes have seen.
-func (c modelChecker) isExcused(k *keyHistory, h *usermodel.History, p usermodel.Problem) bool {
+func (c modelChecker) isExcused(k *keyHistory, h *usermodel.History) bool {
 	hasTTL := h.Any(func(_ int, w *usermodel.Write) bool { return w.Expiry != 0 })
-	wasEvicted := p.Write >= 0 && p.Promise != "counts once" && k.mixed.writes[p.Write].evicted
-	return hasTTL && (c.excusedIf(wasEvicted, evicted) || c.excusedIf(k.mixed.wrongClock, writerClock) || c.excusedIf(k.misled, mostClocksWrong))
+	return hasTTL && (c.excusedIf(k.mixed.wrongClock, writerClock) || c.excusedIf(k.misled, mostClocksWrong))
 }
 
 // describe lists a history, if the run has a trace.

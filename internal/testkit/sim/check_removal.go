@@ -6,7 +6,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -30,17 +29,6 @@ func (c removalChecker) replicaChanged(p *process, k *keyHistory, set version.Si
 	if !set.Clock.Dominates(old.Clock) {
 		c.checkRemovedEntries(p, k, old, set)
 	}
-	if old.Hides() && set.Clock.Equal(old.Clock) {
-		now := int64(epoch + c.now)
-		expired, _ := types.Removable(old, now)
-		allExpired := expiry.IsGone(old, now) // the latest life may have expired during the round for the older ones
-		for _, v := range old.Versions {
-			if at, known := k.At(v.Dot); known && (allExpired || expired.Covers(v.Dot)) && !hasDot(set, v.Dot) {
-				k.removedLives.Add(at)
-				k.livesRemovedAt = c.now
-			}
-		}
-	}
 	hasNew := slices.ContainsFunc(set.Versions, func(v version.Version) bool { return !k.isRemoved(v.Dot) })
 	if k.tombstoneRemoved && old.IsEmpty() && !hasNew {
 		c.report.Stats.TombstonesReturned++
@@ -49,7 +37,7 @@ func (c removalChecker) replicaChanged(p *process, k *keyHistory, set version.Si
 }
 
 // checkRemovedKey checks the removal of a key by one of its owners. The key must have only
-// tombstones, all owners must durably have them or have removed them, and no node may have a
+// tombstones, all owners that have heard of it must durably have them or have removed them, and no node may have a
 // version that they replaced.
 func (c removalChecker) checkRemovedKey(p *process, v *core.View, k *keyHistory) {
 	set := p.latest[k.index]
@@ -73,6 +61,9 @@ func (c removalChecker) checkRemovedKey(p *process, v *core.View, k *keyHistory)
 			confirmed := q.durable[k.index].Clock
 			if q.lostDisk.notRestored { // it may have lost the key after its last answer in the round
 				confirmed = confirmed.Join(q.lostDisk.covered[k.index])
+			}
+			if !sharesActor(confirmed, set.Clock) {
+				continue // a round may leave out an owner that is down, if it has never heard of the key
 			}
 			for i := range set.Versions {
 				if d := set.Versions[i].Dot; !k.isRemoved(d) && !confirmed.Covers(d) {

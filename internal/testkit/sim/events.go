@@ -42,6 +42,7 @@ func newCheckers(w *facts) []checker {
 		overwriteChecker{w},
 		listChecker{w},
 		resultChecker{w},
+		livesChecker{w},     // before hintChecker, which notes the new record
 		newHolderChecker(w), // before hintChecker, which notes the new record
 		hintChecker{w},
 		removalChecker{w},

@@ -61,6 +61,7 @@ type keyHistory struct {
 
 	removedLives   audit.Set // the mints of expired lives that a removal round has taken from a key that stays
 	livesRemovedAt time.Duration
+	lives          livesHistory
 
 	// wrongWall is the latest wall time, less epoch, by which a node has changed the key while most clocks that it reached were wrong,
 	// its own included. misled says that there is such a time.
@@ -121,7 +122,6 @@ type write struct {
 	mayBeLate bool
 	found     owed      // the mints of a mixed key that it had to find
 	covered   audit.Set // those that its context covers, or that were removed before it began
-	evicted   bool      // a node has destroyed its expired content without a removal round
 }
 
 // clientContext is a context that a client got.

@@ -226,6 +226,9 @@ func (w *world) reportEffects(p *process, l *loop, before *core.Out) {
 // requires.
 func (w *world) carryOut(p *process, l *loop) {
 	out := &l.out
+	if l.shard != nil {
+		l.shard.NoteSends(core.Now{Wall: w.wall(p), Mono: w.mono(p)}, out)
+	}
 	n := l.machine.EndBatch()
 	w.trace.add(out)
 	switch {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
@@ -91,39 +90,12 @@ func (wr *write) maySendTwice() bool { return wr.attempts > 1 || wr.forwardedTo 
 
 // noteMixedRecord records what the excuses must know of a record, before the process has it.
 func (h *history) noteMixedRecord(p *process, l *loop, k *keyHistory, set *version.Siblings) {
-	isMinted := false
 	for i := range set.Versions {
 		v := &set.Versions[i]
 		if _, known := k.At(v.Dot); known {
 			continue
 		}
-		isMinted = true
 		uncompared := l.view.Clock.At(core.Now{Wall: h.wall(p), Mono: h.mono(p)}) == core.ClockUnknown
 		k.mixed.wrongClock = k.mixed.wrongClock || uncompared && p.skew.Abs() > core.MaxClockError
-	}
-	h.noteEvicted(p, k, set, isMinted)
-}
-
-// noteEvicted marks the writes whose content a record lacks for one of the documented reasons: the node is nearly full, or
-// a write has left as many hidden lives as a key keeps.
-func (h *history) noteEvicted(p *process, k *keyHistory, set *version.Siblings, isMinted bool) {
-	if !set.Hides() {
-		return
-	}
-	nearlyFull := p.view.Space != nil && p.view.Space.NearlyFull
-	for _, v := range set.Versions {
-		if at, known := k.At(v.Dot); known && v.Dropped && v.Kind == version.Part && nearlyFull {
-			k.mints[at].write.evicted = true
-		}
-	}
-	key := expiry.Of(*set)
-	if !isMinted || len(key.Expiries(nil, int64(h.wall(p)))) < 2*expiry.KeptLives {
-		return
-	}
-	for i := range k.mints {
-		m := &k.mints[i]
-		if l := key.Find(m.life); set.Clock.Covers(m.dot) && (l == nil || !l.HasContent) {
-			m.write.evicted = true
-		}
 	}
 }

@@ -148,6 +148,7 @@ type RemovalStats struct {
 	RemovedKeys            uint64 // removals of deleted keys, one for each owner
 	RemovedKeysUnderFaults uint64 // those of them that happened before healing
 	RemovedEntries         uint64 // removed clock entries, one for each owner
+	RemovedLives           uint64 // hidden lives that rounds have removed
 	RemovedEntriesInUse    uint64 // those of keys that were written between the two rounds
 	TombstonesReturned     uint64 // removed tombstones that an owner stored again
 	Recreated              uint64 // removed keys that were written again
@@ -287,7 +288,7 @@ func (s *Stats) String() string {
 	line("upgrades", "%d clusters; members took a newer format %d times, %d of them during faults", s.Upgrades.Clusters, s.Upgrades.Agreed, s.Upgrades.AmidFaults)
 	line("outcomes", "%s", counts(s.Results))
 	line("versions", "%d minted, %d writes minted more than once, %d gets with siblings, %d replies lost", s.Minted, s.MintedTwice, s.Siblings, s.RepliesLost)
-	line("forgetting", "%d removals of deleted keys, %d of them during faults, %d tombstones stored again, %d keys written again, %d clock entries removed, %d of them in use, %d rounds cancelled", s.RemovedKeys, s.RemovedKeysUnderFaults, s.TombstonesReturned, s.Recreated, s.RemovedEntries, s.RemovedEntriesInUse, s.Cancelled)
+	line("forgetting", "%d removals of deleted keys, %d of them during faults, %d tombstones stored again, %d keys written again, %d clock entries removed, %d of them in use, %d lives removed, %d rounds cancelled", s.RemovedKeys, s.RemovedKeysUnderFaults, s.TombstonesReturned, s.Recreated, s.RemovedEntries, s.RemovedEntriesInUse, s.RemovedLives, s.Cancelled)
 	line("expiry", "%d runs with ends; %d values were read after their end, %d records stored with dropped values", s.WithExpiries, s.Expired, s.Dropped)
 	line("quorums", "%d reads and %d writes with a reduced quorum, %d and %d with one in each datacentre", s.Reduced.Reads, s.Reduced.Writes, s.Each.Reads, s.Each.Writes)
 	line("large keys", "%d messages with a summary, %d answers with an excerpt", s.Large.Summaries, s.Large.Excerpts)

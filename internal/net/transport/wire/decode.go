@@ -139,6 +139,12 @@ func backgroundMessage(in *dynamov1.Envelope) (m core.Message, reply bool, err e
 		return asRequest(forget(in.Forget))
 	case *dynamov1.Envelope_Forgotten:
 		return asReply(forgotten(in.Forgotten))
+	case *dynamov1.Envelope_Poll:
+		return asRequest(poll(in.Poll))
+	case *dynamov1.Envelope_Polled:
+		return asReply(polled(in.Polled))
+	case *dynamov1.Envelope_Trim:
+		return asRequest(trim(in.Trim))
 	case *dynamov1.Envelope_Vote:
 		return asRequest(vote(in.Vote))
 	case *dynamov1.Envelope_Voted:

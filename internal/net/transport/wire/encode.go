@@ -164,8 +164,8 @@ func (c *Encoder) rareMessage(out *dynamov1.Envelope, m core.Message) {
 		c.list(out, m)
 	case *core.TreeCompare, *core.TreeDiffer, *core.CellsAsk, *core.CellsReply, *core.BucketAsk, *core.BucketReply:
 		encodeTree(out, m)
-	case *core.Track, *core.Tracked, *core.Confirm, *core.Confirmed, *core.Forget, *core.Forgotten:
-		encodeRemoval(out, m)
+	case *core.Track, *core.Tracked, *core.Confirm, *core.Confirmed, *core.Forget, *core.Forgotten, *core.Poll, *core.Polled, *core.Trim:
+		c.removal(out, m)
 	case *core.Barrier, *core.BarrierReply:
 		encodeBarrier(out, m)
 	case *core.Published:
@@ -295,10 +295,13 @@ func (c *Encoder) items(items []clientop.Item) []*dynamov1.Item {
 	return out
 }
 
-func keyDigests(keys []core.KeyDigest) []*dynamov1.KeyDigest {
+func (c *Encoder) keyDigests(keys []core.KeyDigest) []*dynamov1.KeyDigest {
 	out := make([]*dynamov1.KeyDigest, len(keys))
 	for i := range keys {
 		out[i] = &dynamov1.KeyDigest{Key: keys[i].Key.Bytes(), Digest: keys[i].Digest}
+		if !keys[i].Clock.IsEmpty() {
+			out[i].Clock = c.clock(keys[i].Clock)
+		}
 	}
 	return out
 }

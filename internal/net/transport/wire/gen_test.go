@@ -313,7 +313,7 @@ func genRemoval(t *rapid.T) core.Message {
 	round, members, set := rapid.Uint64().Draw(t, "round"), rapid.Uint64().Draw(t, "members"), rapid.Bool().Draw(t, "flag")
 	return rapid.SampledFrom([]core.Message{
 		&core.Track{
-			Round: round, Members: members, Collect: set, Cutoff: int64(members), Kind: core.RoundKind(round % uint64(core.RoundKinds)),
+			Round: round, Members: members, Collect: set, Silent: []id.Node{"n3"}, Kind: core.RoundKind(round % uint64(core.RoundKinds)),
 			FilterBytes: rapid.IntRange(1, core.MaxFilterBytes).Draw(t, "size"),
 		},
 		&core.Tracked{Serial: round, Empty: set, Changed: genBytes(t, "filter")},
@@ -321,6 +321,9 @@ func genRemoval(t *rapid.T) core.Message {
 		&core.Confirmed{Except: genExcept(t)},
 		&core.Forget{Round: round, Members: members, Keys: genKeyDigests(t)},
 		&core.Forgotten{Except: genExcept(t)},
+		&core.Poll{Members: members, Silent: []id.Node{"n3"}, Keys: genKeyDigests(t)},
+		&core.Polled{Except: genExcept(t), Wall: int64(round), Quiet: time.Duration(members)},
+		&core.Trim{Members: members, Keys: genKeyDigests(t)},
 	}).Draw(t, "removal")
 }
 
@@ -495,11 +498,11 @@ func isReply(t rapid.TB, m core.Message) bool {
 	switch m.(type) {
 	case *core.Apply, *core.Slice, *core.Relay, *core.Hint, *core.Read, *core.Forward, *core.Pull, *core.Gossip, *core.TreeCompare, *core.BucketAsk,
 		*core.CellsAsk, *core.Confirm, *core.Forget, *core.Vote, *core.List, *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan,
-		*core.Follow, *core.Lease, *core.Changed, *core.Track, *core.Barrier, *core.Published, *core.ScriptAsk:
+		*core.Follow, *core.Lease, *core.Changed, *core.Track, *core.Poll, *core.Trim, *core.Barrier, *core.Published, *core.ScriptAsk:
 		return false
 	case *core.Applied, *core.Relayed, *core.Hinted, *core.ReadReply, *core.Forwarded, *core.PullReply, *core.Refused, *core.GossipReply,
 		*core.TreeDiffer, *core.CellsReply, *core.BucketReply, *core.Confirmed, *core.Forgotten, *core.Voted, *core.Listed,
-		*core.Postponed,
+		*core.Postponed, *core.Polled,
 		*core.Proposed, *core.Prepared, *core.Accepted, *core.Scanned, *core.Followed, *core.Tracked, *core.BarrierReply, *core.ScriptReply:
 		return true
 	}
@@ -589,11 +592,14 @@ func samples(tb testing.TB) []core.Message {
 		&core.Barrier{Target: "us", Serial: 1, Members: 2, Skipped: []id.Node{"n3"}, Progress: core.BarrierProgress{Step: core.StepCross, Left: 4, WaitsFor: "n5"}},
 		&core.Published{Before: 7, Quiet: time.Second, Messages: []core.Publication{{Channel: []byte("news"), Data: []byte("a")}}, Offset: 5, More: true},
 		&core.BarrierReply{Shards: 1, Left: 2, WaitsFor: "n3", Cancelled: true},
-		&core.Track{Round: 1, Members: 2, Kind: core.RoundIdleClocks, FilterBytes: 3, Collect: true, Cutoff: 4},
-		&core.Tracked{Serial: 1, Empty: true, Changed: []byte{1, 2, 3}},
-		&core.Confirm{Round: 1, Members: 2, Keys: []core.KeyDigest{{Key: kvstore.NewKey("key"), Digest: 3}}},
+		&core.Track{Round: 1, Members: 2, Kind: core.RoundIdleClocks, FilterBytes: 3, Collect: true, Silent: []id.Node{"n3"}},
+		&core.Poll{Members: 2, Silent: []id.Node{"n3"}, Keys: []core.KeyDigest{{Key: kvstore.NewKey("key"), Digest: 3, Clock: set.Clock}}},
+		&core.Polled{Copies: []clientop.Item{{Key: kvstore.NewKey("key"), Set: set}}, Except: []uint32{4}, Wall: 5, Quiet: 6},
+		&core.Trim{Members: 2, Keys: []core.KeyDigest{{Key: kvstore.NewKey("key"), Digest: 3, Clock: set.Clock}}},
+		&core.Tracked{Serial: 1, Empty: true, Changed: []byte{1, 2, 3}, Quiet: 4, Epochs: 5},
+		&core.Confirm{Round: 1, Members: 2, Keys: []core.KeyDigest{{Key: kvstore.NewKey("key"), Digest: 3, Clock: set.Clock}}, DiscardHints: true},
 		&core.Confirmed{Except: []uint32{4, 1023}},
-		&core.Forget{Round: 1, Members: 2, Keys: []core.KeyDigest{{Key: kvstore.NewKey("key"), Digest: 3}}},
+		&core.Forget{Round: 1, Members: 2, Keys: []core.KeyDigest{{Key: kvstore.NewKey("key"), Digest: 3, Clock: set.Clock}}},
 		&core.Forgotten{Except: []uint32{0, 4}},
 		&core.Follow{
 			Collection: kvstore.NewCollection(16, "inbox"), Prefix: []byte("p"), Continues: true, After: clientop.Arrival{Run: 1, Number: 2},

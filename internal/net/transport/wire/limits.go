@@ -106,9 +106,15 @@ func messageSize(m core.Message) int {
 	case *core.GossipReply:
 		return stateSize(m.State)
 	case *core.Track:
-		return 2*fixedBytes + 2*flagBytes + varintBytes
+		return 2*fixedBytes + 2*flagBytes + varintBytes + silentSize(m.Silent)
+	case *core.Poll:
+		return fixedBytes + silentSize(m.Silent) + keyDigestsSize(m.Keys)
+	case *core.Polled:
+		return 2*varintBytes + itemsSize(m.Copies) + exceptSize(m.Except)
+	case *core.Trim:
+		return fixedBytes + keyDigestsSize(m.Keys)
 	case *core.Tracked:
-		return fixedBytes + flagBytes + fieldBytes + len(m.Changed)
+		return fixedBytes + 2*varintBytes + flagBytes + fieldBytes + len(m.Changed)
 	case *core.Confirm:
 		return 2*varintBytes + fixedBytes + keyDigestsSize(m.Keys)
 	case *core.Forget:
@@ -158,7 +164,15 @@ func itemsSize(items []clientop.Item) int {
 func keyDigestsSize(keys []core.KeyDigest) int {
 	size := 0
 	for i := range keys {
-		size += 2*fieldBytes + fixedBytes + keys[i].Key.Len()
+		size += 3*fieldBytes + fixedBytes + keys[i].Key.Len() + clockSize(keys[i].Clock)
+	}
+	return size
+}
+
+func silentSize(silent []id.Node) int {
+	size := 0
+	for _, n := range silent {
+		size += fieldBytes + len(n)
 	}
 	return size
 }

@@ -1,30 +1,44 @@
 package wire
 
 import (
+	"cmp"
 	"fmt"
+	"strings"
+	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
-// encodeRemoval encodes a message of a removal round.
-func encodeRemoval(out *dynamov1.Envelope, m core.Message) {
+// removal encodes a message of a removal round.
+func (c *Encoder) removal(out *dynamov1.Envelope, m core.Message) {
 	switch m := m.(type) {
 	case *core.Track:
 		out.Message = &dynamov1.Envelope_Track{Track: &dynamov1.Track{
-			Round: m.Round, Members: m.Members, Kind: uint32(m.Kind), FilterBytes: uint32(m.FilterBytes), Collect: m.Collect, Cutoff: m.Cutoff,
+			Round: m.Round, Members: m.Members, Kind: uint32(m.Kind), FilterBytes: uint32(m.FilterBytes), Collect: m.Collect, Silent: namesOf(m.Silent),
 		}}
 	case *core.Tracked:
-		out.Message = &dynamov1.Envelope_Tracked{Tracked: &dynamov1.Tracked{Serial: m.Serial, Empty: m.Empty, Changed: m.Changed}}
+		out.Message = &dynamov1.Envelope_Tracked{Tracked: &dynamov1.Tracked{
+			Serial: m.Serial, Empty: m.Empty, Changed: m.Changed, Quiet: int64(m.Quiet), Epochs: m.Epochs,
+		}}
 	case *core.Confirm:
-		out.Message = &dynamov1.Envelope_Confirm{Confirm: &dynamov1.Confirm{Round: m.Round, Members: m.Members, Keys: keyDigests(m.Keys)}}
+		out.Message = &dynamov1.Envelope_Confirm{Confirm: &dynamov1.Confirm{
+			Round: m.Round, Members: m.Members, Keys: c.keyDigests(m.Keys), DiscardHints: m.DiscardHints,
+		}}
 	case *core.Confirmed:
 		out.Message = &dynamov1.Envelope_Confirmed{Confirmed: &dynamov1.Confirmed{Except: m.Except}}
 	case *core.Forget:
-		out.Message = &dynamov1.Envelope_Forget{Forget: &dynamov1.Forget{Round: m.Round, Members: m.Members, Keys: keyDigests(m.Keys)}}
+		out.Message = &dynamov1.Envelope_Forget{Forget: &dynamov1.Forget{Round: m.Round, Members: m.Members, Keys: c.keyDigests(m.Keys)}}
 	case *core.Forgotten:
 		out.Message = &dynamov1.Envelope_Forgotten{Forgotten: &dynamov1.Forgotten{Except: m.Except}}
+	case *core.Poll:
+		out.Message = &dynamov1.Envelope_Poll{Poll: &dynamov1.Poll{Members: m.Members, Silent: namesOf(m.Silent), Keys: c.keyDigests(m.Keys)}}
+	case *core.Polled:
+		out.Message = &dynamov1.Envelope_Polled{Polled: &dynamov1.Polled{Copies: c.items(m.Copies), Except: m.Except, Wall: m.Wall, Quiet: int64(m.Quiet)}}
+	case *core.Trim:
+		out.Message = &dynamov1.Envelope_Trim{Trim: &dynamov1.Trim{Members: m.Members, Keys: c.keyDigests(m.Keys)}}
 	}
 }
 
@@ -35,21 +49,24 @@ func track(in *dynamov1.Track) (core.Message, error) {
 	if in.FilterBytes < 1 || in.FilterBytes > core.MaxFilterBytes {
 		return nil, fmt.Errorf("a round has filters of %d bytes; they must have 1 to %d", in.FilterBytes, core.MaxFilterBytes)
 	}
+	silent, err := silentOf(in.Silent)
 	return &core.Track{
-		Round: in.Round, Members: in.Members, Kind: core.RoundKind(in.Kind), FilterBytes: int(in.FilterBytes), Collect: in.Collect, Cutoff: in.Cutoff,
-	}, nil
+		Round: in.Round, Members: in.Members, Kind: core.RoundKind(in.Kind), FilterBytes: int(in.FilterBytes), Collect: in.Collect, Silent: silent,
+	}, err
 }
 
 func tracked(in *dynamov1.Tracked) (core.Message, error) {
 	if len(in.Changed) > core.MaxFilterBytes {
 		return nil, fmt.Errorf("a filter has %d bytes; at most %d are allowed", len(in.Changed), core.MaxFilterBytes)
 	}
-	return &core.Tracked{Serial: in.Serial, Empty: in.Empty, Changed: append([]byte(nil), in.Changed...)}, nil
+	return &core.Tracked{
+		Serial: in.Serial, Empty: in.Empty, Changed: append([]byte(nil), in.Changed...), Quiet: time.Duration(in.Quiet), Epochs: in.Epochs,
+	}, nil
 }
 
 func confirm(in *dynamov1.Confirm) (core.Message, error) {
 	keys, err := keyDigestsOf(in.Keys)
-	return &core.Confirm{Round: in.Round, Members: in.Members, Keys: keys}, err
+	return &core.Confirm{Round: in.Round, Members: in.Members, Keys: keys, DiscardHints: in.DiscardHints}, err
 }
 
 func confirmed(in *dynamov1.Confirmed) (core.Message, error) {
@@ -65,16 +82,50 @@ func forgotten(in *dynamov1.Forgotten) (core.Message, error) {
 	return &core.Forgotten{Except: in.Except}, checkExcept(in.Except)
 }
 
+func poll(in *dynamov1.Poll) (core.Message, error) {
+	keys, keysErr := keyDigestsOf(in.Keys)
+	silent, silentErr := silentOf(in.Silent)
+	return &core.Poll{Members: in.Members, Silent: silent, Keys: keys}, cmp.Or(keysErr, silentErr)
+}
+
+func polled(in *dynamov1.Polled) (core.Message, error) {
+	copies, err := items(in.Copies)
+	return &core.Polled{Copies: copies, Except: in.Except, Wall: in.Wall, Quiet: time.Duration(in.Quiet)}, cmp.Or(err, checkExcept(in.Except))
+}
+
+func trim(in *dynamov1.Trim) (core.Message, error) {
+	keys, err := keyDigestsOf(in.Keys)
+	return &core.Trim{Members: in.Members, Keys: keys}, err
+}
+
+func namesOf(nodes []id.Node) (names []string) {
+	for _, n := range nodes {
+		names = append(names, string(n))
+	}
+	return names
+}
+
+func silentOf(names []string) ([]id.Node, error) {
+	if len(names) > id.MaxMembers {
+		return nil, fmt.Errorf("a round has %d silent members; at most %d are allowed", len(names), id.MaxMembers)
+	}
+	return each(names, func(_ int, name string) (id.Node, error) { return id.Node(strings.Clone(name)), nil })
+}
+
 func keyDigestsOf(in []*dynamov1.KeyDigest) ([]core.KeyDigest, error) {
 	if len(in) < 1 || len(in) > core.MaxRemovalKeys {
 		return nil, fmt.Errorf("a round has %d keys; it must have 1 to %d", len(in), core.MaxRemovalKeys)
 	}
 	return each(in, func(n int, k *dynamov1.KeyDigest) (core.KeyDigest, error) {
 		key, err := kvstore.ParseKey(k.Key)
+		out := core.KeyDigest{Key: key, Digest: k.Digest}
+		if err == nil && len(k.Clock) > 0 {
+			out.Clock, err = clock(k.Clock)
+		}
 		if err != nil {
 			err = fmt.Errorf("key %d of %d: %w", n, len(in), err)
 		}
-		return core.KeyDigest{Key: key, Digest: k.Digest}, err
+		return out, err
 	})
 }
 

@@ -207,12 +207,6 @@
     - in: machine/removal.Remover.expiredBy
       start: return 1<<63 - 1
 
-- name: remove-lives-uncompared
-  mistake: Each holder confirms hidden lives, whatever it stores.
-  edits:
-    - in: machine/removal.oldLives.confirm
-      start: return k.addDigest(c.Key, c.Digest)
-
 - name: count-partial-exchange
   mistake: A comparison counts for a barrier, although a full owner has skipped keys.
   edits:

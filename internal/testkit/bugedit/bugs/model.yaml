@@ -99,21 +99,6 @@
     - in: model/types.field.isLatest
       start: return true
 
-- name: evict-oldest
-  mistake: A key keeps only its newest hidden lives.
-  edits:
-    - in: model/expiry.Surplus
-      after: oldest :=
-      code: if !unsure { oldest = 0 }
-
-- name: evict-deletes
-  mistake: A hidden share is removed together with the deletes that it records.
-  edits:
-    - in: model/types.Result.evict
-      skip: if recordsDeletes
-    - in: model/types.cancelsOthers
-      start: return false
-
 - name: lives-expire-alone
   mistake: Overlapping lives keep their own expiries.
   edits:

@@ -163,13 +163,11 @@
       code: for i := range after.set.Versions { v := &after.set.Versions[i]; v.Dropped = false; v.Expires = 0 }
 
 - name: keep-ended-siblings
-  mistake: Siblings that have expired count against limits and are not replaced.
+  mistake: Siblings that have expired count against limits.
   edits:
     - in: machine/replica.checkLimits
       condition: unexpired > id.MaxSiblings
       code: 'true'
-    - in: machine/replica.withFewExpired
-      start: return set
 
 - name: remove-ended-hints
   mistake: A hint is removed when its value has expired.
@@ -188,11 +186,9 @@
 - name: remove-ended-at-once
   mistake: A put removes each sibling that has expired as far as its node knows.
   edits:
-    - in: machine/replica.withFewExpired
-      condition: len(set.Versions) <= keptExpired
-      code: 'false'
-    - in: machine/replica.withFewExpired
-      skip: if expired <=
+    - in: machine/replica.Replica.applyWrite
+      before: actor :=
+      code: 'rec.set = rec.set.WithoutVersions(types.Removable([]version.Siblings{rec.set}, expiry.Bounds{ExpiredBy: w.Wall})); if !expiry.Exists(rec.set, w.Wall) { rec.set = version.Siblings{Clock: rec.set.Clock} }'
 
 - name: repeat-replaced
   mistake: A repeated write is executed again if its version was replaced.

@@ -1,0 +1,98 @@
+package expiry
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// Bounds says which lives a removal round may take. Its times are in Unix nanoseconds.
+type Bounds struct {
+	// ExpiredBy is a time that has passed for all nodes, so that none of them extends a life that has expired until then.
+	ExpiredBy int64
+	// BornAfter is the time after which the nodes that were not asked have heard of no life. It is 0 if all nodes were asked.
+	BornAfter int64
+}
+
+// CountHidden returns the number of lives that are hidden at a time.
+func (k *Key) CountHidden(at int64) (n int) {
+	for i := range k.Lives {
+		if k.Lives[i].isHidden(at) {
+			n++
+		}
+	}
+	return n
+}
+
+// MiddleLives returns the bounds that leave a key its oldest and its newest hidden lives, n of each.
+func MiddleLives(set version.Siblings, at int64, n int) Bounds {
+	k := collect(set, true, nil)
+	hidden := k.Expiries(nil, at)
+	if len(hidden) <= 2*n {
+		return Bounds{}
+	}
+	return Bounds{BornAfter: hidden[n-1] - 1, ExpiredBy: hidden[len(hidden)-n-1]}
+}
+
+// Removable returns the versions of the lives that have expired in all copies of a key, and in their merge. The first copy is that of
+// the node that removes them. A life stays if it has a version for which isNeeded returns true.
+func Removable(copies []version.Siblings, merged version.Siblings, b Bounds, isNeeded func(*version.Version) bool) version.Clock {
+	all := collect(merged, true, nil) // so that whole values have lives too
+
+	// Lives with the same expiry stay together, because one may have it from the other, and would come back without it.
+	stays := make(map[int64]bool)
+	for i := range all.Lives {
+		if l := &all.Lives[i]; l.matters() && !b.allows(l) {
+			stays[l.Expires] = true
+		}
+	}
+	for _, set := range append(slices.Clip(copies), merged) {
+		k := Of(set)
+		for i := range set.Versions {
+			v := &set.Versions[i]
+
+			// The merge is not enough. A node that has missed a shorter TTL still shows the life, and may extend it.
+			lasts := !v.Tombstone && !isPast(k.ExpiryOf(v), b.ExpiredBy)
+
+			// The remover's clock must cover the whole life. A version that outlived its expiry version might never expire.
+			isUnknown := !copies[0].Clock.Covers(v.Dot)
+			if l := all.lifeOf(v); l != nil && (lasts || isUnknown || isNeeded(v)) {
+				stays[l.Expires] = true
+			}
+		}
+	}
+	goes := func(v *version.Version) bool {
+		l := all.lifeOf(v)
+		return l != nil && l.matters() && !stays[l.Expires]
+	}
+	keyStays := slices.ContainsFunc(merged.Versions, func(v version.Version) bool { return v.Kind != version.Expiry && !goes(&v) })
+	var dots []version.Dot
+	for _, set := range copies {
+		for i := range set.Versions {
+			// If nothing else is left, the expiry versions stay until the whole key is removed.
+			if v := &set.Versions[i]; goes(v) && (keyStays || v.Kind != version.Expiry) {
+				dots = append(dots, v.Dot)
+			}
+		}
+	}
+	return version.ClockOfDots(dots)
+}
+
+// lifeOf returns the life of a version. It is nil for a delete, and for a life that the key does not have.
+func (k *Key) lifeOf(v *version.Version) *Life {
+	if v.IsDelete() {
+		return nil
+	}
+	return k.Find(v.LifeOf())
+}
+
+// allows reports whether a life is within the bounds.
+func (b Bounds) allows(l *Life) bool {
+	// A birth long after the expiry was written by a wrong clock, and does not say who has heard of the life.
+	isPlausible := l.Born-l.Expires <= int64(id.MaxClockError)
+
+	// A node that was not asked may have extended each life that it has heard of.
+	isUnheardOf := b.BornAfter == 0 || l.Born > b.BornAfter && isPlausible
+	return l.isHidden(b.ExpiredBy) && isUnheardOf
+}

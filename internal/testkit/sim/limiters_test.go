@@ -1,0 +1,127 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/expiry"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+)
+
+// rateLimiter is a client that counts in windows, through one running node after the other.
+type rateLimiter struct {
+	w      *world
+	key    kvstore.Key
+	window time.Duration
+	hits   bool // it uses Hit, and otherwise INCR with EXPIRE
+
+	node, requests, windows, refused int
+	setsTTL                          bool // the request in flight is an EXPIRE
+	lives, mostLives                 int  // in any replica or hint, when it was last written
+}
+
+func (l *rateLimiter) send(u *types.Update, options clientop.Options) {
+	p := l.w.nodes[l.node]
+	options.WriteID = newWriteID(l.w.rng)
+	l.requests++
+	l.w.input(p, l.w.shardOf(p, l.key.Position()), &clientop.Request{
+		To: l, Op: clientop.OpUpdate, Key: l.key, Update: u, Options: options, Arrived: l.w.mono(p), Deadline: l.w.mono(p) + l.w.plan.RequestTimeout,
+	})
+}
+
+func (l *rateLimiter) windowEnd() int64 { return int64(l.w.wall(l.w.nodes[l.node]) + l.window) }
+
+func (l *rateLimiter) count() {
+	for l.node = (l.node + 1) % len(l.w.nodes); !l.w.nodes[l.node].up; {
+		l.node = (l.node + 1) % len(l.w.nodes)
+	}
+	if l.hits {
+		l.send(clientop.HitUpdate(1, l.windowEnd()), clientop.Options{FirstOwner: true})
+	} else {
+		l.send(&types.Update{Type: types.Value, Changes: []types.Change{{Action: types.Add, Number: 1}}}, clientop.Options{})
+	}
+}
+
+// Take handles a result, and plans the next request.
+func (l *rateLimiter) Take(r *clientop.Reply) clientop.Flusher {
+	isFirst := !l.setsTTL && (r.Result.Number == 1 && !l.hits || r.Result.Found != nil && r.Result.Found.Type == types.None)
+	if r.Result.Code != contract.CodeOK {
+		l.refused++
+	} else if isFirst {
+		l.windows++
+	}
+	if l.setsTTL = isFirst && !l.hits; l.setsTTL {
+		l.w.queue.push(l.w.now, func() { l.send(types.ExpireUpdate(), clientop.Options{Expires: l.windowEnd()}) })
+	} else {
+		l.w.queue.push(l.w.now+l.window*6/10, l.count)
+	}
+	return nil
+}
+
+// observe measures every tenth record of the key.
+func (l *rateLimiter) observe(e event) {
+	wr, ok := e.(written)
+	if !ok || l.requests%10 != 0 || !wr.isClientKey() || wr.write.Delete || !slices.Equal(kvstore.ClientKey(wr.write.Key), l.key.Bytes()) {
+		return
+	}
+	var set version.Siblings
+	if set, _ = replica.StoredSet(wr.write.Value); set.HasLives() {
+		l.lives = len(expiry.Of(set).Lives)
+		l.mostLives = max(l.mostLives, l.lives)
+	}
+}
+
+// runLimiter lets a rate limiter run in a cluster of four nodes. After two minutes, the node with an index in the preference list
+// of its key dies, unless that is negative. The other checkers do not run, because their history would be too long.
+func runLimiter(t *testing.T, l *rateLimiter, dead int, length time.Duration) {
+	t.Helper()
+	plan := manualPlan(1, 4)
+	plan.Latency, plan.Fsync, plan.RemovalInterval, plan.Partitions, plan.Rows = 500*time.Microsecond, time.Millisecond, time.Minute, 8, false
+	s := stage{formCluster(plan, nil), t}
+	l.w, l.key, s.w.checkers = s.w, kvstore.NewKey("limit"), []checker{l}
+	s.run(time.Minute)
+	l.count()
+	s.run(2 * time.Minute)
+	if dead >= 0 {
+		victim := peerIndex(s.Layout().AppendPreference(nil, s.Layout().At(l.key.Position()), -1)[dead])
+		for last := l.requests; l.node == victim || l.requests == last; s.RunUntil(s.Next()) { // the client's connection does not break
+		}
+		s.run(l.window / 5)
+		s.cutPower(s.w.nodes[victim])
+	}
+	s.run(length)
+	if len(s.Violations()) > 0 {
+		t.Error(s.Violations())
+	}
+}
+
+func TestRateLimitersStayBounded(t *testing.T) {
+	long.Only(t)
+	for _, window := range []time.Duration{100 * time.Millisecond, time.Second} {
+		for _, test := range []struct {
+			hits bool
+			dead int
+		}{{true, -1}, {false, -1}, {true, 0}, {false, 0}, {true, 3}, {false, 3}} {
+			t.Run(fmt.Sprintf("window=%v/hits=%v/dead=%d", window, test.hits, test.dead), func(t *testing.T) {
+				l := &rateLimiter{window: window, hits: test.hits}
+				runLimiter(t, l, test.dead, time.Hour)
+				t.Logf("%d requests in %d windows; at most %d lives, and %d at the end", l.requests, l.windows, l.mostLives, l.lives)
+				limit := 20
+				if test.dead >= 0 {
+					limit += int(30 * time.Second / window) // the time to notice the death, and twice the clock error
+				}
+				if l.refused > 0 || l.mostLives > limit || l.windows < int(time.Hour/window/2) {
+					t.Errorf("%d requests were refused, and the key had %d lives; want none, and at most %d lives", l.refused, l.mostLives, limit)
+				}
+			})
+		}
+	}
+}
