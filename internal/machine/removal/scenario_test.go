@@ -355,7 +355,7 @@ func TestLayoutChangeCancelsRemovals(t *testing.T) {
 	c.expect("after the layout change", "---")
 }
 
-// A member refuses requests of a node that has another layout or other members, or is not the first owner.
+// A member refuses requests of a node that has another layout or other members, or is not an owner.
 func TestServeRefuses(t *testing.T) {
 	c := newDeleted(t)
 	c.run(2 * interval)
