@@ -42,29 +42,28 @@ func Removable(copies []version.Siblings, merged version.Siblings, b Bounds, isN
 
 	// Lives with the same expiry stay together, because one may have it from the other, and would come back without it.
 	stays := make(map[int64]bool)
-	for i := range all.Lives {
-		if l := &all.Lives[i]; l.matters() && !b.allows(l) {
-			stays[l.Expires] = true
-		}
-	}
 	for _, set := range append(slices.Clip(copies), merged) {
 		k := Of(set)
 		for i := range set.Versions {
 			v := &set.Versions[i]
+			l := all.expiredLifeOf(v, b.ExpiredBy)
+			if l == nil {
+				continue
+			}
 
 			// The merge is not enough. A node that has missed a shorter TTL still shows the life, and may extend it.
 			lasts := !v.Tombstone && !isPast(k.ExpiryOf(v), b.ExpiredBy)
 
 			// The remover's clock must cover the whole life. A version that outlived its expiry version might never expire.
 			isUnknown := !copies[0].Clock.Covers(v.Dot)
-			if l := all.lifeOf(v); l != nil && (lasts || isUnknown || isNeeded(v)) {
-				stays[l.Expires] = true
+			if lasts || isUnknown || b.mayBeKnown(l) || isNeeded(v) {
+				stays[l.Expires], stays[l.NeededUntil] = true, true
 			}
 		}
 	}
 	goes := func(v *version.Version) bool {
-		l := all.lifeOf(v)
-		return l != nil && l.matters() && !stays[l.Expires]
+		l := all.expiredLifeOf(v, b.ExpiredBy)
+		return l != nil && !stays[l.Expires] && !stays[l.NeededUntil]
 	}
 	keyStays := slices.ContainsFunc(merged.Versions, func(v version.Version) bool { return v.Kind != version.Expiry && !goes(&v) })
 	var dots []version.Dot
@@ -79,20 +78,20 @@ func Removable(copies []version.Siblings, merged version.Siblings, b Bounds, isN
 	return version.ClockOfDots(dots)
 }
 
-// lifeOf returns the life of a version. It is nil for a delete, and for a life that the key does not have.
-func (k *Key) lifeOf(v *version.Version) *Life {
+// expiredLifeOf returns the life of a version that has expired until a time and is no longer needed, and otherwise nil.
+func (k *Key) expiredLifeOf(v *version.Version, until int64) *Life {
 	if v.IsDelete() {
 		return nil
 	}
-	return k.Find(v.LifeOf())
+	if l := k.Find(v.LifeOf()); l != nil && k.isRemovable(v, until) {
+		return l
+	}
+	return nil
 }
 
-// allows reports whether a life is within the bounds.
-func (b Bounds) allows(l *Life) bool {
+// mayBeKnown reports whether a node that was not asked may have heard of a life, and so may have extended it.
+func (b Bounds) mayBeKnown(l *Life) bool {
 	// A birth long after the expiry was written by a wrong clock, and does not say who has heard of the life.
 	isPlausible := l.Born-l.Expires <= int64(id.MaxClockError)
-
-	// A node that was not asked may have extended each life that it has heard of.
-	isUnheardOf := b.BornAfter == 0 || l.Born > b.BornAfter && isPlausible
-	return l.isHidden(b.ExpiredBy) && isUnheardOf
+	return b.BornAfter != 0 && (l.Born <= b.BornAfter || !isPlausible)
 }

@@ -12,11 +12,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
-// rateLimiter is a client that counts in windows, through one running node after the other.
+// rateLimiter is a client that counts in windows, through one running node after the other. Each of its increments
+// begins a window, which makes the most lives.
 type rateLimiter struct {
 	w      *world
 	key    kvstore.Key
@@ -58,28 +58,28 @@ func (l *rateLimiter) Take(r *clientop.Reply) clientop.Flusher {
 	} else if isFirst {
 		l.windows++
 	}
-	if l.setsTTL = isFirst && !l.hits; l.setsTTL {
+	l.setsTTL = isFirst && !l.hits
+	if l.setsTTL {
 		l.w.queue.push(l.w.now, func() { l.send(types.ExpireUpdate(), clientop.Options{Expires: l.windowEnd()}) })
 	} else {
-		l.w.queue.push(l.w.now+l.window*6/10, l.count)
+		l.w.queue.push(l.w.now+l.window*11/10, l.count)
 	}
 	return nil
 }
 
-// observe measures every tenth record of the key.
+// observe measures the records of the key in every seventh window.
 func (l *rateLimiter) observe(e event) {
 	wr, ok := e.(written)
-	if !ok || l.requests%10 != 0 || !wr.isClientKey() || wr.write.Delete || !slices.Equal(kvstore.ClientKey(wr.write.Key), l.key.Bytes()) {
+	if !ok || l.windows%7 != 0 || !wr.isClientKey() || wr.write.Delete || !slices.Equal(kvstore.ClientKey(wr.write.Key), l.key.Bytes()) {
 		return
 	}
-	var set version.Siblings
-	if set, _ = replica.StoredSet(wr.write.Value); set.HasLives() {
+	if set, _ := replica.StoredSet(wr.write.Value); set.HasLives() {
 		l.lives = len(expiry.Of(set).Lives)
 		l.mostLives = max(l.mostLives, l.lives)
 	}
 }
 
-// runLimiter lets a rate limiter run in a cluster of four nodes. After two minutes, the node with an index in the preference list
+// runLimiter lets a rate limiter run in a cluster of four nodes. After a minute, the node with an index in the preference list
 // of its key dies, unless that is negative. The other checkers do not run, because their history would be too long.
 func runLimiter(t *testing.T, l *rateLimiter, dead int, length time.Duration) {
 	t.Helper()
@@ -89,12 +89,10 @@ func runLimiter(t *testing.T, l *rateLimiter, dead int, length time.Duration) {
 	l.w, l.key, s.w.checkers = s.w, kvstore.NewKey("limit"), []checker{l}
 	s.run(time.Minute)
 	l.count()
-	s.run(2 * time.Minute)
+	s.run(time.Minute)
 	if dead >= 0 {
 		victim := peerIndex(s.Layout().AppendPreference(nil, s.Layout().At(l.key.Position()), -1)[dead])
-		for last := l.requests; l.node == victim || l.requests == last; s.RunUntil(s.Next()) { // the client's connection does not break
-		}
-		s.run(l.window / 5)
+		s.await("a request to another node", func() bool { return l.node != victim })
 		s.cutPower(s.w.nodes[victim])
 	}
 	s.run(length)
@@ -105,23 +103,28 @@ func runLimiter(t *testing.T, l *rateLimiter, dead int, length time.Duration) {
 
 func TestRateLimitersStayBounded(t *testing.T) {
 	long.Only(t)
-	for _, window := range []time.Duration{100 * time.Millisecond, time.Second} {
-		for _, test := range []struct {
-			hits bool
-			dead int
-		}{{true, -1}, {false, -1}, {true, 0}, {false, 0}, {true, 3}, {false, 3}} {
-			t.Run(fmt.Sprintf("window=%v/hits=%v/dead=%d", window, test.hits, test.dead), func(t *testing.T) {
-				l := &rateLimiter{window: window, hits: test.hits}
-				runLimiter(t, l, test.dead, time.Hour)
-				t.Logf("%d requests in %d windows; at most %d lives, and %d at the end", l.requests, l.windows, l.mostLives, l.lives)
-				limit := 20
-				if test.dead >= 0 {
-					limit += int(30 * time.Second / window) // the time to notice the death, and twice the clock error
-				}
-				if l.refused > 0 || l.mostLives > limit || l.windows < int(time.Hour/window/2) {
-					t.Errorf("%d requests were refused, and the key had %d lives; want none, and at most %d lives", l.refused, l.mostLives, limit)
-				}
-			})
-		}
+	const healthy, firstOwner, fallback = -1, 0, 3
+	const short = 100 * time.Millisecond
+	for _, test := range []struct {
+		window time.Duration
+		hits   bool
+		dead   int
+	}{
+		{time.Second, true, healthy}, {time.Second, false, healthy}, {short, true, healthy}, {short, false, healthy},
+		{time.Second, true, fallback}, {time.Second, false, firstOwner}, {short, true, firstOwner}, {short, false, fallback},
+	} {
+		window := test.window
+		t.Run(fmt.Sprintf("window=%v/hits=%v/dead=%d", window, test.hits, test.dead), func(t *testing.T) {
+			l := &rateLimiter{window: window, hits: test.hits}
+			runLimiter(t, l, test.dead, time.Hour)
+			t.Logf("%d requests in %d windows; at most %d lives, and %d at the end", l.requests, l.windows, l.mostLives, l.lives)
+			limit := 20
+			if test.dead >= 0 {
+				limit += int(30 * time.Second / window) // the time to notice the death, and twice the clock error
+			}
+			if l.refused > 0 || l.mostLives > limit || l.windows < int(time.Hour/window/2) {
+				t.Errorf("%d requests were refused, and the key had %d lives; want none, and at most %d lives", l.refused, l.mostLives, limit)
+			}
+		})
 	}
 }

@@ -36,7 +36,7 @@
   edits:
     - in: model/expiry.Removable
       after: 'isUnknown :='
-      code: 'if isUnknown { copies = []version.Siblings{copies[0]}; continue }'
+      code: 'if isUnknown { continue }'
 
 - name: trim-unseen-life
   mistake: A node removes those versions of a life that it has, although it has missed others.
