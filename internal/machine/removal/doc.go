@@ -1,4 +1,4 @@
-// Package removal removes data that is no longer needed: the tombstones of deleted keys, and
+// Package removal removes data that is no longer needed: the tombstones of deleted keys, hidden lives, and
 // clock entries without a version. README.md has the safety rules.
 // A Remover has no goroutines, locks, clock or IO. Each shard has one.
 //
@@ -6,8 +6,8 @@
 //
 // A tombstone keeps a deleted value from coming back. It may be removed when no node stores a
 // version that it replaced, and no message with one is in flight. A round finds this out for many
-// keys of a partition at once. Its leader is the first owner in the first datacentre. Its participants
-// are the holders, which are the members that may store keys of the partition (holders.go).
+// keys of a partition at once. Its leader is the first owner that is up, in the first datacentre that has one.
+// Its participants are the holders, which are the members that may store keys of the partition (holders.go).
 //
 // Once in Config.Interval the leader searches the due index for keys that are in no round yet
 // (search.go). A round for them has five phases (round.go; serve.go has the other side, and kind.go
@@ -32,8 +32,8 @@
 // at the background rate, and faster if writes have paid for it (budget.go).
 //
 // A round begins so late that a tombstone stays for Config.TTL. A key that has expired need not wait
-// for that. A node drops and removes nothing while its wall clock may be wrong. No round runs during
-// a layout change.
+// for that. A node drops and removes nothing while its wall clock may be wrong. Only rounds for hidden
+// lives run during a layout change.
 //
 // The due index has an entry for each record that expires or can be removed at some time. So a search
 // costs as much as there is to do, however many keys are stored. If an earlier release has used the
@@ -58,9 +58,27 @@
 // # Hidden lives
 //
 // An expired counter, set or map keeps its content, because another node may have extended it. If the
-// whole key has expired, it is removed as a tombstone is. If it has a later life or a tombstone, a
-// round of its own removes its oldest hidden lives (lives.go). The owners confirm only the versions of
-// these lives, and the key counts as changed only if they change or are extended.
+// whole key has expired, it is removed as a tombstone is. Other hidden lives, and
+// expired siblings, go in rounds without tracks and without a wait (lives.go). A search finds their
+// keys, or a write reports that a key has many (crowded.go). That node then leads the round:
+//
+//  1. It polls all members for their time, and for their copies of the keys if these differ from its own.
+//  2. It polls the owners again, because hints move to them.
+//  3. It tells all members to remove the lives that have expired in each copy, and by each clock.
+//
+// No wait is needed, because the clock of the key goes on covering the versions. An extension that is
+// in flight is also stored at the node that has minted it, or at the owners.
+//
+// # Silent members
+//
+// A round can leave out members that are down, for what they have never heard of (silent.go). Each shard
+// notes when it has last sent a message to a node, or got one from it. All other members take part, and
+// say for how long they have had no such contact with a silent member.
+//
+// A life is unknown to the silent members if it was born after that. A whole key needs more, because a
+// silent member may have a value that the key has replaced. So the leader sets a fence: it notes the latest
+// actor of each participant. While there is no contact, a key is unknown if its clock has only later actors.
+// The round discards the hints for such a key before its wait.
 //
 // # Owners that miss a removal
 //
@@ -91,6 +109,8 @@
 //     that the first scan has missed, for example while the index was damaged or being built.
 //   - An owner tracks the keys that it has confirmed, and not those that are due when they change.
 //     If its disk has lost a tombstone, the deleted value looks like a new key.
+//   - No node destroys a hidden life by itself, however many there are. A rule such as "keep the oldest and the
+//     newest ones" loses a life that the other side of a network partition has extended.
 //   - The rounds of a partition overlap. With one round at a time, keys would stay for up to 14
 //     minutes, and the work of 7 minutes would come at once.
 //   - An owner that has removed a tombstone accepts it again. If it refused it for a while, it

@@ -22,6 +22,11 @@ func IntendedChanges() map[string]string {
 
 		`dynamo_forgetting_paused{reason="upgrade"}`: "no upgrade pauses the removal any more, so the series would always be 0",
 
+		"dynamo_expired_evicted_by_writes_total is a counter": "writes evict nothing any more",
+		"dynamo_expired_evicted_by_writes_total{}":            "writes evict nothing any more",
+		"dynamo_expired_evicted_for_space_total is a counter": "a nearly full node evicts nothing any more",
+		"dynamo_expired_evicted_for_space_total{}":            "a nearly full node evicts nothing any more",
+
 		"INCR most: -ERR value is not an integer or out of range":           "the text was wrong: Redis says that the increment would overflow",
 		"HINCRBY hash name 1: -ERR value is not an integer or out of range": "the text was wrong: Redis says that the hash value is not an integer",
 
