@@ -44,6 +44,15 @@ const (
 	forgetKeys          = 3
 	envelopeBarrier     = 80
 	barrierSkipped      = 4
+	envelopeTrack       = 70
+	trackSilent         = 7
+	envelopePoll        = 110
+	pollSilent          = 2
+	pollKeys            = 3
+	envelopePolled      = 111
+	polledCopies        = 1
+	envelopeTrim        = 112
+	trimKeys            = 2
 )
 
 // scan counts the repeated elements of a message before the decoder allocates memory for
@@ -80,6 +89,14 @@ func (s *scan) envelope(b []byte) (message protowire.Number, err error) {
 			return s.count(v, confirmKeys, confirmKeys)
 		case envelopeForget:
 			return s.count(v, forgetKeys, forgetKeys)
+		case envelopeTrack:
+			return s.count(v, trackSilent, trackSilent)
+		case envelopePoll:
+			return s.count(v, pollSilent, pollKeys)
+		case envelopePolled:
+			return s.count(v, polledCopies, polledCopies)
+		case envelopeTrim:
+			return s.count(v, trimKeys, trimKeys)
 		case envelopeBarrier:
 			return s.count(v, barrierSkipped, barrierSkipped)
 		case envelopeGossip, envelopeGossipReply:
