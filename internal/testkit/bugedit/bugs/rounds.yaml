@@ -36,7 +36,7 @@
   edits:
     - in: model/expiry.Removable
       after: 'isUnknown :='
-      code: 'if isUnknown { continue }'
+      code: 'if isUnknown { copies = copies[:1]; continue }'
 
 - name: trim-unseen-life
   mistake: A node removes those versions of a life that it has, although it has missed others.
