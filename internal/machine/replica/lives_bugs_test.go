@@ -19,7 +19,7 @@ func TestLivesModelNeedsTheRules(t *testing.T) {
 		bug.Set(b)
 		problem := ""
 		for seed := uint64(0); seed < 4000 && problem == ""; seed++ {
-			problem, _ = playLives([]types.Type{types.Value, types.Map}[seed%2], seed)
+			problem = playLives([]types.Type{types.Value, types.Map}[seed%2], seed)
 		}
 		if problem == "" {
 			t.Errorf("no history shows the bug %s", b)
