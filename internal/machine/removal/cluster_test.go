@@ -38,7 +38,7 @@ type member struct {
 // cluster simulates nodes in virtual time. Three of them own the partition of key.
 type cluster struct {
 	*coretest.Cluster
-	t        *testing.T
+	t        testing.TB
 	layout   *ring.Layout
 	members  []*member
 	failSend func(e *core.Envelope) bool // reports whether a message cannot be sent; nil: none
@@ -49,17 +49,17 @@ type cluster struct {
 	failure  string    // the first failure of a scenario
 }
 
-func newCluster(t *testing.T) *cluster {
-	t.Helper()
-	c := newClusterOf(t, 4, 8, ring.AllFallbacks)
+func newCluster(tb testing.TB) *cluster {
+	tb.Helper()
+	c := newClusterOf(tb, 4, 8, ring.AllFallbacks)
 	c.other = c.members[slices.IndexFunc(c.members, func(m *member) bool { return !slices.Contains(c.owners, m) })]
 	return c
 }
 
-func newClusterOf(t *testing.T, nodes, partitions, fallbacks int) *cluster {
-	t.Helper()
-	c := &cluster{t: t, key: []byte("key")}
-	c.Cluster = coretest.NewCluster(t, time.Hour, c.receive)
+func newClusterOf(tb testing.TB, nodes, partitions, fallbacks int) *cluster {
+	tb.Helper()
+	c := &cluster{t: tb, key: []byte("key")}
+	c.Cluster = coretest.NewCluster(tb, time.Hour, c.receive)
 	c.Origin, c.OnDeliver = 999*time.Hour, func(e *core.Envelope) { c.log = append(c.log, *e) }
 	var of []ring.Member
 	for i := range nodes {
@@ -73,7 +73,7 @@ func newClusterOf(t *testing.T, nodes, partitions, fallbacks int) *cluster {
 		l, err = l.WithFallbackLimit(fallbacks)
 	}
 	if err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
 	c.layout = l
 	for i, m := range c.members {

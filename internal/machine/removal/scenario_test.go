@@ -355,7 +355,7 @@ func TestLayoutChangeCancelsRemovals(t *testing.T) {
 	c.expect("after the layout change", "---")
 }
 
-// A member refuses requests of a node that has another layout or other members, or is not the first owner.
+// A member refuses requests of a node that has another layout or other members, or is not an owner.
 func TestServeRefuses(t *testing.T) {
 	c := newDeleted(t)
 	c.run(2 * interval)
@@ -372,7 +372,7 @@ func TestServeRefuses(t *testing.T) {
 	}{
 		"other members":       {func(_ *core.Envelope, m *core.Confirm) { m.Members++ }, core.RefusedBehind},
 		"newer layout":        {func(e *core.Envelope, _ *core.Confirm) { e.Stamp.Layout.Number++ }, core.RefusedBehind},
-		"not the first owner": {func(e *core.Envelope, _ *core.Confirm) { e.From = c.owners[2].id }, core.RefusedNotOwner},
+		"not an owner": {func(e *core.Envelope, _ *core.Confirm) { e.From = c.other.id }, core.RefusedNotOwner},
 		"unknown partition":   {func(e *core.Envelope, _ *core.Confirm) { e.Partition = 8 }, core.RefusedInvalid},
 		"key of another partition": {func(_ *core.Envelope, m *core.Confirm) {
 			m.Keys = []core.KeyDigest{{Key: newKey("of another partition")}}

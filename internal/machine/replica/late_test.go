@@ -57,7 +57,7 @@ func lateMember(t *testing.T) string {
 
 // removeExpired does what a removal round does with the lives that have expired until a time.
 func (o *owner) removeExpired(until int64) {
-	versions, _ := types.Removable(o.read(), until)
+	versions := types.Removable([]version.Siblings{o.read()}, expiry.Bounds{ExpiredBy: until})
 	o.RemoveVersions(newKey("k"), versions, &o.out)
 	o.commit()
 }

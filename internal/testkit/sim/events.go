@@ -41,6 +41,7 @@ func newCheckers(w *facts) []checker {
 		availabilityChecker{w},
 		listChecker{w},
 		resultChecker{w},
+		livesChecker{w},     // before hintChecker, which notes the new record
 		newHolderChecker(w), // before hintChecker, which notes the new record
 		hintChecker{w},
 		removalChecker{w},

@@ -149,6 +149,7 @@ type RemovalStats struct {
 	RemovedKeys            uint64 // removals of deleted keys, one for each owner
 	RemovedKeysUnderFaults uint64 // those of them that happened before healing
 	RemovedEntries         uint64 // removed clock entries, one for each owner
+	RemovedLives           uint64 // hidden lives that rounds have removed
 	RemovedEntriesInUse    uint64 // those of keys that were written between the two rounds
 	TombstonesReturned     uint64 // removed tombstones that an owner stored again
 	Recreated              uint64 // removed keys that were written again
@@ -290,7 +291,7 @@ func (s *Stats) String() string {
 	line("attempts", "%d retries have cancelled an execution, %d abandoned writes were overwritten by their clients, %d cuts removed",
 		s.Attempts.Cancelled, s.Attempts.Overwrites, s.Attempts.RemovedCuts)
 	line("versions", "%d minted, %d writes minted more than once, %d gets with siblings, %d replies lost", s.Minted, s.MintedTwice, s.Siblings, s.RepliesLost)
-	line("forgetting", "%d removals of deleted keys, %d of them during faults, %d tombstones stored again, %d keys written again, %d clock entries removed, %d of them in use, %d rounds cancelled", s.RemovedKeys, s.RemovedKeysUnderFaults, s.TombstonesReturned, s.Recreated, s.RemovedEntries, s.RemovedEntriesInUse, s.Cancelled)
+	line("forgetting", "%d removals of deleted keys, %d of them during faults, %d tombstones stored again, %d keys written again, %d clock entries removed, %d of them in use, %d lives removed, %d rounds cancelled", s.RemovedKeys, s.RemovedKeysUnderFaults, s.TombstonesReturned, s.Recreated, s.RemovedEntries, s.RemovedEntriesInUse, s.RemovedLives, s.Cancelled)
 	line("expiry", "%d runs with ends; %d values were read after their end, %d records stored with dropped values", s.WithExpiries, s.Expired, s.Dropped)
 	line("quorums", "%d reads and %d writes with a reduced quorum, %d and %d with one in each datacentre", s.Reduced.Reads, s.Reduced.Writes, s.Each.Reads, s.Each.Writes)
 	line("large keys", "%d messages with a summary, %d answers with an excerpt", s.Large.Summaries, s.Large.Excerpts)
