@@ -89,7 +89,7 @@ func failed(ctx context.Context, op clientop.Op, r clientop.Result) *Error {
 	switch r.Code {
 	case contract.CodeQuorum, contract.CodeTimeout:
 		if !op.IsGuarded() { // their requests count no replicas
-			e.Cause = &QuorumError{Acknowledged: r.Acknowledged, Required: r.Required, Outcome: e.Outcome}
+			e.Cause = &QuorumError{Acknowledged: r.Acknowledged, Required: r.Required, Outcome: e.Outcome, FallbacksOnly: r.IsFallbacksOnly()}
 		}
 	case contract.CodeConditionFailed:
 		e.Cause = &ConditionError{Version: r.Guarded.Version}

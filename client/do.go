@@ -262,6 +262,9 @@ func (c *Client) retries(r *request, a *attempt, f *dynamov1.Failure) bool {
 			r.late++
 			return r.backsOff()
 		}
+		if isFallbacksOnly(f) && r.BeforeWrite {
+			return false // the write needs the time that a wait for the owners would take
+		}
 		// Another coordinator may reach replicas that this one cannot.
 		if r.unanswered == 0 && !r.askedAnother && (c.topology.Load().needsOtherDatacentre() || c.budgetFor(r).spend(r)) {
 			r.askedAnother = true

@@ -80,6 +80,11 @@ func malformed(r *request, err error) *Error {
 	return &Error{Op: r.Op.String(), Kind: errMalformed, Outcome: r.outcome(), Detail: err.Error(), RequestID: r.name()}
 }
 
+// isFallbacksOnly reports whether a request has had its quorum, and has failed because no owner was in it.
+func isFallbacksOnly(f *dynamov1.Failure) bool {
+	return f.Reason == dynamov1.Reason_REASON_QUORUM && f.Required > 0 && f.Replicas >= f.Required
+}
+
 // failed returns the error for a failure that a node reported.
 func failed(r *request, f *dynamov1.Failure) *Error {
 	e := &Error{Op: r.Op.String(), Kind: kindOf(f.Reason), Outcome: r.outcome(), Detail: f.Message, RequestID: r.name()}
@@ -91,7 +96,7 @@ func failed(r *request, f *dynamov1.Failure) *Error {
 		e.Cause = &ConditionError{Version: f.Version}
 	case r.Op.IsGuarded(): // their requests count no replicas
 	case f.Reason == dynamov1.Reason_REASON_QUORUM || f.Reason == dynamov1.Reason_REASON_TIMEOUT:
-		e.Cause = &QuorumError{Acknowledged: int(f.Replicas), Required: int(f.Required), Outcome: e.Outcome}
+		e.Cause = &QuorumError{Acknowledged: int(f.Replicas), Required: int(f.Required), Outcome: e.Outcome, FallbacksOnly: isFallbacksOnly(f)}
 	}
 	if r.breakerOpen {
 		e.Cause = errors.Join(e.Cause, ErrBreakerOpen)

@@ -80,11 +80,17 @@ type QuorumError struct {
 	Acknowledged int     // replicas that answered or stored the write
 	Required     int     // the R or W of the request
 	Outcome      Outcome // empty for a read
+	// FallbacksOnly is set if enough replicas answered, but no owner of the key, so that nobody could
+	// tell whether the key, member or field exists. Writes are still possible.
+	FallbacksOnly bool
 }
 
 // Error returns the numbers and the outcome.
 func (e *QuorumError) Error() string {
 	s := fmt.Sprintf("%d of %d replicas", e.Acknowledged, e.Required)
+	if e.FallbacksOnly {
+		s += ", but no owner"
+	}
 	if e.Outcome != "" {
 		s += ", " + string(e.Outcome)
 	}

@@ -21,6 +21,10 @@ type cart struct {
 // keeps each product with its largest quantity.
 func load(ctx context.Context, db dynamo.Store, key string) (*cart, error) {
 	result, err := db.Get(ctx, key)
+	if quorum, ok := errors.AsType[*dynamo.QuorumError](err); ok && quorum.FallbacksOnly {
+		// No owner can be reached. The customer shops on with an empty cart, which is merged with the stored one later.
+		return &cart{key: key, items: map[string]int{}}, nil
+	}
 	if err != nil && !errors.Is(err, dynamo.ErrKeyNotFound) { // a missing key is an empty cart
 		return nil, err
 	}

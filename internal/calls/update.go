@@ -78,7 +78,11 @@ func (s *Store) update(
 func updateOnce(
 	ctx context.Context, via readWriter, key string, change func([]store.Version) ([]byte, error), options []store.Option,
 ) (seen *store.Context, expires time.Time, err error) {
-	r, err := via.Get(ctx, key, forReads(options)...)
+	r, err := via.Get(ctx, key, append(forReads(options), func(o *Request) { o.BeforeWrite = true })...)
+	if quorum, ok := errors.AsType[*store.QuorumError](err); ok && quorum.FallbacksOnly {
+		// The write replaces nothing, so it becomes a sibling of what the owners have.
+		r, err = new(store.GetResult), nil
+	}
 	if err != nil && !errors.Is(err, store.ErrKeyNotFound) {
 		return nil, time.Time{}, notWritten(err)
 	}

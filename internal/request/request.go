@@ -36,6 +36,7 @@ type Request[Context, QuorumMet, Version any] struct {
 	Cursor           *string                                  // where a list, range or watch keeps its place
 	Progress         bool                                     // of a watch; other requests ignore it
 	Settle           func(siblings []Version) ([]byte, error) // only for Update
+	BeforeWrite      bool                                     // it is the get of an Update
 
 	// Collection, unless it is nil, has the rows that the request is about.
 	Collection *string

@@ -6488,6 +6488,15 @@ func (m *Member) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.Undelivered) > 0 {
+		i -= len(m.Undelivered)
+		copy(dAtA[i:], m.Undelivered)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Undelivered)))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xc2
+	}
 	if m.RedisDatabase0 != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RedisDatabase0))
 		i--
@@ -9909,6 +9918,10 @@ func (m *Member) SizeVT() (n int) {
 	}
 	if m.RedisDatabase0 != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.RedisDatabase0))
+	}
+	l = len(m.Undelivered)
+	if l > 0 {
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -25651,6 +25664,40 @@ func (m *Member) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 40:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Undelivered", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Undelivered = append(m.Undelivered[:0], dAtA[iNdEx:postIndex]...)
+			if m.Undelivered == nil {
+				m.Undelivered = []byte{}
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -1,16 +1,21 @@
 """The errors of both clients."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from typing import Any
 
 
 class DynamoError(Exception):
-    """A failed request. `may_be_stored` is true if any attempt of a write had the outcome unknown."""
+    """A failed request. `may_be_stored` is true if any attempt of a write had the outcome unknown.
+
+    `fallbacks_only` is true if no owner of the key has answered, so that the key may or may not exist.
+    """
 
     def __init__(self, message: str, code: str = "", *, may_be_stored: bool = False) -> None:
         super().__init__(message)
         self.code = code
         self.may_be_stored = may_be_stored
+        self.fallbacks_only = False
         self.request_id: str | None = None
 
     def __str__(self) -> str:
@@ -66,9 +71,21 @@ _CLASSES: dict[str, type[DynamoError]] = {
 }
 
 
+@contextmanager
+def suppress_fallbacks_only() -> Iterator[None]:
+    """Ignores that a key may or may not exist. This suits a read before a write that must stay possible."""
+    try:
+        yield
+    except UnavailableError as error:
+        if not error.fallbacks_only:
+            raise
+
+
 def error_of(fields: Mapping[str, Any], status: int = 0) -> DynamoError:
     """Converts a node's error. The HTTP status classifies the codes of later releases."""
     kind = _CLASSES.get(fields["code"], UnavailableError if status in (502, 503, 504) else DynamoError)
     error = kind(fields["message"], fields["code"], may_be_stored=fields.get("outcome") == "unknown")
+    had_quorum = 0 < fields.get("required", 0) <= fields.get("acknowledged", 0)
+    error.fallbacks_only = error.code == "quorum" and had_quorum and not error.may_be_stored
     error.request_id = fields.get("request_id")
     return error

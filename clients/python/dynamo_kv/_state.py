@@ -71,7 +71,7 @@ class Batch:
                 continue
             error = error_of(result["error"])
             self._note(i, error)
-            if isinstance(error, UnavailableError):
+            if isinstance(error, UnavailableError) and not error.fallbacks_only:
                 temporary[i] = error
         self._prepare(list(temporary))
         for error in temporary.values():

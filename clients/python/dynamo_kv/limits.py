@@ -8,6 +8,7 @@ from limits.storage import Storage
 
 from . import Client, DynamoError, NotFoundError, UnavailableError
 from ._adapters import MAX_TTL, stored_key
+from ._errors import suppress_fallbacks_only
 
 
 class DynamoStorage(Storage):
@@ -35,10 +36,10 @@ class DynamoStorage(Storage):
         except UnavailableError as error:
             if not error.may_be_stored:
                 raise
-            return max(counter.get(), amount)  # a retry could count the hit twice
+            return max(self._count(key), amount)  # a retry could count the hit twice
 
     def get(self, key: str) -> int:
-        count = self._client.counter(self._key(key)).get()
+        count = self._count(key)
         # A window begins with its TTL. Otherwise a test before each hit could refuse it for ever.
         return count if count and self._seconds_left(key) else 0
 
@@ -62,7 +63,12 @@ class DynamoStorage(Storage):
     def _key(self, key: str) -> str:
         return stored_key(self._prefix, key)
 
+    def _count(self, key: str) -> int:
+        with suppress_fallbacks_only():  # each side of a network partition counts by itself
+            return self._client.counter(self._key(key)).get()
+        return 0
+
     def _seconds_left(self, key: str) -> float:
-        with suppress(NotFoundError):
+        with suppress(NotFoundError), suppress_fallbacks_only():
             return self._client.expiry(self._key(key)).get() or 0
         return 0

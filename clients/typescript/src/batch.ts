@@ -1,5 +1,5 @@
 import type { Cluster } from "./cluster.js";
-import { DynamoError, type ErrorJson, errorOf, UnavailableError } from "./errors.js";
+import { DynamoError, type ErrorJson, errorOf, isTemporary, UnavailableError } from "./errors.js";
 import { batchJson, type Operation, singleRequest, sizeOf } from "./operation.js";
 import { type ContentJson, type Result, resultOf, resultOfValues } from "./results.js";
 import { isDots, type Options, type Reply, type Request } from "./wire.js";
@@ -45,7 +45,7 @@ export class Batch {
     const [first] = this.#pending;
     if (first && this.#pending.length === 1 && this.#canGoAlone(first)) {
       const failure = await this.#runAlone(first);
-      return failure instanceof UnavailableError ? failure : undefined;
+      return isTemporary(failure) ? failure : undefined;
     }
     const { r, w, quorum, signal, timeoutMs } = this.options;
     const request: Request = { method: "POST", path: this.rowsPath ?? "/v1/batch", query: { r, w, quorum }, signal, timeoutMs };
@@ -117,7 +117,7 @@ export class Batch {
       const alone = new Batch(this.cluster, this.rowsPath, this.options, 1);
       alone.add(item);
       void alone.run();
-    } else if (error instanceof UnavailableError) this.#errors.set(item, error);
+    } else if (isTemporary(error)) this.#errors.set(item, error);
     else item.reject(withOutcome(error, item.operation.mayBeStored));
   }
 }
@@ -135,6 +135,7 @@ function mayConcernOnlyBatch(error: unknown): boolean {
 /** Copies an error, because the outcome differs between the operations of a batch. */
 function withOutcome(error: DynamoError, mayBeStored: boolean): DynamoError {
   const copy = new (error.constructor as typeof DynamoError)(error.message, error.code, { mayBeStored, cause: error.cause });
+  copy.fallbacksOnly = error.fallbacksOnly;
   copy.requestId = error.requestId;
   return copy;
 }

@@ -1,7 +1,7 @@
 // Failover and retries, by the table "What may be retried" in docs/errors.md.
 
 import { toBase64 } from "./bytes.js";
-import { aborted, DynamoError, UnavailableError } from "./errors.js";
+import { aborted, DynamoError, isTemporary, UnavailableError } from "./errors.js";
 import { Node, type NodeOptions } from "./node.js";
 import { KeyOrder } from "./order.js";
 import { LockQueues, Queue } from "./queue.js";
@@ -129,7 +129,7 @@ export class Cluster {
         if (!(error instanceof DynamoError)) throw error;
         request.mayBeStored ||= error.mayBeStored && request.method !== "GET";
         error.mayBeStored = request.mayBeStored;
-        if (!(error instanceof UnavailableError)) {
+        if (!isTemporary(error)) {
           if (error.code !== "aborted") this.#noteServed(request);
           throw error;
         }

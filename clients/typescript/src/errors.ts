@@ -7,6 +7,8 @@ export class DynamoError extends Error {
   readonly code: string;
   /** True if any attempt of a write had the outcome unknown. */
   mayBeStored: boolean;
+  /** True if no owner of the key has answered, so that it is unknown whether the key exists. Writes are still possible. */
+  fallbacksOnly = false;
   requestId: string | undefined;
 
   constructor(message: string, code: string, options: { mayBeStored?: boolean; cause?: unknown } = {}) {
@@ -66,6 +68,8 @@ export interface ErrorJson {
   code: string;
   message: string;
   outcome?: string;
+  acknowledged?: number;
+  required?: number;
   request_id?: string;
 }
 
@@ -83,8 +87,20 @@ export function errorOf(json: ErrorJson, status = 0): DynamoError {
   const known = CLASSES.find(([, codes]) => codes.includes(json.code))?.[0];
   const Kind = known ?? ([502, 503, 504].includes(status) ? UnavailableError : DynamoError);
   const error = new Kind(json.message, json.code, { mayBeStored: json.outcome === "unknown" });
+  const hadQuorum = Boolean(json.required) && (json.acknowledged ?? 0) >= (json.required ?? 0);
+  error.fallbacksOnly = json.code === "quorum" && hadQuorum && !error.mayBeStored;
   error.requestId = json.request_id;
   return error;
+}
+
+/** Ignores that a key may or may not exist. This suits a read before a write that must stay possible. */
+export function ignoreFallbacksOnly(error: DynamoError): undefined {
+  if (!error.fallbacksOnly) throw error;
+}
+
+/** Reports whether another attempt is worthwhile. A node that reaches only fallbacks still serves writes, so the client stays there. */
+export function isTemporary(error: unknown): boolean {
+  return error instanceof UnavailableError && !error.fallbacksOnly;
 }
 
 export function aborted(signal: AbortSignal, mayBeStored: boolean): DynamoError {

@@ -2,11 +2,11 @@ import { check, type None, READ, WRITE } from "./arguments.js";
 import type { Batcher } from "./batcher.js";
 import { type Data, snapshot, uniqueId } from "./bytes.js";
 import type { Cluster } from "./cluster.js";
-import { BatchError, DynamoError } from "./errors.js";
+import { BatchError, DynamoError, ignoreFallbacksOnly } from "./errors.js";
 import { Opaque } from "./opaque.js";
 import { type Operation, singleRequest } from "./operation.js";
 import { type Access, nameOf } from "./order.js";
-import { type Result, resultOf } from "./results.js";
+import { Result, resultOf } from "./results.js";
 import { Counter, DynamoMap, DynamoSet, type Entries, Expiry, entriesOf, listOf, type Place } from "./typed.js";
 import { UpdateExpiry, type UpdateOptions } from "./update.js";
 import { type Options, pathOf, ttlOf, type WaitOptions, type WriteOptions } from "./wire.js";
@@ -97,7 +97,8 @@ export class Store extends Opaque {
     const { keepTtl: _, ...ofWrite } = options;
     const expiry = new UpdateExpiry(options);
     for (;;) {
-      const old = await this.get(name, { r, quorum, signal, timeoutMs });
+      const found = await this.get(name, { r, quorum, signal, timeoutMs }).catch(ignoreFallbacksOnly);
+      const old = found ?? new Result([], ""); // without an owner, the write becomes a sibling
       const value = await change(old);
       try {
         return await this.put(name, value, { ...ofWrite, expires: expiry.after(old.expiry), context: old.context });

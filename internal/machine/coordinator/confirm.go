@@ -37,9 +37,13 @@ func (r *request) isConfirmed(set version.Siblings, answerOf func(owner id.Node)
 	return !lacksInOtherDatacentre && !slices.ContainsFunc(r.c.view.Layouts.Live, lacksQuorum)
 }
 
-// writeQuorum returns the W of the request in a layout.
+// writeQuorum returns the W of the request in a layout. For a read that no write follows it is at most the size of its own quorum,
+// so that it needs no more nodes for a deleted key than for any other.
 func (r *request) writeQuorum(l *ring.Layout) int {
 	rule := quorum.Rule{Kind: quorum.Write, W: r.c.config.W, Chosen: r.Options.W}
+	if !r.Op.IsWrite() && !r.Options.ForWrite {
+		return min(rule.Need(l), r.rule.Need(l))
+	}
 	return rule.Need(l)
 }
 
@@ -64,23 +68,29 @@ type ownerPage struct {
 	page  *clientop.Page
 }
 
-// notePage keeps the answer of a peer that is an owner, if the result must say what is not confirmed.
+// notePage keeps the answer of a peer that is an owner.
 func (l *listing) notePage(p *peer, page *clientop.Page) {
-	if l.r.Options.ForWrite && p.For == "" {
+	if p.For == "" {
 		l.pages = append(l.pages, ownerPage{p.Node, page})
 	}
 }
 
 // unconfirmed returns the items of the merged page that are not confirmed. A list asks no other datacentre, so it confirms
 // nothing for a write that needs a quorum in each.
-func (l *listing) unconfirmed() (items []clientop.Item) {
-	r := l.r
-	switch {
+func (l *listing) unconfirmed() []clientop.Item {
+	switch r := l.r; {
 	case !r.Options.ForWrite || l.merged == nil:
 		return nil
 	case r.c.quorumKind(r.Options.Quorum) == clientop.QuorumEach:
 		return l.merged.Items
-	case r.ownsRead() && r.own.State == quorum.Done:
+	}
+	return l.unconfirmedOf(func(version.Siblings) bool { return true })
+}
+
+// unconfirmedOf returns the items of the merged page that matter, and are not confirmed.
+func (l *listing) unconfirmedOf(matters func(version.Siblings) bool) (items []clientop.Item) {
+	r := l.r
+	if r.ownsRead() && r.own.State == quorum.Done {
 		l.pages = append(l.pages, ownerPage{r.own.Node, l.own})
 	}
 	for _, it := range l.merged.Items {
@@ -90,7 +100,7 @@ func (l *listing) unconfirmed() (items []clientop.Item) {
 			}
 			return answer
 		}
-		if !r.isConfirmed(it.Set, answerOf) {
+		if matters(it.Set) && !r.isConfirmed(it.Set, answerOf) {
 			items = append(items, it)
 		}
 	}

@@ -46,6 +46,8 @@
 //	calls.go                  timeouts and retries of calls to peers, by a policy that the task sets
 //	votes.go                  the request as a quorum.Quorum, which counts the votes
 //	fallbacks.go, choice.go   whom to ask next
+//	gather.go                 the members with hints, which a read asks too
+//	missing.go, deleted.go    when a read may say that a key is missing
 //	findings.go               what reads have found
 //	bulk.go                   the background slots of lists and restores
 //	difference.go             what other owners get of a change

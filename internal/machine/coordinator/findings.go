@@ -23,6 +23,8 @@ type findings struct {
 	merged version.Siblings
 	// own is this node's answer. It is merged once it is durable.
 	own version.Siblings
+	// byOwner is set if the latest read has an answer that would have the key if it existed.
+	byOwner bool
 	// replaced has the dots of those versions of a repeated write that nodes have replaced. It is nil if there are none.
 	replaced *version.Clock
 	// layouts are the layouts by which the latest read has begun.
@@ -151,8 +153,8 @@ func (r *request) hasNewOwners() bool {
 
 // readAgain returns what follows a read that cannot go on by its layouts.
 func (r *request) readAgain() outcome {
-	if r.replied { // it was only to repair
-		return then(finish)
+	if r.replied { // it was only to repair, or its list begins again
+		return finishWith(r.withoutVotes(contract.CodeQuorum))
 	}
 	if r.Op != clientop.OpGet && r.from != nil && !r.ownsRead() && !r.standsIn {
 		// Nothing has been written, and a forwarded write is not forwarded again.
@@ -171,6 +173,10 @@ func (r *request) conclude(now core.Now, t quorum.Tally, out *core.Out) outcome 
 	if r.c.view.Clock.At(now) == core.ClockRight { // owners that have dropped this data need no repair
 		r.found.merged = expiry.Drop(r.found.merged, int64(now.Wall-core.MaxClockError))
 	}
+	if !r.Options.ForWrite && r.guessesMissing(now) {
+		// The owners may have had the key for years. The votes tell the client that only fallbacks have answered.
+		return finishWith(t.Result(contract.CodeQuorum, clientop.NotWritten))
+	}
 	if r.Options.IfExists && r.found.partial.stored.IsEmpty() {
 		if result, skipped := r.skipIfMissing(now, t); skipped {
 			return finishWith(result)
@@ -178,6 +184,23 @@ func (r *request) conclude(now core.Now, t quorum.Tally, out *core.Out) outcome 
 	}
 	if r.Op != clientop.OpGet {
 		return r.writeAfterRead(quorum.Won)
+	}
+	return r.concludeGet(now, t, out)
+}
+
+// concludeGet is the part of conclude that answers a get.
+func (r *request) concludeGet(now core.Now, t quorum.Tally, out *core.Out) outcome {
+	switch completes := r.mustCompleteDelete(now, t); {
+	case completes && r.found.partial.excerpts:
+		return r.readWhole()
+	case r.onEnd != nil && completes:
+		return outcome{next: complete, result: t.Result(contract.CodeOK, 0)}
+	case r.onEnd != nil:
+		return finishWith(t.Result(contract.CodeOK, 0))
+	case completes:
+		if result := r.resultOfGet(now, t); result.Outcome != clientop.NotWritten { // otherwise the clock is wrong
+			return outcome{next: complete, result: result}
+		}
 	}
 
 	// A blocking read is answered when R owners have its result. Otherwise it could return a value that only one owner
@@ -241,6 +264,7 @@ func (r *request) resultOfGet(now core.Now, t quorum.Tally) clientop.Result {
 	result := t.Result(contract.CodeOK, 0)
 	result.Set, result.Context = merged, merged.Clock
 	result.Unconfirmed = r.Options.ForWrite && !r.readConfirms(merged)
+	result.Incomplete = r.Options.ForWrite && r.guessesMissing(now)
 	if r.Options.Typed {
 		return result
 	}

@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"time"
+
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
@@ -30,6 +32,10 @@ type listing struct {
 	merged *clientop.Page
 	// pages has the answers of other owners; see notePage.
 	pages []ownerPage
+	// gathered is set if the list begins with the pages of hint holders in merged.
+	gathered bool
+	// deletes is nil until the quorum has answered, and stays so unless the page shows deletes that may have failed.
+	deletes *completions
 
 	// Root and built identify this node's replicas when it read its answer. Owners with the same ones do not
 	// send theirs.
@@ -43,7 +49,7 @@ func (l *listing) begin(now core.Now, out *core.Out) outcome {
 	at := c.view.ReadLayout()
 	r.calls.policy = policy{retries: true}
 	l.chooseQuorum(at)
-	l.layout, l.own, l.merged, l.pages, l.root = at.Name(), nil, nil, nil, core.TreeHash{}
+	l.layout, l.own, l.pages, l.root, l.deletes = at.Name(), nil, nil, core.TreeHash{}, nil
 	r.own.State, r.fallbacks = quorum.Idle, fallbacks{}
 	r.calls.release(out)
 	if r.Options.R > at.OwnerCount() {
@@ -53,6 +59,13 @@ func (l *listing) begin(now core.Now, out *core.Out) outcome {
 		l.merged = &clientop.Page{Done: true}
 		return l.end(now, clientop.Result{Code: contract.CodeOK}, out)
 	}
+	if !l.gathered {
+		l.merged = nil
+		if l.gathered = r.findHolders(now); l.gathered {
+			return outcome{next: gather, after: readPage, list: l}
+		}
+	}
+	l.gathered = false
 	r.calls.addOwners(r.partition, at)
 	c.rank(r.calls.peers)
 	if r.ownsRead() {
@@ -61,6 +74,7 @@ func (l *listing) begin(now core.Now, out *core.Out) outcome {
 	if l.own != nil {
 		l.root, l.built = c.local.Content(r.partition)
 	}
+	r.askOwningHolders(now, out)
 	return then(settle)
 }
 
@@ -85,15 +99,19 @@ func (l *listing) fits(p *clientop.Page) bool {
 }
 
 func (l *listing) message(_ core.Now, p *peer) (core.Message, int) {
-	bytes := 0
-	if l.options.Data {
-		bytes = l.options.Limit.Bytes
-	}
 	m := l.question(p.For != "")
 	if !m.Hints {
 		m.Root = l.root
 	}
-	return m, bytes
+	return m, l.answerBytes()
+}
+
+// answerBytes returns the size by which the timeout of a question grows.
+func (l *listing) answerBytes() int {
+	if l.options.Data {
+		return l.options.Limit.Bytes
+	}
+	return 0
 }
 
 // readOwn reads this node's replicas, or its hints if it is a fallback.
@@ -114,7 +132,7 @@ func (l *listing) readOwnHints(_ core.Now, out *core.Out) { l.readOwn(true, out)
 func (l *listing) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
 	r := l.r
 	reply, ok := m.(*core.Listed)
-	if !ok {
+	if !ok || l.deletes != nil { // the page does not change while its deletes are completed
 		return then(wait)
 	}
 	if l.slot != nil && reply.Pause > 0 {
@@ -131,13 +149,21 @@ func (l *listing) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 		r.ask(now, p, out)
 		return then(wait)
 	}
-	p.State, p.Unfilled = quorum.Failed, reply.Unfilled
+	p.Unfilled = reply.Unfilled
+	l.noteAnswer(now, p, valid, out)
 	if valid {
-		p.State = quorum.Done
 		l.notePage(p, page)
-		r.c.caller.Answered(now.Mono, &p.call, 0, out) // a get is much faster
 	}
 	return then(settle)
+}
+
+// noteAnswer ends the call to a peer that has sent a page.
+func (l *listing) noteAnswer(now core.Now, p *peer, valid bool, out *core.Out) {
+	p.State = quorum.Failed
+	if valid {
+		p.State = quorum.Done
+		l.r.c.caller.Answered(now.Mono, &p.call, 0, out) // a get is much faster
+	}
 }
 
 // mergeOwn merges this node's answer, unless that was done. It reports whether the answer is consistent with
@@ -168,12 +194,15 @@ func (l *listing) merge(p *clientop.Page) bool {
 // settle answers once the quorum has answered, or cannot any more.
 func (l *listing) settle(now core.Now, out *core.Out) outcome {
 	r := l.r
+	if l.deletes != nil {
+		return l.completeDeletes(now, out)
+	}
 	if r.own.State == quorum.Done && !l.mergeOwn() {
 		r.own.State = quorum.Failed
 	}
 	switch votes := l.votes(); votes.Verdict() {
 	case quorum.Won:
-		return l.end(now, votes.Result(contract.CodeOK, 0), out)
+		return l.conclude(now, votes.Result(contract.CodeOK, 0), out)
 	case quorum.Lost:
 		return l.end(now, votes.Result(contract.CodeQuorum, 0), out)
 	case quorum.Undecided:
@@ -186,15 +215,33 @@ func (l *listing) settle(now core.Now, out *core.Out) outcome {
 	return then(wait)
 }
 
+// conclude returns what follows when the list has its quorum.
+func (l *listing) conclude(now core.Now, result clientop.Result, out *core.Out) outcome {
+	if l.r.awaitsOwningHolder() {
+		return then(wait)
+	}
+	if l.deletes = l.findCompletions(now, result); l.deletes != nil {
+		return then(settle)
+	}
+	return l.end(now, result, out)
+}
+
+func (l *listing) due() time.Duration { return l.r.holders.due() }
+
+func (l *listing) tick(now core.Now, _ *core.Out) outcome {
+	l.r.holders.tick(now)
+	return then(settle)
+}
+
 func (l *listing) votes() quorum.Tally { return l.r.quorum().Count(l.r.c.view.ReadLayout()) }
 
 func (l *listing) expire(now core.Now, out *core.Out) outcome {
 	return l.end(now, l.votes().Result(contract.CodeTimeout, 0), out)
 }
 
-// relayout starts the page over if the owners may be others.
+// relayout starts the page over if the owners may be others. The gets that complete its deletes may end with any new layouts.
 func (l *listing) relayout(now core.Now, out *core.Out) outcome {
-	if l.r.c.view.ReadLayout().Name() == l.layout {
+	if l.r.c.view.ReadLayout().Name() == l.layout && l.deletes == nil {
 		return then(wait)
 	}
 	l.r.renew()

@@ -49,14 +49,14 @@ func TestEmptyDatacentreAsksTheOtherOne(t *testing.T) {
 	}
 }
 
-// A cut link does not make a sloppy read fail, whether or not the node has noticed it.
-func TestEmptyDatacentreAnswersAlone(t *testing.T) {
+// Empty disks cannot know that a key is missing, whether or not the node has noticed that the link is cut.
+func TestEmptyDatacentreCannotAnswerAlone(t *testing.T) {
 	for _, others := range []core.Status{core.Dead, core.Alive} {
 		b := readInEmptyDatacentre(t, others)
 		for others == core.Alive && b.limiter.Running() > 0 {
 			b.pass(10 * time.Millisecond)
 		}
-		if r := b.result(); r.Code != contract.CodeNotFound {
+		if r := b.result(); !r.IsFallbacksOnly() {
 			t.Errorf("the other datacentre looks %v, and the client gets %+v", others, r)
 		}
 	}

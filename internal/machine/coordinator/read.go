@@ -57,7 +57,7 @@ func (t *reading) begin(now core.Now, out *core.Out) outcome {
 	r := t.r
 	r.calls.policy = policy{retries: true}
 	r.countVotesAs(quorum.Read)
-	r.found.layouts = r.layouts()
+	r.found.layouts, r.found.byOwner = r.layouts(), false
 	r.found.partial.indexed, r.found.partial.stored = false, version.Clock{}
 	r.listOwners(out)
 	if r.ownsRead() && !t.prefetchOwn(out) {
@@ -69,6 +69,7 @@ func (t *reading) begin(now core.Now, out *core.Out) outcome {
 	if r.c.config.ReadAll || r.each || t.giveUpAt != core.Never {
 		t.askAll(now, out)
 	}
+	r.askOwningHolders(now, out)
 	r.askMissing(now, t, out)
 	t.planHedge(now)
 	r.c.probeBeside(now, r, out)
@@ -119,6 +120,8 @@ func (t *reading) settle(now core.Now, out *core.Out) outcome {
 		r.c.countQuorum(telemetry.QuorumRead, quorum.Lost, votes)
 		return finishWith(votes.Result(contract.CodeQuorum, clientop.NotWritten))
 	case t.giveUpAt == core.Never && t.otherDatacentre.awaits(now, r, votes, out):
+		return then(wait)
+	case t.awaitsOwner(now, out), r.awaitsOwningHolder():
 		return then(wait)
 	case r.lacksSeen():
 		return t.findSeen(now, votes, out)
@@ -198,12 +201,13 @@ func (t *reading) planHedge(now core.Now) {
 }
 
 func (t *reading) due() time.Duration {
-	return min(t.hedgeAt, t.giveUpAt, t.otherDatacentre.due())
+	return min(t.hedgeAt, t.giveUpAt, t.otherDatacentre.due(), t.r.holders.due())
 }
 
 // tick asks one more owner if it is time to, and has the percentiles of the slow ones show it.
 func (t *reading) tick(now core.Now, out *core.Out) outcome {
 	r := t.r
+	r.holders.tick(now)
 	if t.hedgeAt > now.Mono {
 		return then(settle)
 	}

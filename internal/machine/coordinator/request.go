@@ -45,7 +45,7 @@ type request struct {
 	limited bool
 	// wentOn is set once a write has ended its read, which may have changed its context.
 	wentOn bool
-	// minted is set once this node has stored the version of the write.
+	// minted is set once this node has stored the version of the write, or a get has begun to complete a delete.
 	minted bool
 	// replied is set if the request owes nobody a clientop.Result: it has sent one, or is background work. It may still be running.
 	replied bool
@@ -61,6 +61,9 @@ type request struct {
 	found    findings
 	forwards forwards
 	refusals refusals
+	holders  holders
+	// onEnd takes the result of a get that a list has begun. It is nil for other requests.
+	onEnd func(now core.Now, result clientop.Result)
 	// quorumPage is nil unless the request lists rows for a strict watch.
 	quorumPage *quorumPage
 	// traffic tells the peers for whom they work.
@@ -256,6 +259,9 @@ func (r *request) finish(now core.Now, result clientop.Result, out *core.Out) {
 	c := r.c
 	if !r.replied {
 		r.answer(now, result, out)
+	}
+	if r.onEnd != nil {
+		r.onEnd(now, result)
 	}
 	r.trace.giveUp(now, r.calls.peers, out)
 	r.calls.release(out)

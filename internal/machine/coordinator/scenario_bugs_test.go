@@ -64,6 +64,13 @@ func TestCoordinatorScenariosNeedTheirRules(t *testing.T) {
 		{"list-unconfirmed", "trust-unconfirmed", listUnconfirmed},
 		{"list-of-fallbacks", "list-counts-fallbacks", listOfFallbacks},
 		{"list-below-overlap", "list-reads-only-r", listBelowOverlap},
+		{"missing-on-fallbacks", "fallbacks-say-missing", playFile},
+		{"write-in-hints", "ignore-hint-holders", playFile},
+		{"list-in-hints", "ignore-hint-holders", listInHints},
+		{"write-at-holding-owner", "skip-holding-owner", playFile},
+		{"hint-delivered-meanwhile", "ignore-hint-holders", playFile},
+		{"failed-delete", "show-failed-delete", playFile},
+		{"list-failed-delete", "list-failed-delete", listFailedDelete},
 		{"large-difference", "difference-without-digest", largeDifference},
 	} {
 		t.Run(s.name, func(t *testing.T) {

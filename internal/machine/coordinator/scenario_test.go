@@ -34,6 +34,7 @@ import (
 //	pass DURATION                    time passes
 //	stall DURATION                   time passes while a stands still, so its timers do not run
 //	dead|suspected NODE...           a learns that these nodes are dead, or suspects them
+//	holds NODE OWNER                 a learns that the node has hints or markers for the owner
 //	clock right|wrong|unknown [ahead=DURATION]   a learns how its wall clock compares with the others
 //	shutdown finishing|announcing    a reaches this phase of an orderly stop
 //	layout copy|moved|done           the cluster reaches this phase of the change to its larger layout
@@ -185,6 +186,8 @@ func (s *scenario) play(d *datadriven.TestData) string {
 		s.believe(core.Dead, nodesOf(d)...)
 	case "suspected":
 		s.believe(core.Suspected, nodesOf(d)...)
+	case "holds":
+		s.announce(id.Node(first), id.Node(word(d, 1)), s.layouts[0].Partition(s.key))
 	case "clock":
 		states := map[string]core.ClockState{"right": core.ClockRight, "wrong": core.ClockWrong, "unknown": core.ClockUnknown}
 		v := *s.Coordinator.view

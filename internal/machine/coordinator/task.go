@@ -59,20 +59,23 @@ const (
 	settle                     // Something has changed, and the task looks at its votes again.
 	route                      // The request chooses its first task.
 	restart                    // The request voids its questions, and chooses its first task again.
+	gather                     // The request asks the members that have hints, before it reads.
 	read                       // The request reads a quorum.
 	readIfPossible             // A write reads a quorum, and goes on without one if that takes too long.
 	search                     // The request asks all members for what its client has seen.
 	repair                     // A get brings owners up to date.
+	complete                   // A get stores the tombstone that it has found at enough nodes.
 	write                      // This node mints the version and replicates it.
 	forward                    // Another node executes the write.
 	readRows                   // The request reads a range of a collection, or its changes.
+	readPage                   // A list or range goes on after it has gathered hints.
 	finish                     // The request ends.
 )
 
 // outcome is what a task has reached, and what follows it.
 type outcome struct {
 	next step
-	// result goes with finish. The client gets it, unless it has its answer already.
+	// result goes with finish and complete. The client gets it, unless it has its answer already.
 	result clientop.Result
 	// votes goes with search. It has the votes of the read before it.
 	votes quorum.Tally
@@ -80,6 +83,10 @@ type outcome struct {
 	read quorum.Verdict
 	// owners goes with forward. It has the nodes to ask, or is empty if all owners are asked.
 	owners []peer
+	// after goes with gather. It is the step that follows.
+	after step
+	// list goes with readPage, and with a gather before it.
+	list *listing
 }
 
 func then(next step) outcome                    { return outcome{next: next} }
@@ -99,6 +106,8 @@ func (r *request) run(now core.Now, o outcome, out *core.Out) {
 		case restart:
 			r.renew()
 			o = r.route(now, out)
+		case gather:
+			o = r.start(now, &gathering{r: r, after: o.after, list: o.list}, out)
 		case read:
 			o = r.start(now, newReading(r, core.Never), out)
 		case readIfPossible:
@@ -107,12 +116,16 @@ func (r *request) run(now core.Now, o outcome, out *core.Out) {
 			o = r.start(now, newSearching(r, o.votes), out)
 		case repair:
 			o = r.start(now, newRepairing(r), out)
+		case complete:
+			o = r.start(now, &completing{writing: writing{r: r}, answer: o.result}, out)
 		case write:
 			o = r.start(now, newWriting(r, o.read), out)
 		case forward:
 			o = r.start(now, newForwarding(r, o.owners), out)
 		case readRows:
 			o = r.start(now, r.rowsTask(), out)
+		case readPage:
+			o = r.start(now, o.list, out)
 		case finish:
 			r.finish(now, o.result, out)
 			return
@@ -145,7 +158,7 @@ func (r *request) route(now core.Now, out *core.Out) outcome {
 	case wanted > r.c.view.ReadLayout().OwnerCount():
 		return finishWith(clientop.Result{Code: contract.CodeQuorum, Outcome: clientop.NotWritten, Required: wanted})
 	case r.Op == clientop.OpGet:
-		return then(read)
+		return r.afterHolders(now, read)
 	case r.IsLate(now.Mono, now.Resumed):
 		return finishWith(r.lateResult())
 	case !owned && !r.standsIn:
@@ -157,7 +170,7 @@ func (r *request) route(now core.Now, out *core.Out) outcome {
 		r.own.State = quorum.Idle
 		return outcome{next: forward, owners: earlier}
 	case r.mustRead():
-		return then(read)
+		return r.afterHolders(now, read)
 	case r.repeat() != clientop.NoRepeat:
 		// Another owner may have the version of the first try. If this node minted a second one, a write that has seen
 		// only one of them would leave the other in place.

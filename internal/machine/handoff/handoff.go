@@ -183,7 +183,7 @@ func (h *Handoff) Next() (time.Duration, bool) {
 	case h.reportDue():
 		at = min(at, h.reportedAt+reportInterval)
 	case h.hintsChanged():
-		at = min(at, h.reportedAt+hintReportInterval)
+		at = min(at, h.hintReportDue())
 	}
 	return at, at != core.Never
 }
@@ -254,10 +254,18 @@ func (h *Handoff) hintsChanged() bool {
 	return numbers(h.local.Hints()) != numbers(h.reported.Hints) && !h.view.Stamp().IsZero()
 }
 
+// hintReportDue returns when Control must learn that the hints have changed.
+func (h *Handoff) hintReportDue() time.Duration {
+	if h.local.Hints().Targeted != h.reported.Hints.Targeted { // reads miss these hints until the members have heard of them
+		return h.reportedAt + reportInterval
+	}
+	return h.reportedAt + hintReportInterval
+}
+
 // sendReport reports the progress of this shard to Control: at once if the layouts have
 // changed or all pulls are complete.
 func (h *Handoff) sendReport(now core.Now, out *core.Out) {
-	due := h.reportDue() || h.hintsChanged() && now.Mono >= h.reportedAt+hintReportInterval
+	due := h.reportDue() || h.hintsChanged() && now.Mono >= h.hintReportDue()
 	recent := h.reportedAt != 0 && now.Mono < h.reportedAt+reportInterval
 	if !due || recent && len(h.puller.pulls) > 0 {
 		return
@@ -266,6 +274,7 @@ func (h *Handoff) sendReport(now core.Now, out *core.Out) {
 	h.reported = core.ShardReport{
 		Shard: h.config.Shard, Stamp: h.view.Stamp(), Moved: h.moved,
 		UnownedPartitions: len(h.pusher.partitions), Alarms: h.local.Alarms(), Hints: h.local.Hints(),
+		Undelivered: h.sweeper.route.undelivered(),
 	}
 	h.puller.report(&h.reported)
 	out.Shards = append(out.Shards, h.reported)

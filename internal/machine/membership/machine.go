@@ -143,6 +143,7 @@ func (m *Machine) finishStep(now core.Now, out *core.Out) {
 	m.guarding.Advance(m.planner.Reports)
 	m.filling.Advance(now, m.planner.Reports)
 	m.planner.UpdateSelf(m.guarding.Newest.Guard.Has(m.cfg.Self))
+	m.announceHints()
 	m.changeHome(now)
 	m.planner.AdvancePhase()
 	m.advanceFounding(now, out)

@@ -38,7 +38,8 @@ func (m *Machine) View() *core.View {
 		Drain:       m.drain.durable,
 		Provisional: m.disk.IsProvisional(),
 		Unverified:  !m.disk.Verified, Untrusted: m.disk.Untrusted(),
-		Peers: make([]core.Peer, 0, len(r.Peers)),
+		HintHolders: m.hintHolders(),
+		Peers:       make([]core.Peer, 0, len(r.Peers)),
 	}
 	for _, l := range t.Published.Live {
 		for _, member := range l.Members() {

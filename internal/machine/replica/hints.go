@@ -237,6 +237,9 @@ func (h *hints) updateTally(p ring.Partition, before, after []clientop.HintOwner
 	}
 	for _, o := range after {
 		if _, known := findOwner(before, o.Node); !known {
+			if _, isTarget := findPending(t.pending, o.Node); !isTarget {
+				h.report.Targeted++
+			}
 			t.pending = changePending(t.pending, o.Node, 1)
 			h.report.Pending = changePending(h.report.Pending, o.Node, 1)
 		}

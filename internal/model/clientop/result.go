@@ -34,7 +34,8 @@ type Result struct {
 	// Contended says that a request for a guarded key has timed out while it waited for a transaction or another write.
 	Contended bool
 	// Incomplete says that too few filled owners have answered a list or range, so that its Page may lack keys or have old
-	// values. Only a client that has asked for a sloppy quorum, its own R or Options.Partial gets such a page.
+	// values. Only a client that has asked for a sloppy quorum, its own R or Options.Partial gets such a page. After a get with
+	// Options.ForWrite, it says that what the get lacks may exist. The caller may write, but must otherwise fail with WithoutOwner.
 	Incomplete bool
 	// Acknowledged and Required are the votes that the request got and needed. If two
 	// layouts are live, they are those of the layout that lacked the most votes. A request that has
@@ -71,6 +72,16 @@ type Result struct {
 	GuardedPage *GuardedPage
 	// Measured is for operators. The shell completes it from Request.Timing.
 	Measured Measured
+}
+
+// IsFallbacksOnly reports whether a request has failed although it had its quorum, because fallbacks cannot know that something is missing.
+func (r *Result) IsFallbacksOnly() bool {
+	return r.Code == contract.CodeQuorum && r.Outcome != Unknown && r.Required > 0 && r.Acknowledged >= r.Required
+}
+
+// WithoutOwner returns the failure of a get that is Incomplete.
+func (r *Result) WithoutOwner() Result {
+	return Result{Code: contract.CodeQuorum, Outcome: NotWritten, Acknowledged: r.Acknowledged, Required: r.Required, Fallbacks: r.Fallbacks}
 }
 
 // Size returns the bytes of the values in a result, and of the keys in its page.

@@ -18,5 +18,8 @@ const FormatLargeCollections Format = 22
 // not need.
 const FormatOmittedValues Format = 22
 
+// FormatUndelivered is the format from which members announce their Undelivered. Release 0.9 ignores it, so it does not wait for the agreement.
+const FormatUndelivered Format = 22
+
 // FormatDatabase0 is the format from which there are keys in kvstore.GuardedZero, and a decision.Database0.
 const FormatDatabase0 Format = 22

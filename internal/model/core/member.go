@@ -104,6 +104,8 @@ type Member struct {
 	RedisDatabase0 decision.Meaning
 	// IP is the IP address to which the host name in Addr leads, or empty. Peers try it first, because DNS may have an old one.
 	IP string
+	// Undelivered says which owners lack writes that the member has for them.
+	Undelivered Undelivered
 }
 
 // Disk returns the data directory of the member.
@@ -252,6 +254,8 @@ type View struct {
 	Layouts          LayoutState  // of this datacentre
 	OtherDatacentres []Datacentre // the other ones, sorted by ID
 	Peers            []Peer       // the other members, sorted by ID
+	// HintHolders has the members of this datacentre that may have hints or markers, this node included. It is usually empty.
+	HintHolders []HintHolder
 	// Budget limits the background work; nil: there is no limit.
 	Budget *Budget
 	// Space limits what the shards may store; nil: disk space is not measured.

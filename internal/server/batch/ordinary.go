@@ -36,6 +36,8 @@ type Ordinary struct {
 	known *types.Snapshot // what the latest request has found; nil: the key must be read
 	// unconfirmed is set if W nodes may not store what the latest read has found. A script then needs a write, even without steps.
 	unconfirmed bool
+	// withoutOwner is set if only fallbacks have found the key missing. It is the result of the jobs that write nothing.
+	withoutOwner *clientop.Result
 	// partial is set if the latest read has asked only for the fields of the jobs that it serves, which are read-only.
 	partial bool
 
@@ -92,6 +94,9 @@ func (q *Ordinary) Next(clock func() core.Now) (*clientop.Request, time.Duration
 			q.known = nil
 		case n == 0:
 			q.end(1, Result{Result: clientop.NotExecuted(contract.CodeOK)})
+		case readsFirst && len(steps) == 0 && q.withoutOwner != nil:
+			q.known = nil
+			q.end(n, Result{Result: *q.withoutOwner})
 		case readsFirst && len(steps) == 0 && q.fresh > 0 && (!q.unconfirmed || !mayWrite(q.jobs[:n])):
 			if q.end(min(n, q.fresh), Result{Result: clientop.NotExecuted(contract.CodeOK)}); q.fresh == 0 {
 				q.known = nil
@@ -184,7 +189,7 @@ func (q *Ordinary) send(now core.Now, n int, t *types.Transaction) (*clientop.Re
 // Finish is as Queue.Finish.
 func (q *Ordinary) Finish(now core.Now, r clientop.Result) time.Duration {
 	q.noteResult(now, &r)
-	q.fresh = 0
+	q.fresh, q.withoutOwner = 0, nil
 	switch {
 	case q.fetching:
 		return q.finishFetch(now, r)
@@ -199,6 +204,9 @@ func (q *Ordinary) Finish(now core.Now, r clientop.Result) time.Duration {
 	case r.Code == contract.CodeOK:
 		q.known, q.fresh = types.SnapshotOf(r.Set, int64(now.Wall)), q.sentFor
 		q.unconfirmed = r.Unconfirmed
+		if r.Incomplete {
+			q.withoutOwner = new(r.WithoutOwner())
+		}
 	default:
 		return q.failRead(now, q.sentFor, r)
 	}

@@ -213,13 +213,19 @@ func (r *request) Take(reply *clientop.Reply) clientop.Flusher {
 }
 
 // proceed passes a result to then. If the command ends with a read that is not confirmed, its reply waits for a confirmation.
+// It fails if only fallbacks have found the key missing.
 func (r *request) proceed() {
 	unconfirmed, found := r.result.Unconfirmed, r.result.Context
+	guessed, failure := r.result.Incomplete && r.Op == clientop.OpGet, r.result.WithoutOwner()
 	if then := r.then; then != nil {
 		r.then = nil
 		then(r)
 	}
-	if askedAgain := r.steps.Load() > 1; unconfirmed && !askedAgain {
+	switch askedAgain := r.steps.Load() > 1; {
+	case askedAgain:
+	case guessed:
+		r.call.failRequest(clientop.OpGet, &failure)
+	case unconfirmed:
 		read := r.result
 		r.then = func(r *request) { r.result = read } // the reply is that of the read
 		r.again(clientop.Confirmation(r.Key, found))

@@ -173,6 +173,9 @@ func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused
 		options := clientop.Options{R: w.Backend.Status().Quorums.R, Typed: true, ForWrite: !w.DryRun}
 		get := &clientop.Request{Op: clientop.OpGet, Key: r.Key, Background: true, Options: options}
 		found := w.Backend.Do(ctx, get, w.Limits.DefaultTimeout(get))
+		if found.Incomplete { // the restored value would become a sibling of the one that the owners have
+			found = found.WithoutOwner()
+		}
 		if found.Code != contract.CodeOK && found.Code != contract.CodeNotFound {
 			return 0, &rules.Refused{Code: found.Code, Message: rules.Explain(clientop.OpGet, found)}
 		}

@@ -24,6 +24,9 @@ func ExplainTo(op clientop.Op, r clientop.Result, ifUnknown string) string {
 		return fmt.Sprintf("a set or map can have at most %d members or fields, and a key at most %d MiB; "+
 			"remove some of its data, or divide it among several keys", types.MaxFields, id.MaxSetBytes>>20)
 	}
+	if r.IsFallbacksOnly() {
+		return "no owner of the key has answered with its data, and fallbacks cannot tell whether it exists; try again when an owner is back"
+	}
 	message := r.Code.Info().Message
 	if !strings.Contains(message, "{") {
 		return message

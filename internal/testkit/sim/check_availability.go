@@ -62,7 +62,7 @@ func (c availabilityChecker) checkAvailable(p *process, a *attempt, r *clientop.
 	}
 	wrongType := r.Code == contract.CodeWrongType && (o.key.isTyped() || o.key.mixed != nil)
 	changed := r.Code == contract.CodeConditionFailed && o.write.transaction() != nil // see transactionChecker
-	if succeeded(r) || changed || r.Code == contract.CodeTooManySiblings || wrongType {
+	if succeeded(r) || changed || r.Code == contract.CodeTooManySiblings || wrongType || c.mayLackOwner(a, at, r) {
 		return
 	}
 	c.verify(func() {
@@ -133,7 +133,7 @@ func (c availabilityChecker) mustSucceed(a *attempt, at reach) bool {
 			return false
 		}
 	}
-	return c.timeNeeded(a, at, failed) < c.timeAfterWait(p, a.began, o.timeout-a.reserve)
+	return c.timeNeeded(a, at, failed)+c.holderTime(a, at) < c.timeAfterWait(p, a.began, o.timeout-a.reserve)
 }
 
 // leaving returns the nodes that leave the cluster, as bits. They store no hints.

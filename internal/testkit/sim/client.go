@@ -74,6 +74,7 @@ type operation struct {
 	attempts        int
 	possiblyWritten bool // the outcome of an attempt was unknown
 	readModifyWrite bool // a get that a write with its context follows at once
+	watches         bool // a range that is the list of a watch
 	final           bool // it belongs to the checks at the end
 	strict          bool // only owners vote
 	apart           bool // the datacentres had their own copies when it began

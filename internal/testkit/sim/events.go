@@ -48,7 +48,7 @@ func newCheckers(w *facts) []checker {
 		treeChecker{w},
 	}
 	if withPlans {
-		all = append(all, w.trouble, newLagChecker(w), formatChecker{w}, newDatabase0Checker(w), typeChecker{w}, modelChecker{facts: w}, transactionChecker{w}, queueChecker{w})
+		all = append(all, w.trouble, newLagChecker(w), formatChecker{w}, newDatabase0Checker(w), typeChecker{w}, modelChecker{facts: w}, &missingChecker{facts: w}, transactionChecker{w}, queueChecker{w})
 	}
 	return all
 }

@@ -109,6 +109,7 @@ func (w *workload) readRows(c *client, keys []*keyHistory, r *clientop.Request) 
 	watches := r.Op == clientop.OpRange && !r.ListsCollections() && like.strict && c.ranges.IntN(3) == 0 && !like.options.ForWrite
 	w.arriveAt(p, arrives, func() {
 		for _, a := range all {
+			a.operation.watches = watches
 			if a.gen, a.sent = p.gen, p.up; !p.up { // the connection is refused
 				w.finishAttempt(a, &clientop.Result{Code: contract.CodeStopped})
 			}

@@ -166,7 +166,7 @@ class Cluster:
             except DynamoError as error:
                 request.may_be_stored |= error.may_be_stored and request.method != "GET"
                 error.may_be_stored = request.may_be_stored
-                if not isinstance(error, UnavailableError):
+                if not isinstance(error, UnavailableError) or error.fallbacks_only:
                     self._note_served(request)
                     raise
                 self.demote(node)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
 from typing import TypeVar, Unpack
 
-from .._errors import BatchError, DynamoError, InvalidRequestError
+from .._errors import BatchError, DynamoError, InvalidRequestError, suppress_fallbacks_only
 from .._state import Batch, Name, Seen, split
 from .._types import Data, Duration, Options, Result, WriteOptions
 from .._wire import (
@@ -120,7 +120,9 @@ class Store:
         keeps_expiry = keep_ttl and options.get("ttl") is None and options.get("expires") is None
         refused = None
         while True:
-            old, expires = await self._read(key, None, of_read)
+            old, expires = Result([], ""), None  # without an owner, the write becomes a sibling
+            with suppress_fallbacks_only():
+                old, expires = await self._read(key, None, of_read)
             new = change(old.siblings)
             if keeps_expiry:
                 options["expires"] = expires

@@ -15,6 +15,7 @@ from .. import (
     NotFoundError,
     WrongTypeError,
 )
+from .._errors import suppress_fallbacks_only
 from .._sync.cluster import backoff
 
 MAX_CONFLICTS = 100  # of one increment; their pauses add up to about 20 s
@@ -120,7 +121,9 @@ class OrdinaryKeys:
         return {}
 
     def add(self, key: str, value: bytes, ttl: float | None) -> bool:
-        missing = not self._client.get(key)
+        missing = True
+        with suppress_fallbacks_only():
+            missing = not self._client.get(key)
         if missing:
             self._client.put(key, value, overwrite=True, ttl=ttl)
         return missing
@@ -147,7 +150,9 @@ class OrdinaryKeys:
         return number
 
     def delete(self, key: str) -> bool:
-        existed = bool(self._client.get(key))
+        existed = False
+        with suppress_fallbacks_only():
+            existed = bool(self._client.get(key))
         self._client.delete(key)
         return existed
 

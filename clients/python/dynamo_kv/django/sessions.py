@@ -18,6 +18,7 @@ from django.utils.crypto import get_random_string
 
 from .. import Client, NotFoundError
 from .._adapters import MAX_TTL
+from .._errors import suppress_fallbacks_only
 from .._wire import to_bytes
 from ._clients import client_for
 
@@ -71,10 +72,12 @@ class SessionStore(SessionBase):
             self.create()
             return
         client, key = _locate(self.session_key)
-        found = client.map(key).get()
-        exists = _data_in(found) is not None
-        if exists == must_create:
-            raise CreateError if must_create else UpdateError
+        found: dict[str, bytes] = {}
+        with suppress_fallbacks_only():  # a save without "created" revives no session
+            found = client.map(key).get()
+            exists = _data_in(found) is not None
+            if exists == must_create:
+                raise CreateError if must_create else UpdateError
         ttl = min(self.get_expiry_age(), MAX_TTL)
         if ttl <= 0:
             self.delete()
@@ -92,7 +95,7 @@ class SessionStore(SessionBase):
         client, key = _locate(ending)
         # The mark must outlast the session. Nodes that extend the session meanwhile extend the whole map.
         ttl: float = max(1, self.get_session_cookie_age())
-        with suppress(NotFoundError):
+        with suppress(NotFoundError), suppress_fallbacks_only():
             ttl = max(ttl, client.expiry(key).get() or 0)
         client.map(key).update({"ended": ""}, remove=["created", "data"], ttl=min(ttl, MAX_TTL))
 

@@ -1,6 +1,6 @@
 import { check, type None } from "../arguments.js";
 import type { Database } from "../client.js";
-import type { DynamoError } from "../errors.js";
+import { type DynamoError, ignoreFallbacksOnly } from "../errors.js";
 import type { Hit } from "../typed.js";
 import type { Limits } from "../wire.js";
 import { ignoreMissing, Keys, MAX_TTL_MS } from "./shared.js";
@@ -30,7 +30,7 @@ export class RateLimitStore {
 
   async get(name: string): Promise<Hits | undefined> {
     return this.#keys.inTurn(this.prefix, name, "read", async (key, limits) => {
-      const count = await this.#keys.db.counter(key).get(limits);
+      const count = await this.#read(key, limits);
       return count > 0 ? hitsOf(await this.#withWindow(key, count, limits)) : undefined;
     });
   }
@@ -60,9 +60,14 @@ export class RateLimitStore {
       return await counter.hit(this.#windowMs, amount, limits);
     } catch (error) {
       if (!(error as DynamoError).mayBeStored) throw error;
-      const count = await counter.get(limits); // a retry could count the hit twice
+      const count = await this.#read(key, limits); // a retry could count the hit twice
       return this.#withWindow(key, count, limits);
     }
+  }
+
+  /** Each side of a network partition counts by itself, so a counter that only its owners may have is 0. */
+  async #read(key: string, limits: Limits): Promise<number> {
+    return (await this.#keys.db.counter(key).get(limits).catch(ignoreFallbacksOnly)) ?? 0;
   }
 
   /** Adds the TTL to a count. A counter without a TTL gets a whole window from its next hit. */

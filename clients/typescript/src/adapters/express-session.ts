@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import session, { type SessionData } from "express-session";
 import { check, type None } from "../arguments.js";
 import type { Database } from "../client.js";
+import { ignoreFallbacksOnly } from "../errors.js";
 import type { Limits } from "../wire.js";
 import { ignoreMissing, Keys, limitTtl } from "./shared.js";
 
@@ -116,7 +117,7 @@ export class SessionStore extends session.Store {
     await this.#keys.inTurn(this.#prefix, hash, "write", async (key, limits) => {
       const map = this.#keys.db.map(key);
       // An unknown object is a new session, or a copy of one that exists.
-      const found = this.#stored.get(session) === hash ? undefined : await map.texts(limits);
+      const found = this.#stored.get(session) === hash ? undefined : await fieldsOf(map.texts(limits));
       if (!found || isLive(found)) {
         await map.update({ data }, { ...limits, ttlMs: this.#renewedTtl(session) });
       } else {
@@ -153,6 +154,11 @@ export class SessionStore extends session.Store {
 /** Hashes the ID, which is a secret, because keys appear in logs. */
 function hashOf(id: string): string {
   return createHash("sha256").update(id).digest("hex");
+}
+
+/** Returns no fields if only fallbacks have answered, so that a login stays possible. */
+async function fieldsOf(reading: Promise<Record<string, string>>): Promise<Record<string, string>> {
+  return (await reading.catch(ignoreFallbacksOnly)) ?? {};
 }
 
 function isLive({ created, ended }: Record<string, string>): boolean {

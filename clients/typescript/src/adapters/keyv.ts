@@ -1,6 +1,6 @@
 import { check, type None } from "../arguments.js";
 import type { Database } from "../client.js";
-import type { DynamoError } from "../errors.js";
+import { type DynamoError, ignoreFallbacksOnly } from "../errors.js";
 import { Keys, limitTtl } from "./shared.js";
 
 /** The codes with which working nodes refuse a value. */
@@ -67,9 +67,9 @@ export class KeyvStore {
   /** Reports whether the key has existed. */
   async delete(name: string): Promise<boolean> {
     return this.#keys.inTurn(this.#prefix, name, "write", async (key, limits) => {
-      const old = await this.#keys.db.get(key, limits);
+      const old = await this.#keys.db.get(key, limits).catch(ignoreFallbacksOnly);
       await this.#keys.db.delete(key, limits);
-      return old.value !== undefined;
+      return old?.value !== undefined;
     });
   }
 

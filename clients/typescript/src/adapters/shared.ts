@@ -102,7 +102,7 @@ export function limitTtl(ms: number): number {
   return Math.min(Math.max(1, ms), MAX_TTL_MS);
 }
 
-/** Ignores the error of a TTL whose key has expired or was deleted. */
+/** Ignores the error of a TTL whose key has expired or was deleted, or is unknown because no owner has answered. */
 export function ignoreMissing(error: DynamoError): undefined {
-  if (error.code !== "not_found") throw error;
+  if (error.code !== "not_found" && !error.fallbacksOnly) throw error;
 }

@@ -139,6 +139,7 @@ func (r *Roster) replaceRecord(now core.Now, p *Peer, rec core.Member) {
 	if rec.Fill.IsFilling() != old.Fill.IsFilling() || learntOfChange {
 		r.Revision.Copies++
 	}
+	r.noteHints(&old, &rec)
 	if PersistentPart(rec) != PersistentPart(old) {
 		r.Revision.Stored++
 	}
@@ -155,6 +156,7 @@ func PersistentPart(rec core.Member) core.Member {
 	rec.CacheLimits = ""
 	rec.RedisDatabase0 = 0
 	rec.IP = ""
+	rec.Undelivered = core.Undelivered{}
 	rec.Redis = core.RedisOffer{}
 	return rec
 }

@@ -59,7 +59,7 @@ type Revisions struct {
 	Records  uint64 // any record, also this node's own
 	Stored   uint64 // the cluster, or the fields of a peer's record that outlast a restart
 	Members  uint64 // who the peers are: process, address, state, datacentre, zone and weight
-	Copies   uint64 // what copies depend on: which peers are not filled, and which know of a layout change
+	Copies   uint64 // what copies depend on: which peers are not filled, which know of a layout change, and who has hints
 	Identity uint64 // this node's cluster, datacentre and incarnation
 	News     uint64 // what peers must learn soon: this node's own record, and new members
 }
@@ -161,8 +161,16 @@ func (r *Roster) IsDurable() bool { return r.topology.IsDurable() && r.CanSend()
 // SetSelf replaces this node's own record, if it differs.
 func (r *Roster) SetSelf(rec core.Member) {
 	if rec != r.Self {
+		r.noteHints(&r.Self, &rec)
 		r.Self = rec
 		r.SelfChanged()
+	}
+}
+
+// noteHints counts a change of what a member's record says about its hints.
+func (r *Roster) noteHints(old, rec *core.Member) {
+	if holds := rec.MayHoldHints(); holds != old.MayHoldHints() || holds && rec.Undelivered != old.Undelivered {
+		r.Revision.Copies++
 	}
 }
 

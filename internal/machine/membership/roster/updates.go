@@ -56,6 +56,10 @@ func recordSize(rec *core.Member) int {
 			size += tagAndLength + len(optional)
 		}
 	}
+	if hints := rec.Undelivered.Encode(); hints != nil {
+		const tagAndLength = 3
+		size += tagAndLength + len(hints)
+	}
 	if rec.RedisDatabase0 != 0 {
 		const tagAndNumber = 3
 		size += tagAndNumber

@@ -536,6 +536,7 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 	st, stateErr := memberState(in.State)
 	adopted, stampErr := stamp(in.LayoutNumber, in.LayoutDigest, in.Phase)
 	progress, fillErr := fillOf(in.Fill)
+	undelivered, hintsErr := core.DecodeUndelivered(in.Undelivered)
 	return core.Member{
 		ID:          node,
 		Addr:        in.Addr,
@@ -560,13 +561,14 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		Lag:         core.Lag{Keys: in.Lacks, Comparing: in.Comparing},
 		Fill:        progress,
 		Compared:    in.Compared,
+		Undelivered: undelivered,
 		Redis:       offerOf(in),
 		State:       st,
 		Stamp:       adopted,
 		Synced:      ring.Name{Number: in.SyncedNumber, Digest: in.SyncedDigest},
 
 		RedisDatabase0: decision.Meaning(min(in.RedisDatabase0, kvstore.MaxDatabase)),
-	}, cmp.Or(stateErr, stampErr, fillErr)
+	}, cmp.Or(stateErr, stampErr, fillErr, hintsErr)
 }
 
 func offerOf(in *dynamov1.Member) core.RedisOffer {

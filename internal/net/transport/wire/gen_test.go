@@ -528,6 +528,8 @@ func samples(tb testing.TB) []core.Message {
 	}
 	next := decided
 	next.Number++
+	undelivered := core.Undelivered{Known: true, Unowned: true}
+	undelivered.Add(3, "n2")
 	state := core.GossipState{
 		Cluster: 9, Format: core.FormatNewest, DiskStamp: 10, Remembers: 11, Unverified: true, Sources: []uint64{13}, Vouches: true, Voted: 12,
 		Members: []core.Member{{
@@ -536,7 +538,7 @@ func samples(tb testing.TB) []core.Message {
 			Stamp: core.Stamp{Layout: name, Phase: core.PhaseDone}, Synced: name,
 			Delivered: true, Stopped: true, DiskHangs: true, AcceptsLoss: true, DiskFull: true, HomeID: "us", Renewed: 6, Copied: 7, Compared: 8, Lag: core.Lag{Keys: 9, Comparing: true},
 			Fill:        core.Fill{Partitions: 9, Left: 8, Bytes: 7, BytesLeft: 6, Rate: 5, Incomplete: 4, WaitsFor: "n2", Kept: core.KeptNeeded},
-			CacheLimits: "2=1GiB", IP: "10.0.0.1", RedisDatabase0: 2,
+			CacheLimits: "2=1GiB", IP: "10.0.0.1", RedisDatabase0: 2, Undelivered: undelivered,
 			Redis: core.RedisOffer{Addr: "db.example:6379", Readiness: core.ReadinessFull, SentinelUsed: true, SentinelAddr: "db.example:26379", Claim: 7, Recovering: true},
 		}},
 		Layouts: core.LayoutState{Live: liveLayouts(tb, 2, 3), Phase: core.PhaseCopy},

@@ -182,6 +182,9 @@ func stateSize(s core.GossipState) int {
 		if m.RedisDatabase0 != 0 {
 			size += varintBytes
 		}
+		if m.Undelivered.Known {
+			size += fieldBytes + core.MaxUndeliveredBytes
+		}
 		if m.IP != "" {
 			size += fieldBytes + len(m.IP)
 		}
