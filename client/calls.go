@@ -40,7 +40,8 @@ func (c *Client) Get(ctx context.Context, key string, options ...Option) (*GetRe
 //
 // If another client writes the key between the read and the write, both values are kept as
 // siblings, and the next update gets both. With [Settle], Update merges them after its
-// write.
+// write. If no owner of the key can be reached, change gets only what the fallbacks have,
+// and the result becomes a sibling of the owners' value.
 //
 // If change returns an error, Update ends, and its error wraps that one. The returned
 // context covers the written value. Update takes the options of reads and writes, except

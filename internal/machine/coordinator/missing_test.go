@@ -98,7 +98,7 @@ func TestRequestsOnFallbacksAlone(t *testing.T) {
 			b.believe(core.Dead, owners...)
 			c.request.Key = newKey(b.key(false))
 			b.submit(c.request)
-			for b.limiter.Running() > 0 {
+			for range 100 {
 				b.answerAsEmptyFallbacks(owners)
 				b.commit()
 				b.pass(10 * time.Millisecond)

@@ -122,6 +122,8 @@ type Handoff struct {
 
 	reportedAt time.Duration
 	reported   core.ShardReport // the last report
+	// reportedTargets is Hints.HintTargets at that time.
+	reportedTargets uint64
 }
 
 // New returns a Handoff without a view. It takes its background slots from the pool.
@@ -256,7 +258,7 @@ func (h *Handoff) hintsChanged() bool {
 
 // hintReportDue returns when Control must learn that the hints have changed.
 func (h *Handoff) hintReportDue() time.Duration {
-	if h.local.Hints().Targeted != h.reported.Hints.Targeted { // reads miss these hints until the members have heard of them
+	if h.local.HintTargets() != h.reportedTargets { // reads miss these hints until the members have heard of them
 		return h.reportedAt + reportInterval
 	}
 	return h.reportedAt + hintReportInterval
@@ -270,7 +272,7 @@ func (h *Handoff) sendReport(now core.Now, out *core.Out) {
 	if !due || recent && len(h.puller.pulls) > 0 {
 		return
 	}
-	h.changed, h.reportedAt = false, now.Mono
+	h.changed, h.reportedAt, h.reportedTargets = false, now.Mono, h.local.HintTargets()
 	h.reported = core.ShardReport{
 		Shard: h.config.Shard, Stamp: h.view.Stamp(), Moved: h.moved,
 		UnownedPartitions: len(h.pusher.partitions), Alarms: h.local.Alarms(), Hints: h.local.Hints(),

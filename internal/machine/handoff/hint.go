@@ -39,6 +39,8 @@ type Hints interface {
 	ExpireMarkers(now core.Now, age time.Duration, key kvstore.Key, out *core.Out)
 	// HintRevision returns a number that changes with each new hint.
 	HintRevision() uint64
+	// HintTargets returns a number that changes when a partition gets its first hint for an owner.
+	HintTargets() uint64
 	Hints() core.HintReport
 }
 

@@ -29,6 +29,7 @@ type hints struct {
 	tallies  []tally // of the partitions that have hints, sorted
 	report   core.HintReport
 	revision uint64           // grows when an owner is added to a hint
+	targets  uint64           // grows when a partition gets its first hint for an owner
 	dirty    []ring.Partition // partitions to compare first, sorted
 }
 
@@ -109,6 +110,9 @@ func (r *Replica) Hints() core.HintReport { return r.hints.report }
 
 // HintRevision returns a number that grows when an owner is added to a hint.
 func (r *Replica) HintRevision() uint64 { return r.hints.revision }
+
+// HintTargets returns a number that grows when a partition gets its first hint or marker for an owner.
+func (r *Replica) HintTargets() uint64 { return r.hints.targets }
 
 // NextHinted returns the first partition from p on that has hints, and how many keys
 // they have for each owner.
@@ -238,7 +242,7 @@ func (h *hints) updateTally(p ring.Partition, before, after []clientop.HintOwner
 	for _, o := range after {
 		if _, known := findOwner(before, o.Node); !known {
 			if _, isTarget := findPending(t.pending, o.Node); !isTarget {
-				h.report.Targeted++
+				h.targets++
 			}
 			t.pending = changePending(t.pending, o.Node, 1)
 			h.report.Pending = changePending(h.report.Pending, o.Node, 1)

@@ -204,7 +204,6 @@ type HintReport struct {
 	Records      uint64
 	Pending      []HintsPending // by target, sorted; immutable
 	Stored       uint64         // keys that a target was added for
-	Targeted     uint64         // how often a partition has got its first hint for a target; only for one shard
 	Delivered    uint64         // keys that a target has durably stored
 	Refused      uint64         // hints that exceeded the limit
 	Expired      uint64         // markers that have expired

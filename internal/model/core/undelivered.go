@@ -25,9 +25,9 @@ type Undelivered struct {
 	Known bool
 	// Unowned is set if the node has keys that it does not own. Its markers may stand for these.
 	Unowned bool
-
-	owners     uint64 // a Bloom filter
-	partitions [partitionWords]uint64
+	// Owners is a Bloom filter, and Partitions a bitmap. Only the methods use them.
+	Owners     uint64
+	Partitions [partitionWords]uint64
 }
 
 // ownerBits returns the two bits of a node in the filter of owners.
@@ -38,30 +38,30 @@ func ownerBits(n id.Node) uint64 {
 
 // Add notes that an owner lacks writes of a partition.
 func (u *Undelivered) Add(p ring.Partition, owner id.Node) {
-	u.owners |= ownerBits(owner)
-	u.partitions[p/64%partitionWords] |= 1 << (p % 64)
+	u.Owners |= ownerBits(owner)
+	u.Partitions[p/64%partitionWords] |= 1 << (p % 64)
 }
 
 // Join adds the owners and partitions of o.
 func (u *Undelivered) Join(o *Undelivered) {
-	u.owners |= o.owners
-	for i, word := range o.partitions {
-		u.partitions[i] |= word
+	u.Owners |= o.Owners
+	for i, word := range o.Partitions {
+		u.Partitions[i] |= word
 	}
 }
 
 // IsEmpty reports whether no owner and no partition was added.
-func (u *Undelivered) IsEmpty() bool { return u.owners == 0 }
+func (u *Undelivered) IsEmpty() bool { return u.Owners == 0 }
 
 // MayHavePartition reports whether the node may have hints or markers of a partition.
 func (u *Undelivered) MayHavePartition(p ring.Partition) bool {
-	return !u.Known || u.partitions[p/64%partitionWords]&(1<<(p%64)) != 0
+	return !u.Known || u.Partitions[p/64%partitionWords]&(1<<(p%64)) != 0
 }
 
 // MayHaveOwner reports whether the node may have hints or markers for an owner.
 func (u *Undelivered) MayHaveOwner(n id.Node) bool {
 	bits := ownerBits(n)
-	return !u.Known || u.owners&bits == bits
+	return !u.Known || u.Owners&bits == bits
 }
 
 // Encode returns nothing if u is not known. Otherwise it returns a byte for Unowned, followed by both filters unless they are empty.
@@ -76,8 +76,8 @@ func (u *Undelivered) Encode() []byte {
 	if u.IsEmpty() {
 		return b
 	}
-	b = binary.BigEndian.AppendUint64(b, u.owners)
-	for _, word := range u.partitions {
+	b = binary.BigEndian.AppendUint64(b, u.Owners)
+	for _, word := range u.Partitions {
 		b = binary.BigEndian.AppendUint64(b, word)
 	}
 	return b
@@ -91,10 +91,10 @@ func DecodeUndelivered(b []byte) (u Undelivered, err error) {
 	u.Known = len(b) > 0
 	u.Unowned = u.Known && b[0] != 0
 	if len(b) == MaxUndeliveredBytes {
-		u.owners = binary.BigEndian.Uint64(b[1:])
+		u.Owners = binary.BigEndian.Uint64(b[1:])
 	}
 	for i := 0; i < partitionWords && !u.IsEmpty(); i++ {
-		u.partitions[i] = binary.BigEndian.Uint64(b[9+8*i:])
+		u.Partitions[i] = binary.BigEndian.Uint64(b[9+8*i:])
 	}
 	return u, nil
 }
