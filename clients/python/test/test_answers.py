@@ -58,6 +58,16 @@ class AnswersTest(unittest.TestCase):
         self.serve(*answers).guarded("k").update(lambda _: "v")
         self.assertEqual(["expires" in request.path for request in self.sent], [False, True, False, False])
 
+    def test_updates_and_limits_work_on_fallbacks_alone(self) -> None:
+        no_owner = 503, {"error": {"code": "quorum", "acknowledged": 2, "required": 2, "message": ""}}
+        db = self.serve(no_owner, no_owner, (200, ""), no_owner)
+        with self.assertRaises(UnavailableError) as caught:
+            db.get("k")
+        self.assertTrue(caught.exception.fallbacks_only)
+        db.update("k", lambda siblings: str(len(siblings)))
+        self.assertEqual(self.sent[2].body, b"0")
+        self.assertEqual(DynamoStorage(f"dynamo://{self.address}", **PATIENT).get("user"), 0)
+
     def test_limit_reads_the_count_after_an_unknown_outcome(self) -> None:
         self.serve((200, ""), (503, failure("quorum", "unknown")), (200, {"value": 3}))
         self.assertEqual(DynamoStorage(f"dynamo://{self.address}", **PATIENT).incr("k", 60), 3)

@@ -197,3 +197,15 @@ test("namespaces keep Keyvs apart", () => {
   new Keyv(new KeyvStore(db), { namespace: "set at once" });
   assert.doesNotThrow(() => new Keyv(new KeyvStore(db)));
 });
+
+test("updates, logins, logouts and rate limits work on fallbacks alone", async () => {
+  const noOwner = [503, { error: { code: "quorum", acknowledged: 2, required: 2, message: "" } }];
+  const { db, sent } = serve(noOwner, noOwner, [200, ""], noOwner, [200, {}], noOwner, [200, {}], noOwner);
+  await assert.rejects(db.get("k"), { name: "UnavailableError", fallbacksOnly: true });
+  await db.update("k", (old) => String(old.siblings.length));
+  const sessions = new SessionStore(db);
+  await promisify(sessions.set.bind(sessions))("id", { cookie: {} });
+  await promisify(sessions.destroy.bind(sessions))("id");
+  assert.equal(await new RateLimitStore(db).get("user"), undefined);
+  assert.equal(sent.filter(({ method }) => method !== "GET").length, 3);
+});

@@ -31,6 +31,7 @@ func TestOrdinary(t *testing.T) {
 		set, _ := version.Siblings{}.Put(version.Clock{}, clientop.NotMinted(), version.Write{Data: []byte("5")})
 		return exchange{-1, clientop.Result{Code: contract.CodeOK, Set: set, Found: five, Unconfirmed: unconfirmed}}
 	}
+	guessed := exchange{-1, clientop.Result{Code: contract.CodeOK, Incomplete: true}}
 	incr, script := parse("incr k"), parse("incr k")
 	script.Branches = true
 	script.Apply = func(v clientop.GuardedValue, env onekey.Env) (clientop.GuardedValue, onekey.Reply) {
@@ -44,17 +45,19 @@ func TestOrdinary(t *testing.T) {
 		exchanges []exchange
 		want      []string
 	}{
-		"jobs share a write":           {incr, []exchange{{2, written}}, []string{"6", "7"}},
-		"a limit fails only its job":   {incr, []exchange{{2, tooLarge}, {1, tooLarge}, {1, written}}, []string{"set_too_large", "6"}},
-		"so does a wrong clock":        {incr, []exchange{{2, wrongClock}, {1, wrongClock}, {1, written}}, []string{"wrong_clock", "6"}},
-		"no snapshot":                  {incr, []exchange{{2, clientop.Result{Code: contract.CodeOK}}}, []string{ErrReplyLost, ErrReplyLost}},
-		"no retry after unknown":       {script, []exchange{read, {1, unknown}}, []string{"timeout", "timeout"}},
-		"a pending write is confirmed": {script, []exchange{read, {1, changed}, {0, written}}, []string{"exists", "exists"}},
-		"a read is enough":             {script, []exchange{exists(false)}, []string{"exists", "exists"}},
-		"a read is confirmed":          {script, []exchange{exists(true), {0, written}}, []string{"exists", "exists"}},
-		"a confirmation fails":         {script, []exchange{exists(true), {0, unknown}}, []string{"timeout", "timeout"}},
-		"a get needs no confirmation":  {parse("get k"), []exchange{exists(true)}, []string{"5", "5"}},
-		"the key is reserved":          {script, []exchange{read, {1, clientop.NotExecuted(contract.CodeConditionFailed)}, {1, written}}, []string{"1", "exists"}},
+		"jobs share a write":            {incr, []exchange{{2, written}}, []string{"6", "7"}},
+		"a limit fails only its job":    {incr, []exchange{{2, tooLarge}, {1, tooLarge}, {1, written}}, []string{"set_too_large", "6"}},
+		"so does a wrong clock":         {incr, []exchange{{2, wrongClock}, {1, wrongClock}, {1, written}}, []string{"wrong_clock", "6"}},
+		"no snapshot":                   {incr, []exchange{{2, clientop.Result{Code: contract.CodeOK}}}, []string{ErrReplyLost, ErrReplyLost}},
+		"no retry after unknown":        {script, []exchange{read, {1, unknown}}, []string{"timeout", "timeout"}},
+		"a pending write is confirmed":  {script, []exchange{read, {1, changed}, {0, written}}, []string{"exists", "exists"}},
+		"a read is enough":              {script, []exchange{exists(false)}, []string{"exists", "exists"}},
+		"a read is confirmed":           {script, []exchange{exists(true), {0, written}}, []string{"exists", "exists"}},
+		"a confirmation fails":          {script, []exchange{exists(true), {0, unknown}}, []string{"timeout", "timeout"}},
+		"a get needs no confirmation":   {parse("get k"), []exchange{exists(true)}, []string{"5", "5"}},
+		"fallbacks cannot answer a get": {parse("get k"), []exchange{guessed}, []string{"quorum", "quorum"}},
+		"fallbacks take a write":        {script, []exchange{guessed, {1, written}}, []string{"1", "exists"}},
+		"the key is reserved":           {script, []exchange{read, {1, clientop.NotExecuted(contract.CodeConditionFailed)}, {1, written}}, []string{"1", "exists"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			q, expected := NewOrdinary(Limits{Timeout: time.Second, MaxBytes: 100}, kvstore.NewKey("k"), newRandom()), &types.Snapshot{}

@@ -68,3 +68,14 @@ func TestCommandThatWritesNeedsNoConfirmation(t *testing.T) {
 		b.wantReply("v")
 	})
 }
+
+// Fallbacks cannot know that a key is missing, so a command that would only say so fails.
+func TestCommandFailsIfOnlyFallbacksLackItsKey(t *testing.T) {
+	withStepper(t, func(b *stepper) {
+		for _, command := range []string{"GETDEL k", "RENAME k new", "PERSIST k"} {
+			b.send(command)
+			b.answer("get k", clientop.Result{Code: contract.CodeNotFound, Incomplete: true, Acknowledged: 2, Fallbacks: 2, Required: 2})
+			b.wantReply("-ERR quorum: no owner")
+		}
+	})
+}

@@ -30,7 +30,7 @@
   mistake: A blocking read returns when R owners have answered, even if they do not have what it returns.
   search: {seeds: 40, checkers: [blocking reads], first: [1]}
   edits:
-    - in: machine/coordinator.request.conclude
+    - in: machine/coordinator.request.concludeGet
       after: repairsFirst :=
       code: repairsFirst = false
 

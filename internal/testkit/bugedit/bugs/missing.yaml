@@ -1,6 +1,6 @@
 - name: fallbacks-say-missing
   mistake: A get answers that a key is missing, although only fallbacks have answered.
-  search: {seeds: 40, checkers: [missing], first: [1]}
+  search: {seeds: 40, checkers: [missing], first: [3]}
   edits:
     - in: machine/coordinator.request.guessesMissing
       start: return false
@@ -19,14 +19,14 @@
 
 - name: hints-unannounced
   mistake: A member does not tell the others for which owners it has hints.
-  search: {seeds: 40, checkers: [pending hints], first: [1]}
+  search: {seeds: 40, checkers: [pending hints], first: [3]}
   edits:
     - in: machine/handoff.router.undelivered
       start: return u
 
 - name: show-failed-delete
   mistake: A get shows a key as deleted, although one node has its tombstone.
-  search: {seeds: 40, checkers: [failed delete], first: [1]}
+  search: {seeds: 40, checkers: [failed delete], first: [2]}
   edits:
     - in: machine/coordinator.request.mustCompleteDelete
       start: return false
