@@ -75,7 +75,7 @@ func TestCommandFailsIfOnlyFallbacksLackItsKey(t *testing.T) {
 		for _, command := range []string{"GETDEL k", "RENAME k new", "PERSIST k"} {
 			b.send(command)
 			b.answer("get k", clientop.Result{Code: contract.CodeNotFound, Incomplete: true, Acknowledged: 2, Fallbacks: 2, Required: 2})
-			b.wantReply("-ERR quorum: no owner")
+			b.wantReply("-CLUSTERDOWN quorum: no owner")
 		}
 	})
 }
