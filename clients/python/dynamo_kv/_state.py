@@ -98,7 +98,7 @@ class Batch:
             if self._writes:
                 self._writes[i].fail(error)
             self._note(i, error)
-            if isinstance(error, UnavailableError):
+            if isinstance(error, UnavailableError) and not error.fallbacks_only:
                 temporary[i] = error
         self._prepare(list(temporary))
         for error in temporary.values():

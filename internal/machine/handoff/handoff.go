@@ -122,6 +122,8 @@ type Handoff struct {
 
 	reportedAt time.Duration
 	reported   core.ShardReport // the last report
+	// reportedTargets is Hints.HintTargets at that time.
+	reportedTargets uint64
 }
 
 // New returns a Handoff without a view. It takes its background slots from the pool.
@@ -183,7 +185,7 @@ func (h *Handoff) Next() (time.Duration, bool) {
 	case h.reportDue():
 		at = min(at, h.reportedAt+reportInterval)
 	case h.hintsChanged():
-		at = min(at, h.reportedAt+hintReportInterval)
+		at = min(at, h.hintReportDue())
 	}
 	return at, at != core.Never
 }
@@ -254,18 +256,27 @@ func (h *Handoff) hintsChanged() bool {
 	return numbers(h.local.Hints()) != numbers(h.reported.Hints) && !h.view.Stamp().IsZero()
 }
 
+// hintReportDue returns when Control must learn that the hints have changed.
+func (h *Handoff) hintReportDue() time.Duration {
+	if h.local.HintTargets() != h.reportedTargets { // reads miss these hints until the members have heard of them
+		return h.reportedAt + reportInterval
+	}
+	return h.reportedAt + hintReportInterval
+}
+
 // sendReport reports the progress of this shard to Control: at once if the layouts have
 // changed or all pulls are complete.
 func (h *Handoff) sendReport(now core.Now, out *core.Out) {
-	due := h.reportDue() || h.hintsChanged() && now.Mono >= h.reportedAt+hintReportInterval
+	due := h.reportDue() || h.hintsChanged() && now.Mono >= h.hintReportDue()
 	recent := h.reportedAt != 0 && now.Mono < h.reportedAt+reportInterval
 	if !due || recent && len(h.puller.pulls) > 0 {
 		return
 	}
-	h.changed, h.reportedAt = false, now.Mono
+	h.changed, h.reportedAt, h.reportedTargets = false, now.Mono, h.local.HintTargets()
 	h.reported = core.ShardReport{
 		Shard: h.config.Shard, Stamp: h.view.Stamp(), Moved: h.moved,
 		UnownedPartitions: len(h.pusher.partitions), Alarms: h.local.Alarms(), Hints: h.local.Hints(),
+		Undelivered: h.sweeper.route.undelivered(),
 	}
 	h.puller.report(&h.reported)
 	out.Shards = append(out.Shards, h.reported)

@@ -172,6 +172,7 @@ type ShardReport struct {
 	Alarms            Alarms
 	Trees             TreeReport
 	Hints             HintReport
+	Undelivered       Undelivered // only its owners and partitions
 	Repairs           RepairReport
 
 	Removal  Removal

@@ -21,5 +21,8 @@ const FormatOmittedValues Format = 22
 // FormatCuts is the format from which attempts are numbered, and clocks have cuts.
 const FormatCuts Format = 22
 
+// FormatUndelivered is the format from which members announce their Undelivered. Release 0.9 ignores it, so it does not wait for the agreement.
+const FormatUndelivered Format = 22
+
 // FormatDatabase0 is the format from which there are keys in kvstore.GuardedZero, and a decision.Database0.
 const FormatDatabase0 Format = 22

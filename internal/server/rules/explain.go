@@ -26,6 +26,9 @@ func ExplainTo(op clientop.Op, r clientop.Result, ifUnknown string) string {
 			"remove some of its data, or divide it among several keys; expired content counts until the nodes have removed it, "+
 			"and a key can keep that of %d expiries", types.MaxFields, id.MaxSetBytes>>20, expiry.MaxHiddenLives)
 	}
+	if r.IsFallbacksOnly() {
+		return "no owner of the key has answered with its data, and fallbacks cannot tell whether it exists; try again when an owner is back"
+	}
 	message := r.Code.Info().Message
 	if !strings.Contains(message, "{") {
 		return message

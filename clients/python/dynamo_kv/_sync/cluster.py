@@ -188,7 +188,7 @@ class Cluster:
                     attempts.fail(error)
                 request.may_be_stored |= error.may_be_stored and request.method != "GET"
                 error.may_be_stored = request.may_be_stored
-                if not isinstance(error, UnavailableError):
+                if not isinstance(error, UnavailableError) or error.fallbacks_only:
                     self._note_served(request)
                     raise
                 pause = 0.0
