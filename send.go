@@ -16,7 +16,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -64,7 +63,7 @@ func (s sender) sendSingle(ctx context.Context, q *calls.Request) (calls.Result,
 	if result.Code != contract.CodeOK && !readsMissingKey {
 		return s.failure(ctx, q, r.Key, &result)
 	}
-	out, e := resultOf(q, r.Key, &result)
+	out, e := resultOf(q, r, &result)
 	out.Quorum = quorum
 	return out, e
 }
@@ -78,8 +77,7 @@ func translate(q *calls.Request, limits rules.Limits) (r *clientop.Request, err 
 		r.Key, err = limits.RowOf(*q.Collection, []byte(q.Key))
 	}
 	if err == nil && q.Context != nil {
-		r.Context, err = rules.BindContext(calls.UnwrapContext(q.Context), r.Key)
-		r.HasContext = true
+		err = rules.SetContext(r, calls.UnwrapContext(q.Context))
 	}
 	return r, cmp.Or(err, setArguments(r, q), limits.Check(r))
 }
@@ -167,7 +165,7 @@ func (s sender) failure(ctx context.Context, q *calls.Request, key kvstore.Key, 
 }
 
 // resultOf converts the result of a request for a key that has succeeded.
-func resultOf(q *calls.Request, key kvstore.Key, r *clientop.Result) (out calls.Result, _ *Error) {
+func resultOf(q *calls.Request, translated *clientop.Request, r *clientop.Result) (out calls.Result, _ *Error) {
 	wantsContext := q.Remember != nil
 	switch q.Op {
 	case clientop.OpGet:
@@ -197,7 +195,7 @@ func resultOf(q *calls.Request, key kvstore.Key, r *clientop.Result) (out calls.
 		return calls.Result{State: &calls.State{Expires: e.At, Left: e.Left}}, nil
 	}
 	if wantsContext {
-		out.Context = calls.WrapContext(version.ContextAt(uint64(key.Position()), r.Context))
+		out.Context = calls.WrapContext(rules.ContextOf(translated, r))
 	}
 	return out, nil
 }
@@ -299,7 +297,7 @@ func entryOf(key []byte, at ring.Position, c *rules.Content) Entry {
 		e.Values = versionsOf(c.Values)
 	}
 	if !c.Context.IsEmpty() {
-		e.Context = calls.WrapContext(version.ContextAt(uint64(at), c.Context))
+		e.Context = calls.WrapContext(c.ContextAt(at))
 	}
 	return e
 }

@@ -45,6 +45,7 @@ func (e *encoder) add(id uint64, a *attempt, beginBy time.Duration) {
 	s := e.slots[n]
 	s.request.Id, s.request.Timeout = id, uint64(a.timeout)
 	s.request.BeginBy, s.request.Repeat = int64(beginBy), a.repeat
+	s.request.Counts = true
 	s.request.RequestId, s.request.Traceparent = r.RequestID, r.trace
 	switch r.Op { // the usual operations need no allocation
 	case clientop.OpGet:

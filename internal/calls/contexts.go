@@ -35,7 +35,8 @@ type keyContext struct {
 }
 
 func (k *keyContext) size() int {
-	return keyBytes + len(k.collection) + len(k.key) + clockEntryBytes*UnwrapContext(k.context).Clock.Len()
+	c := UnwrapContext(k.context)
+	return keyBytes + len(k.collection) + len(k.key) + clockEntryBytes*c.Clock.Len() + len(c.Counts)
 }
 
 func newContexts(maxBytes int) *contexts {

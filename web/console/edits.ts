@@ -152,11 +152,7 @@ function conditionOf({ place, context = "", version = "0" }: Content): HeadersIn
 }
 
 function put(fresh: Content, body: Bytes, query: URLSearchParams): Promise<Response> {
-  // With a context, one concurrent increment would bring back all that its node has ever counted.
-  const setsCounter = fresh.type === "counter";
-  if (setsCounter) query.set("overwrite", "true");
-  const headers = setsCounter ? {} : conditionOf(fresh);
-  return request(pathOf(routeOf(fresh.place), fresh.place, `${query}`), { method: "PUT", headers, body });
+  return request(pathOf(routeOf(fresh.place), fresh.place, `${query}`), { method: "PUT", headers: conditionOf(fresh), body });
 }
 
 /** Changes an entry, with the body that fits the kind of the key. Neither request changes the expiry. */

@@ -3729,7 +3729,10 @@ type Request struct {
 	BeginBy int64 `protobuf:"varint,12,opt,name=begin_by,json=beginBy,proto3" json:"begin_by,omitempty"`
 	// Repeat says whether a write with this write_id may have been sent before. Then the node first asks the owners
 	// of the key whether it was executed.
-	Repeat        RepeatKind `protobuf:"varint,13,opt,name=repeat,proto3,enum=dynamo.v1.RepeatKind" json:"repeat,omitempty"`
+	Repeat RepeatKind `protobuf:"varint,13,opt,name=repeat,proto3,enum=dynamo.v1.RepeatKind" json:"repeat,omitempty"`
+	// Counts asks for contexts that say how much of each counter was read, so that a put or delete removes exactly that.
+	// Set it in each request. Unary calls always get such contexts; the Go client of release 0.9 cannot read them.
+	Counts        bool `protobuf:"varint,40,opt,name=counts,proto3" json:"counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4000,6 +4003,13 @@ func (x *Request) GetRepeat() RepeatKind {
 		return x.Repeat
 	}
 	return RepeatKind_REPEAT_KIND_UNSPECIFIED
+}
+
+func (x *Request) GetCounts() bool {
+	if x != nil {
+		return x.Counts
+	}
+	return false
 }
 
 type isRequest_Op interface {
@@ -5141,7 +5151,7 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\bRequests\x12.\n" +
 	"\brequests\x18\x01 \x03(\v2\x12.dynamo.v1.RequestR\brequests\x12$\n" +
 	"\rauthorization\x18\x02 \x01(\tR\rauthorization\x12\x16\n" +
-	"\x06cancel\x18\x03 \x03(\x04R\x06cancel\"\xdb\n" +
+	"\x06cancel\x18\x03 \x03(\x04R\x06cancel\"\xf3\n" +
 	"\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
@@ -5178,7 +5188,8 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\a \x01(\tR\trequestId\x12\x19\n" +
 	"\bbegin_by\x18\f \x01(\x03R\abeginBy\x12-\n" +
-	"\x06repeat\x18\r \x01(\x0e2\x15.dynamo.v1.RepeatKindR\x06repeatB\x04\n" +
+	"\x06repeat\x18\r \x01(\x0e2\x15.dynamo.v1.RepeatKindR\x06repeat\x12\x16\n" +
+	"\x06counts\x18( \x01(\bR\x06countsB\x04\n" +
 	"\x02op\"e\n" +
 	"\aReplies\x12*\n" +
 	"\areplies\x18\x01 \x03(\v2\x10.dynamo.v1.ReplyR\areplies\x12\x18\n" +

@@ -2826,6 +2826,18 @@ func (m *Request) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		}
 		i -= size
 	}
+	if m.Counts {
+		i--
+		if m.Counts {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xc0
+	}
 	if m.Repeat != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Repeat))
 		i--
@@ -5335,6 +5347,9 @@ func (m *Request) SizeVT() (n int) {
 	}
 	if m.Repeat != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Repeat))
+	}
+	if m.Counts {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -14137,6 +14152,26 @@ func (m *Request) UnmarshalVT(dAtA []byte) error {
 				m.Op = &Request_Count{Count: v}
 			}
 			iNdEx = postIndex
+		case 40:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Counts", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Counts = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -3702,7 +3702,9 @@ type Forward struct {
 	Fallback bool `protobuf:"varint,10,opt,name=fallback,proto3" json:"fallback,omitempty"`
 	// Begin_by is the time on the receiver's clock after which the write must not begin; see Refused.clock. 0 means
 	// that the sender does not know this clock.
-	BeginBy       int64 `protobuf:"varint,11,opt,name=begin_by,json=beginBy,proto3" json:"begin_by,omitempty"`
+	BeginBy int64 `protobuf:"varint,11,opt,name=begin_by,json=beginBy,proto3" json:"begin_by,omitempty"`
+	// Counts has the amounts of counters that the client has read with the context. Since format 22.
+	Counts        []byte `protobuf:"bytes,15,opt,name=counts,proto3" json:"counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3812,6 +3814,13 @@ func (x *Forward) GetBeginBy() int64 {
 		return x.BeginBy
 	}
 	return 0
+}
+
+func (x *Forward) GetCounts() []byte {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
 }
 
 // Forwarded is the result of a Forward.
@@ -8192,7 +8201,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\aexcerpt\x18\t \x01(\bR\aexcerpt\x12\x18\n" +
 	"\asummary\x18\n" +
 	" \x01(\fR\asummary\x12\x18\n" +
-	"\aomitted\x18\v \x01(\rR\aomittedJ\x04\b\x05\x10\x06\"\xc0\x02\n" +
+	"\aomitted\x18\v \x01(\rR\aomittedJ\x04\b\x05\x10\x06\"\xd8\x02\n" +
 	"\aForward\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x06R\x05start\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x18\n" +
@@ -8205,7 +8214,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\aoptions\x18\t \x01(\v2\x12.dynamo.v1.OptionsR\aoptions\x12\x1a\n" +
 	"\bfallback\x18\n" +
 	" \x01(\bR\bfallback\x12\x19\n" +
-	"\bbegin_by\x18\v \x01(\x03R\abeginByB\n" +
+	"\bbegin_by\x18\v \x01(\x03R\abeginBy\x12\x16\n" +
+	"\x06counts\x18\x0f \x01(\fR\x06countsB\n" +
 	"\n" +
 	"\b_context\"j\n" +
 	"\tForwarded\x12)\n" +

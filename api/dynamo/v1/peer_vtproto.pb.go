@@ -3418,6 +3418,13 @@ func (m *Forward) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.Counts) > 0 {
+		i -= len(m.Counts)
+		copy(dAtA[i:], m.Counts)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Counts)))
+		i--
+		dAtA[i] = 0x7a
+	}
 	if m.BeginBy != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BeginBy))
 		i--
@@ -8600,6 +8607,10 @@ func (m *Forward) SizeVT() (n int) {
 	}
 	if m.BeginBy != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.BeginBy))
+	}
+	l = len(m.Counts)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -17442,6 +17453,40 @@ func (m *Forward) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 15:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Counts", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Counts = append(m.Counts[:0], dAtA[iNdEx:postIndex]...)
+			if m.Counts == nil {
+				m.Counts = []byte{}
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

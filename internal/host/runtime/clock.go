@@ -24,7 +24,7 @@ const (
 
 	// beatInterval is how often the runtime reads its clock at least, so that a longer time between two readings shows
 	// that the process stood still.
-	beatInterval = core.MinStandstill / 5
+	beatInterval = core.MinPause / 4
 )
 
 // Clocks reads the clocks of the machine.
@@ -83,6 +83,7 @@ type clock struct {
 
 	read    atomic.Int64 // Mono of a reading, at most beatInterval/2 before the latest one
 	resumed atomic.Int64 // see core.Now
+	paused  atomic.Int64 // see core.Now
 }
 
 // clockOffsets are differences between clocks.
@@ -117,9 +118,12 @@ func (c *clock) now() core.Now {
 		if since >= core.MinStandstill {
 			c.resumed.Store(int64(mono)) // first, so that no reading after the standstill misses it
 		}
+		if since >= core.MinPause {
+			c.paused.Store(int64(mono))
+		}
 		c.read.Store(int64(mono))
 	}
-	return core.Now{Mono: mono, Wall: wall, Resumed: time.Duration(c.resumed.Load()), Guessed: o.guessed}
+	return core.Now{Mono: mono, Wall: wall, Resumed: time.Duration(c.resumed.Load()), Paused: time.Duration(c.paused.Load()), Guessed: o.guessed}
 }
 
 // beat reads the clock regularly until stop is closed.

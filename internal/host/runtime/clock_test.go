@@ -129,6 +129,17 @@ func BenchmarkClock(b *testing.B) {
 	}
 }
 
+func TestClockNoticesAShortPause(t *testing.T) {
+	h := &fakeClocks{wall: 1e18}
+	clock := newClock(h.clocks())
+	h.run(beatInterval)
+	before := clock.now()
+	h.run(core.MinPause)
+	if after := clock.now(); before.Paused != 0 || after.Paused != after.Mono || after.Resumed != 0 {
+		t.Errorf("the time is %+v before the pause, and %+v after it", before, after)
+	}
+}
+
 func TestClockNoticesAStandstill(t *testing.T) {
 	h := &fakeClocks{wall: 1e18}
 	clock := newClock(h.clocks())

@@ -321,6 +321,15 @@ func (r *Runtime) noticeStandstill(suspended, jump time.Duration) {
 // Mono returns the time of the clock on which clientop.Request.BeginBy is.
 func (r *Runtime) Mono() time.Duration { return r.clock.mono() }
 
+// SincePause returns the time since this process last stood still for core.MinPause, or core.Never.
+func (r *Runtime) SincePause() time.Duration {
+	now := r.clock.now()
+	if now.Paused == 0 {
+		return core.Never
+	}
+	return now.Mono - now.Paused
+}
+
 // Status returns the status that Control had after its latest drain, with the present state of the disk. The caller must not
 // modify it.
 func (r *Runtime) Status() telemetry.ClusterStatus {

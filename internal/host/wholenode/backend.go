@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/increments"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
@@ -30,19 +31,26 @@ func (b backend) Do(ctx context.Context, q *clientop.Request, timeout time.Durat
 	b.bindWriteID(q)
 	sender := cmp.Or(top.SenderOf(ctx), b.library)
 	q.Connection = sender.Connection()
+	q.Origin = rules.OriginOf(ctx)
+	q.WithCounts = b.allowsCounts()
 	request := top.Begin(sender, q)
 	began := time.Now()
 	result := b.increments.Do(ctx, q, timeout)
 	result.Measured.Took = time.Since(began) // the runtime has not measured it if the caller has given up
 	b.top.End(&request, &result)
+	result.Code = rules.ClientCode(q, result.Code)
 	return result
 }
 
 // Enqueue implements rules.Pipeline.
 func (b backend) Enqueue(q *clientop.Request, timeout time.Duration, to clientop.ResultReceiver) {
 	b.bindWriteID(q)
+	q.WithCounts = q.WithCounts && b.allowsCounts()
 	b.Runtime.Enqueue(q, timeout, to)
 }
+
+// allowsCounts reports whether clients may get contexts with counts. They may send these to any node, and release 0.9 refuses them.
+func (b backend) allowsCounts() bool { return b.Agreed() >= core.FormatCounts }
 
 // bindWriteID keeps different writes with the same idempotency key apart. Nodes of the oldest format use the client's ID as it
 // is. While one of them may get the first attempt or the retry, all nodes must do so, or the write would be executed twice.

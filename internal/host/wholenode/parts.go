@@ -250,7 +250,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	budget := rules.NewBudget(o.RequestMemory)
 	p.batches = batch.New(batch.Options{
 		Limits:  batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes, Agreed: p.Runtime.Agreed},
-		Backend: p.Runtime, Tracer: tracer, FirstOwner: o.LocalConditions, Budget: budget,
+		Backend: p.Runtime, Tracer: tracer, FirstOwner: o.LocalConditions, Budget: budget, SincePause: p.Runtime.SincePause,
 	})
 	p.backend = newBackend(p.Runtime, p.Top, p.batches)
 	p.watches = rules.NewWatches(p.backend, p.Runtime.Subscribe, connections.Clients, budget)
@@ -259,7 +259,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
 		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions, Unordered: o.RedisUnordered,
 		Database0: p.Runtime.Database0, MaxClients: connections.Clients, Sentinel: s.sentinelOptions(p), ScriptPeers: p.Runtime,
-		Budget: budget, StoredBytes: p.storedBytes,
+		Budget: budget, StoredBytes: p.storedBytes, Agreed: p.Runtime.Agreed, SincePause: p.Runtime.SincePause,
 	})
 	p.http = httpapi.New(httpapi.Options{
 		Backend: p.backend, Top: p.Top, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
@@ -276,7 +276,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	})
 	p.grpc = grpcapi.New(grpcapi.Options{
 		Backend: p.backend, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
-		Stopping: p.leaving, Connections: p.Mux, Clock: p.Runtime.Mono, Watches: p.watches, Budget: budget,
+		Stopping: p.leaving, Connections: p.Mux, Clock: p.Runtime.Mono, Watches: p.watches, Budget: budget, SincePause: p.Runtime.SincePause,
 	})
 	p.run("gRPC", func() error { return p.Peers.GRPC.Serve(p.Mux.HTTP2(), p.grpc.Register) })
 	p.run("client frames", func() error { return p.grpc.ServeFrames(p.Mux.ClientFrames()) })

@@ -123,6 +123,7 @@ func (c *Coordinator) combine(alike []*clientop.Request, out *core.Out) *cliento
 		return nil
 	}
 	whole.Connection = parts[0].Connection
+	whole.Origin = nil // one closed connection must not cancel the increments of the others
 	whole.Update, whole.Client = &types.Update{Type: whole.Update.Type, Changes: []types.Change{change}}, nil
 	c.increments.parts[&whole] = parts
 	return &whole

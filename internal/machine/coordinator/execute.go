@@ -227,7 +227,7 @@ func (c *Coordinator) execute(now core.Now, e *core.Envelope, key executionKey, 
 		return core.RefusedHintsFull
 	}
 	r := c.prepare(now, &clientop.Request{
-		Op: m.Op, Key: m.Key, Value: m.Value, Update: m.Update, Restore: m.Restore, Context: m.Context, Options: m.Options,
+		Op: m.Op, Key: m.Key, Value: m.Value, Update: m.Update, Restore: m.Restore, Context: m.Context, Counts: m.Counts, Options: m.Options,
 		Arrived: now.Mono, Deadline: now.Mono + m.Timeout, BeginBy: m.BeginBy, Trace: e.Trace,
 	})
 	if r == nil {

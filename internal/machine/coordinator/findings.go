@@ -241,6 +241,9 @@ func (r *request) resultOfGet(now core.Now, t quorum.Tally) clientop.Result {
 	result := t.Result(contract.CodeOK, 0)
 	result.Set, result.Context = merged, merged.Clock
 	result.Unconfirmed = r.Options.ForWrite && !r.readConfirms(merged)
+	if r.WithCounts {
+		result.Counts = types.CountsOf(merged, r.found.partial.excerpts, types.MaxContextCounts)
+	}
 	if r.Options.Typed {
 		return result
 	}

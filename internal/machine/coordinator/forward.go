@@ -163,7 +163,7 @@ func (f *forwarding) message(now core.Now, p *peer) (core.Message, int) {
 	c.counters.Forwarded++
 	return &core.Forward{
 		Start: to.start, BeginBy: to.beginBy, Timeout: r.Deadline - now.Mono, Attempt: c.attempts, Fallback: p.For != "",
-		Op: r.Op, Key: r.Key, Value: r.Value, Update: r.Update, Restore: r.Restore, Context: r.Context, Options: options,
+		Op: r.Op, Key: r.Key, Value: r.Value, Update: r.Update, Restore: r.Restore, Context: r.Context, Counts: r.Counts, Options: options,
 	}, r.Size()
 }
 
@@ -312,7 +312,7 @@ func (f *forwarding) settle(now core.Now, out *core.Out) outcome {
 		// The overloaded owner still executes other writes of the key. If the next owner tested this condition meanwhile,
 		// two clients could both win.
 		return f.fail()
-	case r.IsLate(now.Mono, now.Resumed):
+	case r.IsLate(now.Mono, now.Resumed), r.IsAbandoned(now.Paused):
 		return f.expire(now, out)
 	case r.c.view.ReadLayout().Name() != f.layout:
 		return then(restart)

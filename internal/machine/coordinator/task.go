@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // task is what a request does at present. Each task is a type with a file of its own. A task never starts another one and
@@ -161,6 +162,8 @@ func (r *request) route(now core.Now, out *core.Out) outcome {
 	case r.repeat() != clientop.NoRepeat:
 		// Another owner may have the version of the first try. If this node minted a second one, a write that has seen
 		// only one of them would leave the other in place.
+		return then(readIfPossible)
+	case types.AreIncomplete(r.Counts): // this owner may have missed the amounts that the context leaves out
 		return then(readIfPossible)
 	}
 	return then(write)

@@ -50,7 +50,7 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 	invariant.Check(w.read == quorum.Won || !r.mustRead(), "a write that depends on what it finds has read a quorum")
 	r.countVotesAs(quorum.Write)
 	switch {
-	case r.IsLate(now.Mono, now.Resumed):
+	case r.IsLate(now.Mono, now.Resumed), r.IsAbandoned(now.Paused):
 		return finishWith(r.lateResult())
 	case !r.mayFit():
 		return finishWith(clientop.NotExecuted(contract.CodeStorageFull))
@@ -86,7 +86,7 @@ func (w *writing) localWrite(now core.Now) core.LocalWrite {
 	c := w.r.c
 	local := core.LocalWrite{
 		For: w.hintsFor(), RefuseLongClock: r.mayHandOver(), Earlier: core.EarlierUnknown, Replaced: r.found.replaced,
-		Key: r.Key, Context: r.Context, Overwrite: r.Options.Overwrite,
+		Key: r.Key, Context: r.Context, Counts: r.Counts, Overwrite: r.Options.Overwrite,
 		Wall: int64(now.Wall), ReplaceExpired: c.view.Clock.MayDestroyAt(now), Known: r.found.merged,
 		ClockCode: c.clockCode(now),
 		Write: version.Write{

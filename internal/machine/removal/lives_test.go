@@ -64,7 +64,7 @@ func lifeExtendedInRound(t *testing.T) string { return extendedInHint(t, roundGa
 func lifeWithDelete(t *testing.T) string {
 	c := newCluster(t)
 	other := c.update(c.update(version.Siblings{}, 2, increment(), 0), 2, types.ExpireUpdate(), 0)
-	deleted, _ := other.PutAll(other.Clock, actor(1), types.Replace(other, other.Clock, version.Write{Tombstone: true}))
+	deleted, _ := other.PutAll(other.Clock, actor(1), types.Replace(other, other.Clock, "", version.Write{Tombstone: true}))
 	c.store(expiry.KeepExpiries(deleted, other), c.owners...)
 	c.changeAtOwners(increment(), time.Second)
 	c.store(c.update(other, 2, increment(), 0), c.owners...)

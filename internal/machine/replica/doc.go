@@ -8,6 +8,7 @@
 //	replica.go              reads, writes and removals of replicas
 //	copies.go               the replicas that a node pulls
 //	repeat.go, replaced.go  writes that were executed before
+//	replaced_log.go         their IDs in the store
 //	hints.go                hints and markers
 //	tally.go, recount.go    the totals of each partition's hints
 //	trees.go                the hash trees for anti-entropy

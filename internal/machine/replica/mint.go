@@ -48,10 +48,13 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 		return r.applyUpdate(rec, known, actor, &w)
 	}
 	nameLives(&w, known, actor)
-	if known.HasCounts() {
+	if types.HasOutgrown(known, context, w.Counts) {
+		return rec, core.LocalResult{Code: contract.CodeRefused}
+	}
+	if known.HasCounts() || w.Counts != "" {
 		// The write records how much of each node's share it has seen. Otherwise a concurrent increment would bring
 		// the whole replaced count back.
-		writes := types.Replace(known, context, w.Write)
+		writes := types.Replace(known, context, w.Counts, w.Write)
 		w.Write = writes[0]
 		w.More = append(writes[1:], w.More...)
 	}

@@ -15,7 +15,8 @@ import (
 )
 
 // A repeated write is recognized by the ID in its version. When that version is replaced, the ID goes with it. So a
-// replica remembers the ID and the dot of a replaced version for as long as a request can last.
+// replica remembers the ID and the dot of a replaced version for as long as a request can last, even across a restart
+// (replaced_log.go).
 
 // maxReplaced limits the writes in one generation, to about 2 MiB. A shard that replaces more than 2,000 versions a
 // second remembers them for less than a minute.
@@ -26,6 +27,7 @@ type replacedWrites struct {
 	newer, older replacedLists
 	added        int           // the number of writes in newer
 	turnAt       time.Duration // Mono, when the older generation is dropped
+	log          replacedLog
 }
 
 // replacedWrite is a replaced version in 16 bytes. The clock of its key has the rest of the dot.
@@ -69,8 +71,8 @@ func (w replacedWrite) dotIn(c version.Clock) (_ version.Dot, ok bool) {
 	return version.Dot{}, false
 }
 
-// add adds the writes of the versions that are in before and not in after.
-func (r *replacedWrites) add(dataKey []byte, before, after []version.Version) {
+// noteReplaced remembers the writes of the versions that are in before and not in after.
+func (r *Replica) noteReplaced(dataKey []byte, before, after []version.Version, out *core.Out) {
 	var last version.WriteID // the versions of one write follow each other
 	for i := range before {
 		v := &before[i]
@@ -80,15 +82,20 @@ func (r *replacedWrites) add(dataKey []byte, before, after []version.Version) {
 		if len(after) > 0 && after[0].Dot == v.Dot || v.WriteID == last {
 			continue
 		}
-		if r.added >= maxReplaced {
-			r.turn()
-		}
 		last = v.WriteID
 		w := replacedWrite{write: writeHash(dataKey, last), actor: actorHash(v.Dot.Actor), counter: uint32(v.Dot.Counter)}
-		list := r.newer.listOf(w.write)
-		*list = append(*list, w)
-		r.added++
+		r.replaced.add(w)
+		r.logReplaced(kvstore.DataPosition(dataKey), w, out)
 	}
+}
+
+func (r *replacedWrites) add(w replacedWrite) {
+	if r.added >= maxReplaced {
+		r.turn()
+	}
+	list := r.newer.listOf(w.write)
+	*list = append(*list, w)
+	r.added++
 }
 
 // turn drops the older generation, and uses its memory for a new one.
@@ -97,13 +104,17 @@ func (r *replacedWrites) turn() {
 		r.newer[i], r.older[i] = r.older[i][:0], r.newer[i]
 	}
 	r.added = 0
+	r.log.turn()
 }
 
-// ForgetReplaced forgets the writes that were replaced one to two minutes ago. It must be called regularly.
-func (r *Replica) ForgetReplaced(now core.Now) {
+// ForgetReplaced forgets the writes that were replaced one to two minutes ago. It must be called regularly, and at ReplacedDue.
+func (r *Replica) ForgetReplaced(now core.Now, out *core.Out) {
 	if w := &r.replaced; now.Mono >= w.turnAt {
-		*w = replacedWrites{older: w.newer, turnAt: now.Mono + id.MaxMessageAge}
+		w.turn()
+		w.newer = replacedLists{} // frees the memory of a burst
+		w.turnAt = now.Mono + id.MaxMessageAge
 	}
+	r.replaced.log.removeForgotten(out)
 }
 
 // FindReplaced returns the dots of the versions of a write that were replaced here lately, or nil if there are none. c is

@@ -30,16 +30,16 @@ func TestReplacedWritesAreKeptForTwoGenerations(t *testing.T) {
 	}
 	const last = 2*maxReplaced + 1
 	for n := 1; n <= last; n++ {
-		r.replaced.add(key.Data(), []version.Version{{Dot: dot, WriteID: write(n)}}, nil)
+		r.noteReplaced(key.Data(), []version.Version{{Dot: dot, WriteID: write(n)}}, nil, new(core.Out))
 	}
 	expect("after two full generations", map[int]bool{maxReplaced: false, maxReplaced + 1: true, last: true, last + 1: false})
 	if r.FindReplaced(newKey("other"), write(last), clock) != nil {
 		t.Error("the write counts for another key")
 	}
-	r.ForgetReplaced(core.Now{})
-	r.ForgetReplaced(core.Now{Mono: id.MaxMessageAge - 1})
+	r.ForgetReplaced(core.Now{}, new(core.Out))
+	r.ForgetReplaced(core.Now{Mono: id.MaxMessageAge - 1}, new(core.Out))
 	expect("after one turn", map[int]bool{last - 1: false, last: true})
-	r.ForgetReplaced(core.Now{Mono: id.MaxMessageAge})
+	r.ForgetReplaced(core.Now{Mono: id.MaxMessageAge}, new(core.Out))
 	expect("after two turns", map[int]bool{last: false})
 }
 
@@ -67,7 +67,7 @@ func TestDotOfReplacedWrite(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, key, write := new(Replica), newKey("k"), version.WriteID{1}
-		r.replaced.add(key.Data(), []version.Version{{Dot: c.replaced, WriteID: write}}, nil)
+		r.noteReplaced(key.Data(), []version.Version{{Dot: c.replaced, WriteID: write}}, nil, new(core.Out))
 		got := r.FindReplaced(key, write, clock)
 		if (got != nil) != c.covered || c.covered && !got.Equal(version.DotClock(c.replaced)) {
 			t.Errorf("%s: the dots are %v; %v was replaced", name, got, c.replaced)

@@ -12,5 +12,5 @@ import (
 // TestScenariosNeedTheirRules checks that each scenario fails when its rule is turned
 // off.
 func TestScenariosNeedTheirRules(t *testing.T) {
-	coretest.RunScenariosWithBugs(t, slices.Concat(scenarios(), expiredScenarios(), typeScenarios(), lifeScenarios(), transactionScenarios(), rowScenarios()))
+	coretest.RunScenariosWithBugs(t, slices.Concat(scenarios(), resetScenarios(), writeIDScenarios(), expiredScenarios(), typeScenarios(), lifeScenarios(), transactionScenarios(), rowScenarios()))
 }

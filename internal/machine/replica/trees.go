@@ -64,7 +64,7 @@ func (r *Replica) putEncoded(dataKey []byte, before, after record, value []byte,
 	}
 	r.updateDue(dataKey, &before, &after, out)
 	r.updateRows(dataKey, before, after, out)
-	r.replaced.add(dataKey, before.set.Versions, after.set.Versions)
+	r.noteReplaced(dataKey, before.set.Versions, after.set.Versions, out)
 	r.store.putEncoded(dataKey, after, value, out)
 	r.store.replaces(before.set.Clock)
 	written := &out.Writes[len(out.Writes)-1]

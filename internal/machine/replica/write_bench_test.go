@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"encoding/binary"
 	"fmt"
 	"testing"
 
@@ -18,11 +19,12 @@ import (
 // in a batch.
 func BenchmarkWrite(b *testing.B) {
 	for _, size := range []int{100, 1 << 10} {
-		b.Run(fmt.Sprintf("bytes=%d", size), func(b *testing.B) { benchmarkWrite(b, size) })
+		b.Run(fmt.Sprintf("bytes=%d", size), func(b *testing.B) { benchmarkWrite(b, size, true) })
+		b.Run(fmt.Sprintf("bytes=%d/ids=memory", size), func(b *testing.B) { benchmarkWrite(b, size, false) })
 	}
 }
 
-func benchmarkWrite(b *testing.B, size int) {
+func benchmarkWrite(b *testing.B, size int, storesIDs bool) {
 	const keys, perBatch = 10_000, 8
 	l, err := ring.Form(64, 1, []ring.Member{{ID: "a", Weight: 1}})
 	if err != nil {
@@ -30,6 +32,7 @@ func benchmarkWrite(b *testing.B, size int) {
 	}
 	r := New(Config{Self: "a", Start: 1, Shard: 0, Shards: 1, CacheBytes: 64 << 20}, coretest.NewStore())
 	r.SetView(&core.View{Self: "a", Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseCopy}})
+	r.replaced.log.writes = storesIDs
 	var out core.Out
 	var set version.Siblings
 	for i := range 3 {
@@ -53,10 +56,12 @@ func benchmarkWrite(b *testing.B, size int) {
 	b.ReportAllocs()
 	for n := 0; b.Loop(); n++ {
 		w := core.LocalWrite{Key: kvstore.NewKey(names[n%keys]), Overwrite: true, Write: version.Write{Data: value}}
+		binary.BigEndian.PutUint64(w.Write.ID[:], uint64(n+1))
 		if res := r.Write(w, &out); res.Code != contract.CodeOK {
 			b.Fatal(res.Code)
 		}
 		if n%perBatch == 0 {
+			r.ForgetReplaced(core.Now{}, &out)
 			commit()
 		}
 	}

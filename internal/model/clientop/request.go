@@ -47,6 +47,8 @@ type Request struct {
 	// cover. An OpUpdate, and a write with Options.Previous, must find it before they begin.
 	Context    version.Clock
 	HasContext bool
+	Counts     version.Counts // of Context
+	WithCounts bool           // the contexts for the client may have counts
 	Options    Options
 	Background bool          // it is part of a backup or restore, so it does not slow background work down
 	Connection Connection    // that has sent it
@@ -55,6 +57,7 @@ type Request struct {
 	BeginBy    time.Duration // Mono after which a write must not begin; 0: its sender names no limit
 	Trace      *Trace        // nil if the request is not traced
 	Client     Client        // nil if the client cannot leave before the reply
+	Origin     Origin        // nil unless it has arrived over a connection of one client
 	Timing     Timing        // where its time has gone; nobody changes it after the reply
 }
 

@@ -49,6 +49,8 @@ type Result struct {
 	Set version.Siblings
 	// Context is for a later write of the client.
 	Context version.Clock
+	// Counts belong to the Context of a get with Request.WithCounts.
+	Counts version.Counts
 	// Hint is the result of OpInspectHint, or nil if the node has no hint for the key.
 	Hint *HintItem
 	// Events is the result of OpWatch.

@@ -20,3 +20,9 @@ const FormatOmittedValues Format = 22
 
 // FormatDatabase0 is the format from which there are keys in kvstore.GuardedZero, and a decision.Database0.
 const FormatDatabase0 Format = 22
+
+// FormatStoredWriteIDs is the format from which a node stores the IDs of replaced writes.
+const FormatStoredWriteIDs Format = 22
+
+// FormatCounts is the format from which contexts have version.Counts.
+const FormatCounts Format = 22

@@ -16,6 +16,8 @@ type LocalWrite struct {
 	Key kvstore.Key
 	// Context covers the versions that the client has seen. It is empty for a blind write.
 	Context version.Clock
+	// Counts belong to the client's context.
+	Counts version.Counts
 	// Overwrite joins the replica's stored clock into the context. Context is then the clock
 	// that a quorum has returned, or empty.
 	Overwrite bool

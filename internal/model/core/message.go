@@ -170,6 +170,7 @@ type (
 		Update   *types.Update     // of clientop.OpUpdate
 		Restore  *clientop.Restore // of clientop.OpRestore
 		Context  version.Clock
+		Counts   version.Counts   // of Context
 		Options  clientop.Options // WriteID is set
 	}
 	// Forwarded has the result of a Forward.

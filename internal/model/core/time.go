@@ -20,6 +20,8 @@ type Now struct {
 	// Resumed is the Mono at which the process last went on after it had stood still for MinStandstill or
 	// longer; 0: it has never stood still.
 	Resumed time.Duration
+	// Paused is the same for MinPause.
+	Paused time.Duration
 	// Guessed is the part of Mono that was added because the wall clock has jumped ahead, as it does after a pause of the
 	// machine. This time may not have passed.
 	Guessed time.Duration
@@ -30,6 +32,9 @@ func (n Now) Steady() time.Duration { return n.Mono - n.Guessed }
 
 // MinStandstill is how long a process must not run for its clients to have given up, perhaps.
 const MinStandstill = time.Second
+
+// MinPause is how long a process must not run before it checks whether the clients of its waiting writes are still connected.
+const MinPause = 100 * time.Millisecond
 
 // Never is a value of Mono that is never reached.
 const Never = time.Duration(math.MaxInt64)

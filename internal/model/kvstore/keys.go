@@ -24,6 +24,7 @@ const (
 	prefixGuarded   = 'p' // the record of one guarded key
 	prefixTenure    = 'o' // what an owner of guarded keys keeps about one partition
 	prefixRows      = 'r' // a record of the index of one partition's rows
+	prefixReplaced  = 'i' // the IDs of some writes that were replaced lately
 
 	// These are derived from the records of guarded keys.
 	prefixGuardedTree    = 'u'
@@ -60,7 +61,7 @@ func HeaderLen(storeKey []byte) int {
 		n = guardedHeaderBytes
 	case prefixGuardedDue:
 		n = dueHeaderBytes + guardedHeaderBytes
-	case prefixControl, prefixTree, prefixJournal, prefixHintTally, prefixTenure, prefixRows, prefixGuardedTree, prefixGuardedJournal:
+	case prefixControl, prefixTree, prefixJournal, prefixHintTally, prefixTenure, prefixRows, prefixGuardedTree, prefixGuardedJournal, prefixReplaced:
 		n = len(storeKey)
 	}
 	return min(n, len(storeKey))

@@ -11,7 +11,8 @@
 // and otherwise the life that lasts longest. A node has one share of a counter in each life.
 //
 // A delete or put of a counter must remove what it has seen of each share, and no more. So it keeps a list of the
-// shares that it has seen. If a share continues elsewhere, only the difference counts.
+// shares that it has seen. If a share continues elsewhere, only the difference counts. A client's context has the amounts that
+// the client has read (CountsOf), because the node that executes its write may have only later ones.
 //
 // A node never continues a share of an earlier start, because its disk may have lost a part of it. It begins a new
 // share, which carries the amounts of the earlier ones. If a later state of such a share appears, the difference

@@ -172,7 +172,7 @@ func (c *counted) delete(n *countedNode) {
 	c.wall++
 	w := version.Write{Tombstone: true, Timestamp: c.wall}
 	n.save()
-	n.set, _ = n.set.PutAll(n.set.Clock, c.actor(n), Replace(n.set, n.set.Clock, w))
+	n.set, _ = n.set.PutAll(n.set.Clock, c.actor(n), Replace(n.set, n.set.Clock, "", w))
 	n.seen = n.seen.merge(history{removed: n.seen.added})
 }
 

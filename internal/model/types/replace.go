@@ -1,6 +1,7 @@
 package types
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -8,21 +9,17 @@ import (
 
 // Replace returns the writes that a put or delete of a whole value consists of. set is what the key has, and
 // context covers what the write replaces. If there are counters among that, the writes keep which of their shares
-// were seen.
-func Replace(set version.Siblings, context version.Clock, w version.Write) []version.Write {
-	counters, next := countersOf(set, context)
+// were seen. counts belong to the context.
+func Replace(set version.Siblings, context version.Clock, counts version.Counts, w version.Write) []version.Write {
+	var counters []part
+	for p := range replacedCounters(set, context) {
+		counters = append(counters, p)
+	}
+	// The set lacks the share that the client has read if its node has counted again, or if this node has missed it. Without the
+	// client's amount, all that this share has ever counted would survive the write.
+	counters = withCounts(counters, counts)
 	writes := append(make([]version.Write, 0, 1+len(counters)), w)
-	var t tally // one for all counters, so that its memory is used again
-	for _, first := range counters {
-		t.live, t.seen = t.live[:0], t.seen[:0]
-		for i := first; i >= 0; i = next[i] {
-			p := partOf(&set.Versions[i])
-			if t.seen = append(t.seen, p.seen...); p.counts {
-				t.live = append(t.live, p.share)
-			}
-		}
-		v := &set.Versions[first]
-		p := part{typ: headOf(v).typ, field: nameOf(v), seen: t.replaced(set.Clock)}
+	for _, p := range counters {
 		switch {
 		case len(p.seen) == 0:
 		case p.typ == Value && w.Kind == version.Value:
@@ -33,6 +30,28 @@ func Replace(set version.Siblings, context version.Clock, w version.Write) []ver
 		}
 	}
 	return slices.Clip(writes)
+}
+
+// replacedCounters yields each counter that context covers, with the amounts that replacing it must keep, and whether it has shares.
+func replacedCounters(set version.Siblings, context version.Clock) iter.Seq2[part, bool] {
+	return func(yield func(part, bool) bool) {
+		counters, next := countersOf(set, context)
+		var t tally // one for all counters, so that its memory is used again
+		for _, first := range counters {
+			t.live, t.seen = t.live[:0], t.seen[:0]
+			for i := first; i >= 0; i = next[i] {
+				p := partOf(&set.Versions[i])
+				if t.seen = append(t.seen, p.seen...); p.counts {
+					t.live = append(t.live, p.share)
+				}
+			}
+			v := &set.Versions[first]
+			p := part{typ: headOf(v).typ, field: nameOf(v), seen: t.replaced(set.Clock)}
+			if len(p.seen) > 0 && !yield(p, len(t.live) > 0) {
+				return
+			}
+		}
+	}
 }
 
 // countersOf groups the counts that context covers by their type and field. Each counter is a list of indexes of

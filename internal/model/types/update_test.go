@@ -91,7 +91,7 @@ func (r *replica) del()             { r.write(version.Write{Tombstone: true}) }
 func (r *replica) write(w version.Write) {
 	r.wall += 2
 	w.Timestamp = r.wall
-	r.set, _ = r.set.PutAll(r.set.Clock, r.actor(), Replace(r.set, r.set.Clock, w))
+	r.set, _ = r.set.PutAll(r.set.Clock, r.actor(), Replace(r.set, r.set.Clock, "", w))
 }
 
 // exchange merges two copies, and checks what both show then.
@@ -270,7 +270,7 @@ func FuzzParts(f *testing.F) {
 		set := version.Siblings{Clock: version.DotClock(v.Dot), Versions: []version.Version{v}}
 		Read(set, 0)
 		AsValues(set, 0)
-		Replace(set, set.Clock, version.Write{})
+		Replace(set, set.Clock, "", version.Write{})
 		for _, typ := range []Type{Value, Map} {
 			u := Update{Type: typ, Changes: []Change{{Action: Add, Number: 1}}}
 			if r, code := u.Apply(set, Stamp{Actor: a.actor(), Wall: 1}); code == contract.CodeOK && r.Set.Validate() != nil {

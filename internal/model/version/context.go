@@ -25,8 +25,9 @@ const MaxContextCounter = 1 << 62
 // Context covers the versions of a key that a client has seen. The zero Context covers none, and
 // is valid for all keys.
 type Context struct {
-	Clock Clock
-	key   uint64 // xxhash of the key
+	Clock  Clock
+	Counts Counts
+	key    uint64 // xxhash of the key
 }
 
 // NewContext returns a context for a key.
@@ -78,14 +79,15 @@ func (c Context) AppendToken(b []byte) []byte {
 // usualSize is enough for the binary form of most contexts.
 const usualSize = 192
 
-// AppendBinary appends the binary form to b: a version byte, the hash of the key, the clock, and
+// AppendBinary appends the binary form to b: a version byte, the hash of the key, the clock, the counts, and
 // 32 bits of the xxhash of all this. The checksum detects damaged tokens. It does not prevent
 // forged ones, which give a client no more power: it may also delete the key.
 func (c Context) AppendBinary(b []byte) []byte {
 	begin := len(b)
-	b = append(b, contextVersion)
+	b = append(b, c.tokenVersion())
 	b = binary.LittleEndian.AppendUint64(b, c.key)
 	b = c.Clock.AppendBinary(b)
+	b = append(b, c.Counts...)
 	return binary.LittleEndian.AppendUint32(b, uint32(xxhash.Sum64(b[begin:])))
 }
 
@@ -114,8 +116,8 @@ func DecodeContext(b []byte) (Context, error) {
 	if len(b) < tokenHead+tokenTail {
 		return Context{}, malformedf("%d bytes; too short", len(b))
 	}
-	if b[0] != contextVersion {
-		return Context{}, malformedf("version %d; only %d is known", b[0], contextVersion)
+	if b[0] != contextVersion && b[0] != countsVersion {
+		return Context{}, malformedf("version %d; only %d and %d are known", b[0], contextVersion, countsVersion)
 	}
 	body, sum := b[:len(b)-tokenTail], binary.LittleEndian.Uint32(b[len(b)-tokenTail:])
 	if uint32(xxhash.Sum64(body)) != sum {
@@ -127,8 +129,9 @@ func DecodeContext(b []byte) (Context, error) {
 	if c.Clock, rest, err = DecodeClock(body[tokenHead:]); err != nil {
 		return Context{}, malformedf("%w", err)
 	}
-	if len(rest) > 0 {
-		return Context{}, malformedf("%d bytes after the clock", len(rest))
+	c.Counts = Counts(rest)
+	if b[0] != c.tokenVersion() {
+		return Context{}, malformedf("version %d with %d bytes after the clock", b[0], len(rest))
 	}
 	if err := c.Clock.checkTokenCounters(); err != nil {
 		return Context{}, err

@@ -79,7 +79,7 @@ func TestParseContextErrors(t *testing.T) {
 	}
 	body := raw[:len(raw)-tokenTail]
 	high := NewContext([]byte("k"), DotClock(dot("a1", MaxContextCounter+1))).Token()
-	next := append([]byte{contextVersion + 1}, body[1:]...)
+	next := append([]byte{countsVersion + 1}, body[1:]...)
 	for name, tc := range map[string]struct{ token, want string }{
 		"empty":            {"", "0 bytes; too short"},
 		"too short":        {tokenOf(body[:tokenHead-1]), "too short"},
@@ -90,7 +90,7 @@ func TestParseContextErrors(t *testing.T) {
 		"cut short":        {good[:len(good)-2], "checksum"},
 		"changed":          {"B" + good[1:], "version 5"},
 		"flipped":          {good[:8] + "_" + good[9:], "checksum"},
-		"other version":    {tokenOf(next), "version 2; only 1"},
+		"other version":    {tokenOf(next), "version 3; only 1 and 2"},
 		"no clock":         {tokenOf(body[:tokenHead]), "malformed clock: format version"},
 		"invalid clock":    {tokenOf(body[:len(body)-1]), "malformed clock"},
 		"trailing garbage": {tokenOf(append(bytes.Clone(body), 0)), "1 bytes after the clock"},

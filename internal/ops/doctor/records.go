@@ -53,6 +53,8 @@ func (c *checker) checkRecord(key, value []byte) error {
 		return guarded.CheckTenure(value)
 	case kvstore.IsGuardedIndexKey(key):
 		return nil // a node builds these again if it cannot use them
+	case kvstore.IsReplacedKey(key):
+		return nil // a node ignores what it cannot read, and removes the record
 	case kvstore.IsCacheIndexKey(key):
 		return guarded.CheckCacheIndex(key, value)
 	case isRowIndex(key):
@@ -246,7 +248,7 @@ func (c *checker) addRecordDamage(key []byte, d Damage) {
 	_, isJournal := kvstore.ParseJournalKey(key)
 	c.journals.Damaged = c.journals.Damaged || isJournal
 	isProgress := kvstore.IsPullKey(key) || kvstore.IsReleaseKey(key) || core.IsVoteClockKey(key)
-	if isTree || isJournal || kvstore.IsDueKey(key) || isRowIndex(key) || kvstore.IsGuardedIndexKey(key) || kvstore.IsCacheIndexKey(key) || isProgress {
+	if kvstore.IsReplacedKey(key) || isTree || isJournal || kvstore.IsDueKey(key) || isRowIndex(key) || kvstore.IsGuardedIndexKey(key) || kvstore.IsCacheIndexKey(key) || isProgress {
 		d.Cost = CostNothing
 	} else if d.Cost == CostRecord && !data && !kvstore.IsGuardedKey(key) && !kvstore.IsTenureKey(key) {
 		d.Cost = CostStore
@@ -287,6 +289,8 @@ func recordName(key []byte) string {
 		return "a record in the indexes of guarded keys"
 	case isTree:
 		return fmt.Sprintf("the hash tree of partition %d", partition)
+	case kvstore.IsReplacedKey(key):
+		return "a record with the IDs of replaced writes"
 	case isJournal:
 		return "a record in the journal of hash trees"
 	case isControl:

@@ -16,6 +16,7 @@ type Job struct {
 	Database   uint8
 	Seen       version.Clock       // in database 100: the writes that the job must find
 	Connection clientop.Connection // a request for several jobs runs in the turn of the first one
+	Origin     clientop.Origin     // may be nil
 	Patient    bool                // it waits while the node is overloaded
 	Quick      bool                // it takes little time with a small value, and Done takes little too, so an event loop may run both
 	Arrived    time.Duration       // Mono; Runner.Add sets it

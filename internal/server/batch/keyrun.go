@@ -21,6 +21,7 @@ const (
 type queue interface {
 	Add(jobs ...*Job)
 	Len() int
+	DropAbandoned(paused time.Duration)
 	Next(clock func() core.Now) (*clientop.Request, time.Duration)
 	Finish(now core.Now, r clientop.Result) time.Duration
 	isQuick() bool
@@ -61,7 +62,7 @@ func (k *keyRun) start() clientop.Flusher {
 // it is nil, and must not use k any more.
 func (k *keyRun) step() clientop.Flusher {
 	for k.take() {
-		if !k.queue.isQuick() {
+		if k.queue.Len() > 0 && !k.queue.isQuick() {
 			return k.moveToGoroutine(func() {})
 		}
 		request, timeout := k.queue.Next(k.runner.now)
@@ -162,6 +163,7 @@ func (k *keyRun) take() bool {
 	}
 	k.watch.start(arrived)
 	k.queue.Add(arrived...)
+	k.dropAbandoned()
 	return true
 }
 

@@ -26,9 +26,10 @@ type Backend interface {
 type Options struct {
 	Limits
 	Backend    Backend
-	Tracer     rules.Tracer  // nil: no traces
-	FirstOwner bool          // for clientop.Options
-	Budget     *rules.Budget // limits the large values that jobs keep for their writes; it may be nil
+	Tracer     rules.Tracer     // nil: no traces
+	FirstOwner bool             // for clientop.Options
+	Budget     *rules.Budget    // limits the large values that jobs keep for their writes; it may be nil
+	SincePause rules.SincePause // may be nil
 }
 
 // Runner gives each key that has jobs a Queue, and each Across a goroutine. A node has one for all interfaces. It is safe for

@@ -21,6 +21,18 @@ func connOf(ctx context.Context) net.Conn {
 	return nil
 }
 
+// cancellationDelay is enough for gRPC to read what has arrived on a connection during a pause.
+const cancellationDelay = 20 * time.Millisecond
+
+// awaitCancellation delays a call that may have waited during a pause. A gRPC client that gives up keeps its connection, and its
+// cancellation may be in the socket behind the request.
+func awaitCancellation(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(cancellationDelay):
+	}
+}
+
 // watchWrites returns a watchdog for the writes of the session. It closes the connection if the client does not read, and
 // keeps memory that others need.
 func (t *session) watchWrites(conn net.Conn, latest *arrival) *watchdog.Watchdog {

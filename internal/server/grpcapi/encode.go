@@ -5,7 +5,6 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -154,7 +153,7 @@ func (e *encoder) context(q *clientop.Request, r clientop.Result) []byte {
 	if r.Context.IsEmpty() && !q.Key.IsRow() {
 		return nil
 	}
-	return e.appendScratch(version.ContextAt(uint64(q.Key.Position()), r.Context).AppendBinary)
+	return e.appendScratch(rules.ContextOf(q, &r).AppendBinary)
 }
 
 // appendScratch returns the bytes that appendTo appends. They are in the scratch memory.

@@ -69,6 +69,7 @@ func (s *Service) serveFrames(conn net.Conn) {
 	client := top.Client{Interface: top.Frames, Address: conn.RemoteAddr().String()}
 	ctx, cancel := context.WithCancel(top.WithClient(context.Background(), client))
 	defer cancel()
+	ctx = rules.WithOrigin(ctx, &rules.Origin{Conn: conn})
 	over := &framed{Conn: frame.NewConn(conn, maxFrame), arrival: arrival{of: s.arriving}, ctx: ctx, cancel: cancel}
 	if err := s.handshake(over); err != nil {
 		return

@@ -8,7 +8,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
-	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -67,16 +66,16 @@ func (s *Service) listPage(ctx context.Context, q rules.KeysQuery) (*dynamov1.Ke
 	}
 	reply := &dynamov1.KeysReply{Keys: page.Keys, Cursor: []byte(page.Cursor)}
 	for i := range page.Contents {
-		reply.Contents = append(reply.Contents, contentOf(ring.Hash(page.Keys[i]), &page.Contents[i]))
+		reply.Contents = append(reply.Contents, contentOf(ring.Hash(page.Keys[i]), &page.Contents[i], readsCounts(ctx)))
 	}
 	return reply, r, nil
 }
 
 // contentOf returns the content of the listed key at a position.
-func contentOf(at ring.Position, c *rules.Content) *dynamov1.Content {
+func contentOf(at ring.Position, c *rules.Content, withCounts bool) *dynamov1.Content {
 	out := &dynamov1.Content{Type: dynamov1.KeyType(c.Type), Version: c.Version, Expires: c.Expires, Omitted: c.Omitted}
 	if !c.Context.IsEmpty() {
-		out.Context = version.ContextAt(uint64(at), c.Context).AppendBinary(nil)
+		out.Context = listedContext(at, c, withCounts).AppendBinary(nil)
 	}
 	for i := range c.Values {
 		v := &c.Values[i]

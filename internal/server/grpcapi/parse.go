@@ -121,9 +121,7 @@ func parseContext(q *clientop.Request, token []byte) error {
 	if err != nil {
 		return &rules.Refused{Code: contract.CodeInvalidContext, Message: err.Error()}
 	}
-	q.Context, err = rules.BindContext(c, q.Key)
-	q.HasContext = err == nil
-	return err
+	return rules.SetContext(q, c)
 }
 
 // known converts an enum of the API to the type of the node, which has the same numbers. It returns 0 for a number that

@@ -102,7 +102,7 @@ func (s *Service) readRange(ctx context.Context, m *dynamov1.RangeRequest, timeo
 	if f := rowsFailure(clientop.OpRange, r, err); f != nil {
 		return nil, r, f
 	}
-	return &dynamov1.RangeReply{Rows: rowsOf(page.Rows), Cursor: []byte(page.Cursor), Skipped: uint32(page.Skipped)}, r, nil
+	return &dynamov1.RangeReply{Rows: rowsOf(page.Rows, readsCounts(ctx)), Cursor: []byte(page.Cursor), Skipped: uint32(page.Skipped)}, r, nil
 }
 
 // rowsFailure returns why a request was refused or has failed, or nil.
@@ -116,12 +116,12 @@ func rowsFailure(op clientop.Op, r clientop.Result, refused error) *failure {
 	return nil
 }
 
-func rowsOf(rows []rules.Row) []*dynamov1.Row {
+func rowsOf(rows []rules.Row, withCounts bool) []*dynamov1.Row {
 	out, all := make([]*dynamov1.Row, len(rows)), make([]dynamov1.Row, len(rows))
 	for i := range rows {
 		r := &rows[i]
 		if out[i], all[i].SortKey = &all[i], r.Key.SortKey(); r.Type != types.None {
-			all[i].Content = contentOf(r.Key.Position(), &r.Content)
+			all[i].Content = contentOf(r.Key.Position(), &r.Content, withCounts)
 		}
 	}
 	return out

@@ -46,6 +46,8 @@ type Options struct {
 	Stopping <-chan struct{}
 	// Connections gets the start and end of each request. It may be nil.
 	Connections rules.Connections
+	// SincePause may be nil.
+	SincePause rules.SincePause
 	// Clock returns the time on which the backend compares clientop.Request.BeginBy. nil means that clients do not get it.
 	Clock  func() time.Duration
 	Logger *slog.Logger
@@ -152,6 +154,9 @@ func unaryWaiting[R any](
 	}
 	if !q.Options.WriteID.IsZero() { // a single call cannot say whether it is the first one
 		q.Options.Repeat = clientop.RepeatNamed
+	}
+	if q.Op.IsWrite() && s.SincePause.IsReadingBacklog() {
+		awaitCancellation(ctx)
 	}
 	s.startTrace(ctx, &o, q, traceparent)
 	r, err := s.execute(ctx, q, wait)

@@ -34,6 +34,7 @@ type call struct {
 	wait    *dynamov1.Wait  // of a get; nil: it does not wait
 	names   [][]byte        // of a FieldsRequest
 	present bool            // the failure of a guarded write may have the value of the key
+	counts  bool            // the client has asked for contexts with counts
 	failure *failure        // set instead of result if the request failed
 	begun   top.Begun       // of a request that was passed to Enqueue
 
@@ -57,6 +58,7 @@ type session struct {
 	maxReply int64           // largest reply to a read, in bytes
 	access   *users.Session  // says what the client may do; only the receiving goroutine uses it
 	client   *top.Sender     // for whom requests count; only the receiving goroutine uses it
+	origin   clientop.Origin
 	sender   *frame.Sender
 	answered chan struct{}  // capacity 1; signals that running has decreased
 	held     atomic.Int64   // bytes reserved for all calls of the session
@@ -102,6 +104,7 @@ type carrier interface {
 func (s *Service) newSession(ctx context.Context, maxReply int64, over carrier, access *users.Session) *session {
 	t := &session{service: s, ctx: ctx, maxReply: maxReply, access: access, answered: make(chan struct{}, 1), encoder: encoder{overloaded: s.overloaded}}
 	t.waiters = map[uint64]*call{}
+	t.origin = rules.OriginOf(ctx)
 	t.nameClient(ctx)
 	t.sender = frame.NewSender(over, t)
 	return t
@@ -258,19 +261,19 @@ func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
 	switch op := r.Op.(type) {
 	case *dynamov1.Request_Keys:
 		query, err := t.service.parseKeys(op.Keys)
-		t.acceptKeys(ctx, r, query, err)
+		t.acceptKeys(contextFor(ctx, r), r, query, err)
 	case *dynamov1.Request_Collections:
 		query, err := t.service.parseCollections(op.Collections)
-		t.acceptKeys(ctx, r, query, err)
+		t.acceptKeys(contextFor(ctx, r), r, query, err)
 	case *dynamov1.Request_Count:
 		t.acceptRows(ctx, r, clientop.OpCount, op.Count.GetCollection())
 	case *dynamov1.Request_GuardedKeys:
 		query, err := t.service.parseGuardedKeys(op.GuardedKeys)
-		t.acceptKeys(ctx, r, query, err)
+		t.acceptKeys(contextFor(ctx, r), r, query, err)
 	case *dynamov1.Request_Range:
-		t.acceptRows(ctx, r, clientop.OpRange, op.Range.GetCollection())
+		t.acceptRows(contextFor(ctx, r), r, clientop.OpRange, op.Range.GetCollection())
 	case *dynamov1.Request_Watch:
-		t.acceptRows(ctx, r, clientop.OpWatch, op.Watch.GetCollection())
+		t.acceptRows(contextFor(ctx, r), r, clientop.OpWatch, op.Watch.GetCollection())
 	default:
 		t.acceptSingle(ctx, r)
 	}
@@ -285,14 +288,14 @@ func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 	}
 	code := contract.CodeOK
 	if err == nil {
-		q.Connection = t.client.Connection()
+		q.Connection, q.Origin = t.client.Connection(), t.origin
 		code = t.service.Backend.Refuses(q.Connection, q.Op, q.Key, timeout)
 	}
 	if code == contract.CodeOverloaded {
 		t.reject(r.Id, q.Op)
 		return
 	}
-	c := &call{session: t, id: r.Id, request: q, requestInfo: infoOf(r.RequestId), wait: waitOf(r)}
+	c := &call{session: t, id: r.Id, request: q, requestInfo: infoOf(r.RequestId), wait: waitOf(r), counts: r.Counts}
 	c.request.Value, c.request.Update, c.request.Guarded = nil, nil, nil // until their memory is reserved
 	if op, ok := r.Op.(*dynamov1.Request_Fields); ok {
 		c.names = op.Fields.Names
@@ -352,6 +355,7 @@ func (s *Service) read(q *clientop.Request, r *dynamov1.Request) (time.Duration,
 		q.Options.Repeat = clientop.Repeat(r.Repeat) // the numbers are the same
 	}
 	q.BeginBy = time.Duration(r.BeginBy)
+	q.WithCounts = r.Counts
 	return s.timeoutOf(q, r.Timeout)
 }
 
@@ -403,6 +407,10 @@ func (c *call) Take(reply *clientop.Reply) clientop.Flusher {
 func (c *call) complete(result clientop.Result) clientop.Flusher {
 	q := &c.request
 	r := rules.AsValue(q, result)
+	r.Code = rules.ClientCode(q, r.Code)
+	if !c.counts { // Backend.Do, which executes gets that wait, always adds them
+		r.Counts = ""
+	}
 	c.endTrace(r)
 	if r.Code != contract.CodeOK && r.Code != contract.CodeNotFound {
 		f := c.session.service.failedAtKey(q, r)

@@ -6,10 +6,11 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/peer"
 
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
-// withSender returns the context of a gRPC call, with which its requests count for its client in /v1/top.
+// withSender returns the context of a gRPC call with its origin, in which its requests count for its client in /v1/top.
 func (s *Service) withSender(ctx context.Context) context.Context {
 	c := top.Client{Interface: top.GRPC}
 	if p, ok := peer.FromContext(ctx); ok {
@@ -18,6 +19,7 @@ func (s *Service) withSender(ctx context.Context) context.Context {
 	if s.Users != nil {
 		c.User = s.sessionOf(ctx).ClaimedName()
 	}
+	ctx = rules.WithOrigin(ctx, &rules.Origin{Conn: connOf(ctx), Done: ctx.Done()})
 	return top.WithClient(ctx, c)
 }
 

@@ -10,7 +10,6 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -75,7 +74,7 @@ func updatedOf(q *clientop.Request, r clientop.Result) *dynamov1.UpdateReply {
 
 // coveredBy returns the encoded context of a result, even an empty one.
 func coveredBy(q *clientop.Request, r *clientop.Result) []byte {
-	return version.ContextAt(uint64(q.Key.Position()), r.Context).AppendBinary(make([]byte, 0, usualContextBytes))
+	return rules.ContextOf(q, r).AppendBinary(make([]byte, 0, usualContextBytes))
 }
 
 // usualContextBytes is enough for the context of a key that a few nodes have changed.

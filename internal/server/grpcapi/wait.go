@@ -59,16 +59,16 @@ func (s *Service) await(
 }
 
 // waitingClient describes the client of a watch or of a get that waits.
-func (s *Service) waitingClient(conn any, access *users.Session, op clientop.Op, keys usedKeys) rules.WaitingClient {
+func (s *Service) waitingClient(ctx context.Context, conn any, access *users.Session, op clientop.Op, keys usedKeys) rules.WaitingClient {
 	return rules.WaitingClient{
-		Watches: op == clientop.OpWatch, Conn: conn, Encoding: protoRows{},
+		Watches: op == clientop.OpWatch, Conn: conn, Encoding: protoRows{readsCounts(ctx)},
 		Check: func(ctx context.Context) error { return check(ctx, access, op, keys) },
 	}
 }
 
 // admitCall gives a slot to a gRPC call that watches or waits, or returns a *rules.Refused.
 func (s *Service) admitCall(ctx context.Context, op clientop.Op, keys usedKeys) (*rules.Waiter, error) {
-	c := s.waitingClient(ctx, s.sessionOf(ctx), op, keys) // the call stands for its connection if that is not known
+	c := s.waitingClient(ctx, ctx, s.sessionOf(ctx), op, keys) // the call stands for its connection if that is not known
 	if conn := connOf(ctx); conn != nil {
 		c.Conn, c.MostOnConn = conn, maxWaitingCalls
 	}
@@ -119,7 +119,7 @@ func (c *call) refuseTraced(err error) clientop.Flusher {
 // ends when the client cancels the call. name is the key or the collection.
 func (t *session) runWaiting(ctx context.Context, c *call, name string, run func(context.Context) clientop.Flusher) {
 	var err error
-	c.waiter, err = t.service.Watches.Admit(t.service.waitingClient(t, t.access.Clone(), c.request.Op, usedKeys{c.request.Database(), name}))
+	c.waiter, err = t.service.Watches.Admit(t.service.waitingClient(ctx, t, t.access.Clone(), c.request.Op, usedKeys{c.request.Database(), name}))
 	if err != nil {
 		c.refuseTraced(err)
 		return

@@ -13,11 +13,11 @@ import (
 )
 
 // protoRows encodes rows as a WatchReply that has nothing else. Two encoded messages in a row are one with the fields of both.
-type protoRows struct{}
+type protoRows struct{ withCounts bool }
 
 // Encode implements rules.Encoding.
-func (protoRows) Encode(rows []rules.Row) []byte {
-	return marshalWatchReply(&dynamov1.WatchReply{Rows: rowsOf(rows)})
+func (p protoRows) Encode(rows []rules.Row) []byte {
+	return marshalWatchReply(&dynamov1.WatchReply{Rows: rowsOf(rows, p.withCounts)})
 }
 
 func marshalWatchReply(m *dynamov1.WatchReply) []byte {

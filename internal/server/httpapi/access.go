@@ -20,8 +20,8 @@ import (
 // certificateKey is the context key for the name in a client certificate.
 type certificateKey struct{}
 
-// withClient returns a function for http.Server.ConnContext that stores the name in the client certificate, and the client
-// for package top. before may be nil.
+// withClient returns a function for http.Server.ConnContext that stores the name in the client certificate, the origin, and the
+// client for package top. before may be nil.
 func withClient(before func(context.Context, net.Conn) context.Context) func(context.Context, net.Conn) context.Context {
 	return func(ctx context.Context, c net.Conn) context.Context {
 		if before != nil {
@@ -30,6 +30,7 @@ func withClient(before func(context.Context, net.Conn) context.Context) func(con
 		if name := users.NameOf(c); name != "" {
 			ctx = context.WithValue(ctx, certificateKey{}, name)
 		}
+		ctx = rules.WithOrigin(ctx, &rules.Origin{Conn: c})
 		return top.WithClient(ctx, top.Client{Interface: top.HTTP})
 	}
 }

@@ -169,7 +169,7 @@ func (b *batchRun) execute(i int) {
 		return
 	}
 	if result.Code == contract.CodeOK || result.Code == contract.CodeNotFound {
-		b.results[i].Context = tokenOf(c.Key, result.Context)
+		b.results[i].Context = tokenOf(rules.ContextOf(&c.Request, &result))
 	}
 	if result.Code != contract.CodeOK {
 		b.setError(i, failed(c.Op, result))

@@ -90,10 +90,9 @@ func (in *batchRequestJSON) parse(of params, keyOf func(*batchRequestJSON) (kvst
 		return c, err
 	}
 	if token := in.Context + in.Seen; token != "" {
-		if c.Context, err = rules.ParseContext(token, c.Key); err != nil {
+		if err = rules.SetToken(&c.Request, token); err != nil {
 			return c, err
 		}
-		c.HasContext = true
 	}
 	if in.IdempotencyKey != "" {
 		c.Options.WriteID, err = rules.WriteIDFrom(in.IdempotencyKey)

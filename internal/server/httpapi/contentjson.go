@@ -41,7 +41,7 @@ type partsJSON struct {
 // entryOf returns a key with its content.
 func entryOf(key []byte, c *rules.Content) entryJSON {
 	e := entryJSON{
-		keyJSON: keyOf(key), Type: c.Type.String(), Values: valuesOf(c.Values), Context: tokenOf(kvstore.NewKey(key), c.Context),
+		keyJSON: keyOf(key), Type: c.Type.String(), Values: valuesOf(c.Values), Context: tokenOf(c.ContextAt(kvstore.NewKey(key).Position())),
 		partsJSON: partsOf(c), Expires: timeText(c.Expires), Omitted: c.Omitted,
 	}
 	if c.Version != 0 {
@@ -78,11 +78,11 @@ func valuesOf(shown []rules.Shown) []valueJSON {
 }
 
 // tokenOf returns the context of a key as text, or nothing if it is empty.
-func tokenOf(key kvstore.Key, c version.Clock) string {
-	if c.IsEmpty() {
+func tokenOf(c version.Context) string {
+	if c.Clock.IsEmpty() {
 		return ""
 	}
-	return version.ContextAt(uint64(key.Position()), c).Token()
+	return c.Token()
 }
 
 // timeText returns a time in Unix nanoseconds as text, or nothing for 0.

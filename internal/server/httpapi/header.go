@@ -7,7 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 const (
@@ -50,7 +50,7 @@ func (h *head) number(name string, n int) {
 func (h *head) result(q *clientop.Request, r *clientop.Result) {
 	if r.Code == contract.CodeOK || r.Code == contract.CodeNotFound {
 		if !r.Context.IsEmpty() {
-			h.text = version.ContextAt(uint64(q.Key.Position()), r.Context).AppendToken(h.text)
+			h.text = rules.ContextOf(q, r).AppendToken(h.text)
 			h.end(HeaderContext)
 		}
 		h.number(HeaderAcknowledged, r.Acknowledged)

@@ -78,7 +78,7 @@ func (s *Server) getContent(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, r, failed(c.Op, clientop.Result{Code: contract.CodeWrongType}))
 		return
 	}
-	body.Context = tokenOf(c.Key, result.Context)
+	body.Context = tokenOf(rules.ContextOf(&c.Request, &result))
 	s.writeJSON(answerByProgress(w, size), http.StatusOK, body)
 }
 

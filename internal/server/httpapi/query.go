@@ -240,9 +240,7 @@ func parseContextHeader(q *clientop.Request, h http.Header, name string) error {
 	if err != nil || token == "" {
 		return err
 	}
-	q.Context, err = rules.ParseContext(token, q.Key)
-	q.HasContext = err == nil
-	return err
+	return rules.SetToken(q, token)
 }
 
 // refuseConditions refuses headers that would change the meaning of a write and are not

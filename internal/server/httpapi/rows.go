@@ -61,7 +61,7 @@ type rowsJSON struct {
 
 func rowOf(r *rules.Row) rowJSON {
 	out := rowJSON{
-		sortKeyJSON: sortKeyOf(r.Key), Context: tokenOf(r.Key, r.Context), partsJSON: partsOf(&r.Content),
+		sortKeyJSON: sortKeyOf(r.Key), Context: tokenOf(r.ContextAt(r.Key.Position())), partsJSON: partsOf(&r.Content),
 		Expires: timeText(r.Expires), Omitted: r.Omitted, Deleted: r.Type == types.None,
 	}
 	if r.Type == types.Set || r.Type == types.Map {

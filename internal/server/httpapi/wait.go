@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -43,7 +44,7 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request) {
 	}
 	if c.wait != nil && (result.Code == contract.CodeOK || result.Code == contract.CodeNotFound) {
 		tag := rules.TagOf(&result)
-		w.Header().Set(headerETag, `"`+strconv.FormatUint(tag, 16)+"."+tokenOf(c.Key, result.Context)+`"`)
+		w.Header().Set(headerETag, `"`+strconv.FormatUint(tag, 16)+"."+tokenOf(version.ContextAt(uint64(c.Key.Position()), result.Context))+`"`)
 		if tag != 0 && unchanged != nil && unchanged(tag) {
 			s.writeHeader(w, http.StatusNotModified)
 			return

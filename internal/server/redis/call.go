@@ -85,6 +85,8 @@ type question struct {
 	context    version.Clock
 	hasContext bool
 	options    clientop.Options
+	counts     version.Counts
+	restore    *clientop.Restore
 }
 
 // add returns the only request of the call, which the caller must start.
@@ -147,7 +149,7 @@ func (r *request) start(q *clientop.Request) {
 	if !q.HasContext {
 		q.Context = c.session.contextOf(q.Key.Position())
 	}
-	r.asked, r.since = question{q.Value, q.Update, q.Context, q.HasContext, q.Options}, time.Now()
+	r.asked, r.since = question{q.Value, q.Update, q.Context, q.HasContext, q.Options, q.Counts, q.Restore}, time.Now()
 	r.begin(q)
 }
 
@@ -155,7 +157,7 @@ func (r *request) start(q *clientop.Request) {
 func (r *request) begin(q *clientop.Request) {
 	t, to := r.call.session, clientop.ResultReceiver(r)
 	s := t.server
-	q.Connection = r.call.connection()
+	q.Connection, q.Origin = r.call.connection(), t
 	q.Options.FirstOwner = s.LocalConditions
 	if s.Tracer != nil {
 		var end func(clientop.Result)

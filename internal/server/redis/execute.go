@@ -118,6 +118,9 @@ func (t *session) check(c *call, args [][]byte) string {
 		c.keys = allKeys
 	}
 	c.writes = c.writes || cmd.Has(commands.Writes|commands.Barrier)
+	if c.writes && t.isAbandoned() {
+		return failureOf(clientop.OpPut, clientop.NotExecuted(contract.CodeTimeout))
+	}
 	t.describeOrder(c)
 	return ""
 }

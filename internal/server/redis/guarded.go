@@ -186,7 +186,7 @@ func (c *call) addJob(j *batch.Job, done func(batch.Result)) {
 // expect makes the call wait for a job, and passes its result to done.
 func (c *call) expect(j *batch.Job, done func(batch.Result)) {
 	j.Database, j.Patient = c.database, c.pipelined || c.keys > 1
-	j.Connection = c.connection()
+	j.Connection, j.Origin = c.connection(), c.session
 	var lookups onekey.Lookups
 	j.Apply = lookups.Count(j.Apply)
 	j.Done = func(r batch.Result) {

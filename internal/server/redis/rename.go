@@ -1,20 +1,34 @@
 package redis
 
 import (
+	"crypto/rand"
 	"encoding/binary"
 	"fmt"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 )
 
-// rename copies a key and then deletes it. Each request begins when the one before it has succeeded, so W nodes have the whole
+// rename copies a key and then deletes what it has copied. Each request begins when the one before it has succeeded, so W nodes have the whole
 // copy before the old key is deleted. After a failure the client can repeat the command.
 func rename(c *call, args [][]byte) {
 	from, to := args[1], args[2]
-	var old *types.Snapshot
+	var (
+		found    version.Siblings
+		old      *types.Snapshot
+		siblings []version.Version
+	)
 	read := func(r *request) {
-		old = types.SnapshotOf(r.result.Set, now())
+		at := now()
+		found, old = r.result.Set, types.SnapshotOf(r.result.Set, at)
+		if old.Type == types.Value {
+			values, _ := types.AsValues(found, at)
+			siblings = values.Live()
+		}
 		r.keep()
 	}
 	switch {
@@ -24,10 +38,35 @@ func rename(c *call, args [][]byte) {
 	case string(from) == string(to):
 	case len(old.Fields) > types.MaxFields: // concurrent additions were merged
 		c.failAndCount(refusal.TooLarge, fmt.Sprintf("ERR the key has %d members or fields; a copy can have at most %d, so remove some", len(old.Fields), types.MaxFields))
-	case c.write(to, old):
-		c.step(from, func(r *request) { r.remove(false) })
+	case len(siblings) > id.MaxSiblings: // concurrent puts were merged
+		c.failAndCount(refusal.TooLarge, fmt.Sprintf("ERR the key has %d siblings; a copy can have at most %d, so resolve them", len(siblings), id.MaxSiblings))
+	case c.write(to, old, siblings):
+		c.step(from, func(r *request) { r.removeFound(found) })
 	}
 }
+
+// removeFound deletes exactly what a read has found. What other clients have written since is not in the copy, so it stays.
+func (r *request) removeFound(found version.Siblings) {
+	if found.HasCounts() && !r.call.session.server.allowsCounts() {
+		// A node of release 0.9 would ignore the counts. One concurrent increment would then leave its node's whole total under
+		// both names.
+		r.remove(false)
+		return
+	}
+	r.again(r.replacing(&clientop.Request{Op: clientop.OpDelete}, found))
+}
+
+// replacing completes a write of the request's key, so that it replaces what a read has found.
+func (r *request) replacing(q *clientop.Request, found version.Siblings) *clientop.Request {
+	q.Key, q.Context, q.HasContext = r.Key, found.Clock, true
+	if r.call.session.server.allowsCounts() {
+		q.Counts = types.CountsOf(found, false, id.MaxValueBytes)
+	}
+	return q
+}
+
+// allowsCounts reports whether all members understand version.Counts.
+func (s *Server) allowsCounts() bool { return s.Agreed == nil || s.Agreed() >= core.FormatCounts }
 
 // step starts a request for a key, waits for it, and reports whether it has succeeded. It starts none after a failure. Only a
 // handler may call it.
@@ -38,8 +77,31 @@ func (c *call) step(key []byte, start func(*request)) bool {
 	return c.await(0)
 }
 
-// write replaces a key by a snapshot, and reports whether that has succeeded.
-func (c *call) write(key []byte, s *types.Snapshot) bool {
+// writeSiblings replaces a key by several values in one step. They keep their timestamps, so GET shows the same one as before.
+func (c *call) writeSiblings(key []byte, siblings []version.Version) bool {
+	writes := make([]version.Write, len(siblings))
+	for i, v := range siblings {
+		writes[i] = version.Write{Timestamp: v.Timestamp, Expires: v.Expires, Data: v.Data}
+		_, _ = rand.Read(writes[i].ID[:]) // with its old ID, a value that returns to its key would count as a repeated write
+	}
+	set, _ := version.Siblings{}.PutAll(version.Clock{}, clientop.NotMinted(), writes)
+	restore, err := clientop.NewRestore(set)
+	if err != nil {
+		c.failInvalid(err)
+		return false
+	}
+	return c.step(key, func(r *request) {
+		r.read(func(r *request) {
+			r.again(r.replacing(&clientop.Request{Op: clientop.OpRestore, Restore: restore}, r.result.Set))
+		})
+	})
+}
+
+// write replaces a key by a snapshot, and reports whether that has succeeded. siblings are those of a value.
+func (c *call) write(key []byte, s *types.Snapshot, siblings []version.Version) bool {
+	if len(siblings) > 1 { // Redis clients see only the latest one, but the clients of other interfaces must still resolve them
+		return c.writeSiblings(key, siblings)
+	}
 	if s.Type == types.Value {
 		return c.step(key, func(r *request) { r.put(s.Fields[0].Value, s.Expires) })
 	}

@@ -41,6 +41,7 @@ func (r *request) repeat() bool {
 		r.begin(&clientop.Request{
 			Op: r.Op, Key: r.Key, Names: r.Names, Value: r.asked.value, Update: r.asked.update,
 			Context: r.asked.context, HasContext: r.asked.hasContext, Options: r.asked.options,
+			Counts: r.asked.counts, Restore: r.asked.restore,
 		})
 		t.server.Backend.Process()
 	})

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
@@ -42,8 +43,11 @@ type Options struct {
 	MaxMemory   int64             // for the data of such a node, in bytes; 0: no limit
 	StoredBytes func() int64      // how much of MaxMemory is taken
 	StoredKeys  func() []uint64   // estimates the keys that this node stores, by database; nil: they are not known
+	SincePause  rules.SincePause  // may be nil
 	Logger      *slog.Logger
 	MaxClients  int // the connections that the node accepts, for INFO
+	// Agreed returns the format that all members read; nil: the newest one.
+	Agreed func() core.Format
 	// Database0 returns what clients get as database 0, if the node knows that; nil: ordinary keys. All other options have the
 	// numbers of the stored databases.
 	Database0 func() (meaning decision.Meaning, known bool)

@@ -39,6 +39,8 @@ type session struct {
 
 	atSentinelPort bool // see Server.ServeSentinel
 
+	abandoned atomic.Bool // the connection was found closed after a pause of the node
+
 	rights        atomic.Pointer[subscriberRights] // set before the first subscription
 	usesSentinel  atomic.Bool                      // the client has asked Sentinel here, or has subscribed to its events
 	namedSentinel atomic.Bool                      // the connection is atSentinelPort, or had sentinelClientName at the first of its present subscriptions

@@ -9,11 +9,12 @@ import (
 // Content is what a listed key has. Its slices must not be changed.
 type Content struct {
 	Type    types.Type
-	Values  []Shown       // of a value or a counter; those of a guarded key have only Data and Expires
-	Context version.Clock // covers the Values of an ordinary key
-	Version uint64        // of a guarded key
-	Fields  []types.Field // of a set or a map
-	Expires int64         // when the key expires, in Unix nanoseconds; 0: never. Of siblings the newest one counts.
+	Values  []Shown        // of a value or a counter; those of a guarded key have only Data and Expires
+	Context version.Clock  // covers the Values of an ordinary key
+	Counts  version.Counts // of Context
+	Version uint64         // of a guarded key
+	Fields  []types.Field  // of a set or a map
+	Expires int64          // when the key expires, in Unix nanoseconds; 0: never. Of siblings the newest one counts.
 	// Omitted says that Values and Fields are left out, because they exceed a page, or only Redis clients can read them.
 	Omitted bool
 }
@@ -25,7 +26,7 @@ const (
 )
 
 // contentOf returns the content of an ordinary key at a time. Its type is None if the key does not exist.
-func contentOf(set version.Siblings, latest bool, now int64) Content {
+func contentOf(set version.Siblings, latest, withCounts bool, now int64) Content {
 	values, typ := types.AsValues(set, now)
 	c := Content{Type: typ, Expires: types.ExpiryOf(set, now)}
 	if typ != types.Value {
@@ -36,6 +37,9 @@ func contentOf(set version.Siblings, latest bool, now int64) Content {
 		}
 		if c.Values, c.Context = Show(nil, values), set.Clock; len(c.Values) == 0 {
 			return Content{}
+		}
+		if withCounts {
+			c.Counts = types.CountsOf(set, false, types.MaxContextCounts)
 		}
 	}
 	if c.Size() > MaxPageBytes {
@@ -55,7 +59,7 @@ func guardedContentOf(v *clientop.GuardedValue) Content {
 
 // Size returns the approximate bytes of the content in an answer.
 func (c *Content) Size() int {
-	n := c.Context.Len() * clockEntryBytes
+	n := c.Context.Len()*clockEntryBytes + len(c.Counts)
 	for i := range c.Values {
 		n += partOverhead + len(c.Values[i].Data) + c.Values[i].Clock.Len()*clockEntryBytes
 	}

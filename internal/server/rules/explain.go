@@ -24,6 +24,10 @@ func ExplainTo(op clientop.Op, r clientop.Result, ifUnknown string) string {
 		return fmt.Sprintf("a set or map can have at most %d members or fields, and a key at most %d MiB; "+
 			"remove some of its data, or divide it among several keys", types.MaxFields, id.MaxSetBytes>>20)
 	}
+	if r.Code == contract.CodeInvalidContext {
+		return "a counter was incremented since you got the context, which does not say how much of it to remove; " +
+			"use the context of a new read, or overwrite"
+	}
 	message := r.Code.Info().Message
 	if !strings.Contains(message, "{") {
 		return message

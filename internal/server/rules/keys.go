@@ -363,7 +363,7 @@ func (w *walk) readOrdinary(ctx context.Context, q *clientop.Request, s *stretch
 		case !w.query.Values:
 			s.Keys = append(s.Keys, it.Key.Bytes())
 		default:
-			if c := contentOf(it.Set, q.Options.Latest, w.now); c.Type != types.None {
+			if c := contentOf(it.Set, q.Options.Latest, q.WithCounts, w.now); c.Type != types.None {
 				s.Keys, s.Contents = append(s.Keys, it.Key.Bytes()), append(s.Contents, c)
 			}
 		}

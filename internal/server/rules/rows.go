@@ -119,14 +119,15 @@ func ReadRange(ctx context.Context, b Backend, l Limits, q RangeQuery) (page Row
 	for began, examined := time.Now(), 0; examined < maxExamined && (examined == 0 || time.Since(began) < timeout/2); {
 		// Each deleted row so far makes it likely that another one follows.
 		list := &clientop.ListOptions{Rows: new(rows), Data: true, Limit: kvstore.Limit{Keys: min(limit-len(page.Rows)+page.Skipped, clientop.MaxRangeRows)}}
-		r := b.Do(ctx, &clientop.Request{Op: clientop.OpRange, List: list, Options: q.Options}, timeout-time.Since(began))
+		request := &clientop.Request{Op: clientop.OpRange, List: list, Options: q.Options}
+		r := b.Do(ctx, request, timeout-time.Since(began))
 		if r.Code != contract.CodeOK && examined > 0 {
 			break
 		}
 		if result = r; r.Code != contract.CodeOK {
 			return page, r, nil
 		}
-		last, full := page.add(r.Page, limit, q.Options.Latest)
+		last, full := page.add(r.Page, limit, q.Options.Latest, request.WithCounts)
 		if page.Cursor = ""; last.IsZero() {
 			break
 		}
@@ -140,12 +141,12 @@ func ReadRange(ctx context.Context, b Backend, l Limits, q RangeQuery) (page Row
 
 // add adds the rows that exist, as far as they fit. It returns the last key that it has covered, or none at the end of the
 // range.
-func (p *RowsPage) add(read *clientop.Page, limit int, latest bool) (last kvstore.Key, full bool) {
+func (p *RowsPage) add(read *clientop.Page, limit int, latest, withCounts bool) (last kvstore.Key, full bool) {
 	now := time.Now().UnixNano()
 	p.Rows = slices.Grow(p.Rows, len(read.Items))
 	for i := range read.Items {
 		it := &read.Items[i]
-		c := contentOf(it.Set, latest, now)
+		c := contentOf(it.Set, latest, withCounts, now)
 		switch size := it.Key.Len() + c.Size(); {
 		case c.Type == types.None:
 			p.Skipped++

@@ -141,11 +141,12 @@ func (w *Watches) read(ctx context.Context, watch clientop.Watch, q *WatchQuery)
 			cancelPrefix()
 			cancelAny()
 		}
-		r := w.backend.Do(ctx, q.request(watch), stepTimeout)
+		request := q.request(watch)
+		r := w.backend.Do(ctx, request, stepTimeout)
 		e := r.Events
 		if r.Code != contract.CodeOK || !q.Wait || watch.Idle || hasNews(e) {
 			cancel()
-			return outcome{batchOf(e, q.cursorScope()), r}
+			return outcome{batchOf(e, q.cursorScope(), request.WithCounts), r}
 		}
 		watch.Cursor = e.Cursor
 		var nextPage <-chan time.Time
@@ -182,7 +183,7 @@ func (w *Watches) isStopping() bool {
 }
 
 // batchOf returns events as clients see them, or nil if there are none. A list has no deleted rows.
-func batchOf(e *clientop.Events, scope string) *Batch {
+func batchOf(e *clientop.Events, scope string, withCounts bool) *Batch {
 	if e == nil {
 		return nil
 	}
@@ -196,7 +197,7 @@ func batchOf(e *clientop.Events, scope string) *Batch {
 	b := &Batch{WatchState: state, Cursor: contract.EncodeCursor(encodeWatchCursor(e.Cursor), scope)}
 	now := time.Now().UnixNano()
 	for _, it := range e.Items {
-		if c := contentOf(it.Set, false, now); c.Type != types.None || !e.Listing {
+		if c := contentOf(it.Set, false, withCounts, now); c.Type != types.None || !e.Listing {
 			b.Rows, b.Bytes = append(b.Rows, Row{it.Key, c}), b.Bytes+it.Key.Len()+c.Size()
 		}
 	}

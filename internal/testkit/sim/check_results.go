@@ -70,7 +70,7 @@ func (c resultChecker) mixedGetDone(o *operation, r *clientop.Result) {
 func (c resultChecker) checkCovered(o *operation, r *clientop.Result, covered audit.Set) {
 	c.checkStrictRead("a get that asked", o, r, covered)
 	c.emit(keyRead{o, r, covered})
-	o.addContext(&clientContext{clock: r.Context, seen: covered})
+	o.addContext(&clientContext{clock: r.Context, seen: covered, counts: r.Counts, readAt: o.began})
 }
 
 // checkStrictRead checks that an operation has seen the writes that it must see.

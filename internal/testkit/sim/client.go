@@ -386,6 +386,7 @@ func (w *workload) startAttempt(o *operation) *attempt {
 	a := w.newAttempt(o, p, arrives)
 	w.showRequest(a, arrives-w.now, false)
 	w.arriveAt(p, arrives, func() { w.submit(a) })
+	w.planAbandoning(a, arrives)
 	w.queue.push(a.deadline+answerGrace, func() { w.expireAttempt(a) })
 	return a
 }
@@ -437,13 +438,15 @@ func (w *workload) submit(a *attempt) {
 		Arrived: w.mono(p), Deadline: w.mono(p) + o.timeout, Trace: traceOf(a.number), Connection: w.connectionOf(clientop.ID(a.number)),
 	}
 	w.chooseFetch(r)
+	w.askForCounts(r, p)
+	w.connect(r, a)
 	if o.write != nil {
 		if r.Update = o.write.update; r.Update == nil {
 			r.Value = o.write.value
 		}
 		w.limitWrite(r, a, p)
 		if c := o.write.context; c != nil {
-			r.Context, r.HasContext = c.clock, true
+			r.Context, r.HasContext, r.Counts = c.clock, true, c.counts
 		}
 	}
 	if o.seen != nil {

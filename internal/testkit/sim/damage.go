@@ -109,6 +109,7 @@ func (w *injector) discard(p *process, lost kvstore.Lost, unreadable func(row) b
 	}
 	w.trace.printf(w.now, "%v discards %x: data of %v, hints of %v, its vote: %v", p.id, d.Lost, d.Data, d.Hints, d.Vote)
 	w.report.Stats.LostDisks.Damaged++
+	w.emit(rangesDiscarded{p, d.Lost})
 	own, hinted := p.durable, p.hints.durable
 	guarded := slices.ContainsFunc(data, func(r row) bool { return kvstore.IsGuardedKey(r.key) && d.Lost.Has(r.key) })
 	w.keep(p, lost, slices.DeleteFunc(slices.Clone(data), func(r row) bool { return !lost.Has(r.key) || unreadable(r) }))

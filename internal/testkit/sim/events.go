@@ -49,6 +49,7 @@ func newCheckers(w *facts) []checker {
 	}
 	if withPlans {
 		all = append(all, w.trouble, newLagChecker(w), formatChecker{w}, newDatabase0Checker(w), typeChecker{w}, modelChecker{facts: w}, transactionChecker{w}, queueChecker{w})
+		all = append(all, abandonedChecker{w}, newWriteIDChecker(w))
 	}
 	return all
 }
@@ -167,6 +168,11 @@ type (
 	diskSetAside struct {
 		by   *process
 		kept table
+	}
+	// rangesDiscarded is the removal of damaged ranges from the disk of a node that has ended.
+	rangesDiscarded struct {
+		by   *process
+		lost kvstore.Lost
 	}
 	// keptRemoved is the removal of the records that a node has kept from a damaged range.
 	keptRemoved struct {

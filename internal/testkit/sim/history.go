@@ -118,6 +118,7 @@ type write struct {
 	mayBeLate bool
 	found     owed      // the mints of a mixed key that it had to find
 	covered   audit.Set // those that its context covers, or that were removed before it began
+	abandoned bool      // its client has closed the connection while the write waited for a paused node
 	evicted   bool      // a node has destroyed its expired content without a removal round
 }
 
@@ -126,6 +127,8 @@ type clientContext struct {
 	clock     version.Clock
 	seen      audit.Set // the mints that the client has seen by it, and all that they replace
 	fromWrite bool
+	counts    version.Counts
+	readAt    time.Duration
 }
 
 func newHistory(w *facts, keys int) *history {

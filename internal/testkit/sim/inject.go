@@ -165,6 +165,9 @@ func (w *injector) applyToNode(i int, f *Fault, p *process) bool {
 		if f.For >= core.MinStandstill {
 			p.resumed = p.stalledUntil - p.born
 		}
+		if f.For >= core.MinPause {
+			p.paused = p.stalledUntil - p.born
+		}
 	case Misjudge:
 		w.setFalseStatuses(p, f)
 	default: // startFault updates the network, and the free space
@@ -372,6 +375,7 @@ func (w *injector) heal() {
 	for p := range w.members() {
 		p.stalledUntil, p.pausedUntil = 0, 0
 		p.resumed = min(p.resumed, w.mono(p))
+		p.paused = min(p.paused, w.mono(p))
 		p.falseStatuses = [maxNodes]core.Status{}
 		w.sendView(p)
 		if w.plan.HasSpare && p.index == spareNode && p.up {

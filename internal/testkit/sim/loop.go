@@ -99,7 +99,7 @@ func (w *world) drain(p *process, l *loop) {
 		w.scheduleDrain(p, l)
 		return
 	}
-	now := core.Now{Mono: w.mono(p), Wall: w.wall(p), Resumed: p.resumed}
+	now := core.Now{Mono: w.mono(p), Wall: w.wall(p), Resumed: p.resumed, Paused: p.paused}
 	l.out.Reset()
 	l.out.PrefetchMode = w.prefetchMode(p)
 	for range min(len(l.queue)-l.head, node.MaxDrain) {

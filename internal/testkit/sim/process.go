@@ -77,6 +77,7 @@ type standstill struct {
 	stalledUntil time.Duration // the event loops stand still until then
 	pausedUntil  time.Duration // what arrives waits in the sockets until then
 	resumed      time.Duration // see core.Now; it is set when the standstill begins
+	paused       time.Duration // the same
 	lastStallEnd time.Duration // requests may have missed their deadlines before then
 }
 
@@ -210,6 +211,7 @@ func (w *world) start(p *process) {
 	p.gen++
 	p.starts++
 	p.born, p.stalledUntil, p.pausedUntil, p.resumed = w.now, 0, 0, 0
+	p.paused = 0
 	p.falseStatuses, p.breakerOpenSince = [maxNodes]core.Status{}, [maxNodes]time.Duration{}
 	p.view = nil
 	w.net.addrs[p.addr] = p.index

@@ -37,6 +37,7 @@ type TypeStats struct {
 	Modelled   uint64 // answers that were compared with the model
 	Checked    uint64 // sibling sets that were compared with the history
 
+	Resets      uint64 // puts and deletes with the context of a read
 	Skipped     uint64 // deletes and new expiries that have found no key
 	Confirmed   uint64 // confirmations of what a command has read
 	Differences uint64 // messages with only the difference that a write has made
@@ -78,7 +79,7 @@ func (c *client) drawTyped(w *world) *operation {
 		o.options.Typed = n < 20
 		return o
 	case n < 25+replaced:
-		return c.overwrite(w, k, k.typ != types.Value || n%3 > 0)
+		return c.reset(w, k, k.typ != types.Value || n%3 > 0)
 	}
 	return c.update(w, k)
 }

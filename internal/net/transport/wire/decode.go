@@ -306,6 +306,10 @@ func forward(in *dynamov1.Forward) (core.Message, error) {
 		Op:       op,
 		Key:      key,
 		Fallback: in.Fallback,
+		Counts:   version.Counts(in.Counts),
+	}
+	if err := types.CheckCounts(out.Counts); err != nil {
+		return nil, err
 	}
 	if err := out.SetArgument(bytesOrNil(in.Value)); err != nil {
 		return nil, err

@@ -244,6 +244,7 @@ func (c *Encoder) forward(m *core.Forward) *dynamov1.Forward {
 		Key:      m.Key.Bytes(),
 		Value:    m.Argument(),
 		Fallback: m.Fallback,
+		Counts:   []byte(m.Counts),
 		Options: &dynamov1.Options{
 			R:         uint32(m.Options.R),
 			W:         uint32(m.Options.W),

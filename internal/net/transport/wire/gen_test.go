@@ -557,7 +557,7 @@ func samples(tb testing.TB) []core.Message {
 		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true, Kept: true, Same: 7, Rate: 8, Omitted: 9},
 		&core.Forward{
 			Start: 1, BeginBy: time.Minute, Timeout: time.Second, Attempt: 2, Fallback: true, Op: clientop.OpPut, Key: kvstore.NewKey("key"),
-			Value: []byte("value"), Context: version.DotClock(dot),
+			Value: []byte("value"), Context: version.DotClock(dot), Counts: types.UnknownCounts,
 			Options: clientop.Options{Fetch: clientop.FetchHead, R: 2, W: 3, Quorum: clientop.QuorumStrict, Overwrite: true, WriteID: w.ID, Expires: 12, Previous: true, IfExists: true, Repeat: clientop.RepeatNamed},
 		},
 		&core.Forwarded{Result: clientop.Result{

@@ -88,7 +88,7 @@ func messageSize(m core.Message) int {
 	case *core.Applied:
 		return flagBytes + varintBytes
 	case *core.Forward:
-		return forwardBytes + m.Key.Len() + m.Size() + clockSize(m.Context)
+		return forwardBytes + m.Key.Len() + m.Size() + clockSize(m.Context) + fieldBytes + len(m.Counts)
 	case *core.Forwarded:
 		return resultSize(&m.Result) + varintBytes
 	case *core.Pull:

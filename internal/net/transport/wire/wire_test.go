@@ -61,6 +61,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 			"Envelope.Msg.Options.ForWrite", "Envelope.Msg.Result.Unconfirmed", "Envelope.Msg.Result.UnconfirmedItems",
 			"Envelope.Msg.Options.Partial", // of lists, which are not forwarded, like the next one
 			"Envelope.Msg.Result.Incomplete",
+			"Envelope.Msg.Result.Counts",       // of gets, which are not forwarded
 			"Envelope.Msg.Result.WindowLeft",   // the first node computes it
 			"Envelope.Msg.Result.Measured",     // the first node measures it
 			"Envelope.Msg.Write.Value.Omitted", // a write has all its data

@@ -1,0 +1,98 @@
+package replica
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+)
+
+func resetScenarios() []coretest.Scenario {
+	return []coretest.Scenario{
+		{Name: "reset-after-increment", Bug: "ignore-read-counts", Run: resetAfterIncrement},
+		{Name: "reset-at-stale-owner", Bug: "ignore-read-counts", Run: resetAtStaleOwner},
+		{Name: "reset-of-large-map", Bug: "reset-outgrown", Run: resetOfLargeMap},
+	}
+}
+
+func TestResetScenarios(t *testing.T) { coretest.RunScenarios(t, resetScenarios()) }
+
+func fieldIncrement(field string, n int64) types.Change {
+	return types.Change{Action: types.Add, Field: []byte(field), Number: n}
+}
+
+// reset puts a value with the context of a read that has found a set. Without a value it deletes.
+func (h *harness) reset(found version.Siblings, value string) core.LocalResult {
+	return h.Write(core.LocalWrite{
+		Key: newKey("k"), Context: found.Clock, Counts: types.CountsOf(found, false, types.MaxContextCounts), Wall: 1,
+		Write: version.Write{ID: version.WriteID{0, 1}, Tombstone: value == "", Data: []byte(value)},
+	}, &h.out)
+}
+
+// shows returns "" if the key has these fields, and otherwise describes it.
+func (h *harness) shows(want string) string {
+	_, fields := types.Read(h.read(), 1)
+	if got := fmt.Sprintf("%s", fields); got != want {
+		return fmt.Sprintf("the key has %s, want %s. ", got, want)
+	}
+	return ""
+}
+
+// A client reads 100. The node that has counted them adds 1, also after a restart, and then gets the reset.
+func resetAfterIncrement(t *testing.T) (bad string) {
+	for _, c := range []struct {
+		typ              types.Type
+		field, put, want string
+	}{
+		{types.Value, "", "", "[{ 1}]"},
+		{types.Value, "", "5", "[{ 6}]"},
+		{types.Map, "n", "", "[{n 1}]"},
+	} {
+		for _, restarts := range []bool{false, true} {
+			h := newHarness(t)
+			if c.typ == types.Map {
+				h.update(c.typ, fieldIncrement("other", 7))
+			}
+			found := h.update(c.typ, fieldIncrement(c.field, 100))
+			if restarts {
+				h.commit()
+				h.restart(2)
+			}
+			h.update(c.typ, fieldIncrement(c.field, 1))
+			h.reset(found, c.put)
+			bad += h.shows(c.want)
+		}
+	}
+	return bad
+}
+
+// B has missed what the client has read at A, and executes the delete. A adds 1 meanwhile.
+func resetAtStaleOwner(t *testing.T) string {
+	a, b := newHarness(t), newHarness(t)
+	b.restart(2)
+	found := a.update(types.Map, fieldIncrement("n", 100))
+	b.reset(found, "")
+	b.apply(a.update(types.Map, fieldIncrement("n", 1)))
+	return b.shows("[{n 1}]")
+}
+
+// A map has more counted fields than a context can describe.
+func resetOfLargeMap(t *testing.T) string {
+	h := newHarness(t)
+	var found version.Siblings
+	for i := range 200 {
+		found = h.update(types.Map, fieldIncrement(fmt.Sprint("field-", i), 100))
+	}
+	again := h.update(types.Map, fieldIncrement("field-199", 1))
+	if code := h.reset(found, "").Code; code != contract.CodeRefused {
+		return fmt.Sprintf("the delete answers %v, and %s", code, h.shows("[{field-199 1}]"))
+	}
+	h.update(types.Map, fieldIncrement("field-0", 1)) // the context has this one
+	h.update(types.Map, fieldIncrement("new", 1))
+	h.reset(again, "")
+	return h.shows("[{field-0 1} {new 1}]")
+}

@@ -1,0 +1,44 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// shortPatience is how long an impatient client waits for a paused node.
+const shortPatience = core.MinPause / 2
+
+// planAbandoning lets half of the writes without a time limit give up early if their node is paused.
+func (w *workload) planAbandoning(a *attempt, arrives time.Duration) {
+	o := a.operation
+	isImpatient := o.write != nil && !o.write.restores && !o.client.namesLimits() && a.number%2 == 0
+	if !isImpatient || w.manual || arrives+shortPatience >= a.node.pausedUntil {
+		return
+	}
+	w.queue.push(arrives+shortPatience, func() {
+		w.finishAttempt(a, &clientop.Result{Code: contract.CodeStopped, Outcome: clientop.Unknown})
+	})
+}
+
+// connect gives a request the connection of its attempt.
+func (w *workload) connect(r *clientop.Request, a *attempt) {
+	r.Origin = a
+	if o := a.operation; o.write != nil && a.done && a.node.paused != 0 && r.Arrived <= a.node.paused {
+		o.write.abandoned = true
+	}
+}
+
+// IsClosed implements clientop.Origin.
+func (a *attempt) IsClosed() bool { return a.done }
+
+// abandonedChecker checks that no write begins whose client has closed its connection during a pause of the node.
+type abandonedChecker struct{ *facts }
+
+func (c abandonedChecker) observe(e event) {
+	if e, ok := e.(minted); ok && e.write.abandoned && e.write.attempts == 1 {
+		c.fail("abandoned", "%v mints write %d, whose client has closed its connection during a pause", e.by.id, e.write.number)
+	}
+}
