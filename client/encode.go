@@ -49,6 +49,7 @@ func (e *encoder) add(id uint64, a *attempt, beginBy time.Duration) {
 	if r.Attempt != 0 {
 		s.request.Attempt = uint32(a.number)
 	}
+	s.request.Counts = true
 	s.request.RequestId, s.request.Traceparent = r.RequestID, r.trace
 	switch r.Op { // the usual operations need no allocation
 	case clientop.OpGet:

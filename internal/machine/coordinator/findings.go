@@ -269,6 +269,9 @@ func (r *request) resultOfGet(now core.Now, t quorum.Tally) clientop.Result {
 	result.Set, result.Context = merged, merged.Clock
 	result.Unconfirmed = r.Options.ForWrite && !r.readConfirms(merged)
 	result.Incomplete = r.Options.ForWrite && r.guessesMissing(now)
+	if r.WithCounts {
+		result.Counts = types.CountsOf(merged, r.found.partial.excerpts, types.MaxContextCounts)
+	}
 	if r.Options.Typed {
 		return result
 	}

@@ -176,7 +176,7 @@ func (b *batchRun) execute(i int) {
 		return
 	}
 	if result.Code == contract.CodeOK || result.Code == contract.CodeNotFound {
-		b.results[i].Context, b.results[i].Receipt = tokenOf(c.Key, result.Context), c.newReceipt
+		b.results[i].Context, b.results[i].Receipt = tokenOf(rules.ContextOf(&c.Request, &result)), c.newReceipt
 	}
 	if result.Code != contract.CodeOK {
 		b.setError(i, failed(c.Op, result))

@@ -29,6 +29,10 @@ func ExplainTo(op clientop.Op, r clientop.Result, ifUnknown string) string {
 	if r.IsFallbacksOnly() {
 		return "no owner of the key has answered with its data, and fallbacks cannot tell whether it exists; try again when an owner is back"
 	}
+	if r.Code == contract.CodeInvalidContext {
+		return "a counter was incremented since you got the context, which does not say how much of it to remove; " +
+			"use the context of a new read, or overwrite"
+	}
 	message := r.Code.Info().Message
 	if !strings.Contains(message, "{") {
 		return message
