@@ -27,6 +27,7 @@ func lateScenarios() []coretest.Scenario {
 		{Name: "lender-in-round", Bug: "remove-lender", Run: lenderInRound},
 		{Name: "counters-expire-alone", Bug: "join-counters", Run: countersExpireAlone},
 		{Name: "persist-beside-renewal", Bug: "deadline-beats-never", Run: persistBesideRenewal},
+		{Name: "delete-misses-ttl", Bug: "forget-read-ttls", Run: deleteMissesTTL},
 		{Name: "lives-of-release-0.9", Bug: "old-counters-alone", Run: livesOfRelease09},
 	}
 }
@@ -162,6 +163,25 @@ func persistBesideRenewal(t *testing.T) string {
 	eu.at(50).expire(200)
 	us.exchange(eu)
 	return us.differs(9000, "x")
+}
+
+// A client reads a set with a TTL in EU, and deletes it in US, which has missed the TTL. US has added a member meanwhile.
+func deleteMissesTTL(t *testing.T) (bad string) {
+	for _, known := range []int64{0, 100} {
+		us, eu := twoOwners(t)
+		eu.sadd("tea")
+		if known != 0 {
+			eu.expire(known)
+		}
+		us.exchange(eu)
+		found := eu.at(50).expire(500)
+		us.at(60).sadd("jam")
+		counts := types.CountsOf(found, false, types.MaxContextCounts)
+		us.do(core.LocalWrite{Context: found.Clock, Counts: counts, Write: version.Write{Tombstone: true}})
+		us.exchange(eu)
+		bad += eu.differs(200, "jam until 500") + eu.differs(500, "")
+	}
+	return bad
 }
 
 // The sets were recorded with release 0.9. Each is the merge of what two nodes have written during a network partition.

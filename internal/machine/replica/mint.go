@@ -55,7 +55,7 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 		// the whole replaced count back.
 		writes := types.Replace(known, context, w.Counts, w.Write)
 		w.Write = writes[0]
-		w.More = append(writes[1:], w.More...)
+		w.More = slices.Concat(writes[1:], w.More, types.MissedTTLs(known, w.Counts, w.Write.ID))
 	}
 
 	// One version replaces all that the context covers. So no owner can get a part of the delete of a set, and show

@@ -29,10 +29,14 @@ const UnknownCounts version.Counts = "\x01\x00"
 // CountsOf returns the counts for the context of a read that has found a set. It leaves out counters that exceed about maxBytes. If
 // the set is only an excerpt, the result says that other counters may exist.
 func CountsOf(set version.Siblings, isExcerpt bool, maxBytes int) version.Counts {
-	if !set.HasCounts() && !isExcerpt {
+	ttls := ttlsOf(set)
+	if !set.HasCounts() && !isExcerpt && len(ttls) == 0 {
 		return ""
 	}
 	var e countsEncoder
+	for i := range ttls {
+		e.add(&ttls[i], maxBytes)
+	}
 	completeness := byte(allCounts)
 	if isExcerpt {
 		completeness = someCounts
@@ -99,12 +103,15 @@ func decodeCounts(counts version.Counts) (counters []part, err error) {
 	}
 	for isValid && d.Len() > 0 && d.Err() == nil {
 		p := part{typ: Type(d.Byte("type")), field: d.Bytes(math.MaxUint64)}
-		isValid = p.typ == Map || p.typ == Value && len(p.field) == 0
+		isValid = p.typ == None || p.typ == Map || p.typ == Value && len(p.field) == 0
 		for n := d.count(); n > 0 && isValid && d.Err() == nil; n-- {
 			index := d.Uvarint(math.MaxUint64)
 			if isValid = index < uint64(len(actors)); isValid {
 				p.seen = append(p.seen, amount{actor: actors[index], first: d.Uvarint(math.MaxUint64), at: d.Uvarint(math.MaxUint64), sum: d.Varint()})
 			}
+		}
+		if isValid && p.typ == None {
+			_, _, isValid = decodeTTL(&p)
 		}
 		counters = append(counters, p)
 	}
@@ -160,6 +167,9 @@ func withCounts(replaced []part, counts version.Counts) []part {
 		index[replaced[i].name()] = i
 	}
 	for _, p := range read {
+		if p.typ == None { // see MissedTTLs
+			continue
+		}
 		i, found := index[p.name()]
 		if !found {
 			i = len(replaced)

@@ -1,8 +1,8 @@
 package version
 
 // Counts is the part of a context that says how much of each counter its client has read. A clock cannot say that: an increment
-// replaces its node's share with a version that has the whole new sum. Package types has the encoding. It is empty for a key without
-// counters, and in the contexts of release 0.9.
+// replaces its node's share with a version that has the whole new sum. Package types has the encoding. It also has the TTLs that the
+// client has read. It is empty for a key without counters and expiry versions, and in the contexts of release 0.9.
 type Counts string
 
 // countsVersion is the first byte of a token whose clock is followed by Counts.

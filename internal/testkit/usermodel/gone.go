@@ -82,7 +82,9 @@ func (v verdicts) latestExpiry(n, i int) time.Duration {
 // mayExtend reports whether the expiry of write k competes with the one that write n has set for write i.
 func (v verdicts) mayExtend(k, n, i int) bool {
 	other, setter, adder := &v.Writes[k], &v.Writes[n], &v.Writes[i]
-	replaced := setter.Seen.Has(k) || setter.RemovesAll && other.precedes(setter)
+	// A put or delete sets the TTL in its context again if its node has missed that TTL.
+	setsAgain := func(d int, r *Write) bool { return r.ByContext && r.Context.Has(k) && d != i && !setter.Seen.Has(d) }
+	replaced := setter.Seen.Has(k) && !v.Any(setsAgain) || setter.RemovesAll && other.precedes(setter)
 	if replaced || other.Outcome == audit.NotWritten {
 		return false
 	}

@@ -59,3 +59,9 @@
     - in: model/expiry.Life.addTTL
       after: own = Later
       code: own = max(l.Own, v.Expires)
+
+- name: forget-read-ttls
+  mistake: A put or delete removes a TTL that its client has read and its node has missed.
+  edits:
+    - in: model/types.MissedTTLs
+      start: return nil
