@@ -176,7 +176,7 @@ func resultOf(q *calls.Request, key kvstore.Key, r *clientop.Result) (out calls.
 	case clientop.OpPut, clientop.OpDelete:
 		wantsContext = true
 	case clientop.OpGetFields:
-		out.Type, out.Fields = types.Read(r.Set, time.Now().UnixNano())
+		out.Type, out.Fields = types.ReadAs(r.Set, time.Now().UnixNano(), q.Type)
 		for i := range out.Fields {
 			out.Fields[i].Value = bytes.Clone(out.Fields[i].Value) // the caller may change it
 		}

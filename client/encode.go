@@ -82,6 +82,7 @@ func (r *request) setSingle(m *dynamov1.Request) {
 	case clientop.OpGetFields:
 		m.Op = &dynamov1.Request_Fields{Fields: &dynamov1.FieldsRequest{
 			Key: r.key, R: uint32(r.R), Quorum: r.quorum(), Names: r.names, BlockingRepair: r.blocks(), Seen: r.context,
+			Type: dynamov1.KeyType(r.Type),
 		}}
 	case clientop.OpUpdate:
 		m.Op = &dynamov1.Request_Update{Update: r.update}

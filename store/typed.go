@@ -139,7 +139,7 @@ func find(ctx context.Context, k request.Key, typ types.Type, name string) (valu
 
 // read returns the fields of a key that has the type or does not exist.
 func read(ctx context.Context, k request.Key, typ types.Type, names ...string) ([]types.Field, error) {
-	found, fields, err := k.Fields(ctx, names...)
+	found, fields, err := k.Fields(ctx, typ, names...)
 	if err == nil && found != typ && found != types.None {
 		return nil, failed(ErrWrongType, fmt.Sprintf("the key is a %s", found))
 	}

@@ -40,7 +40,7 @@ func (s *session) covering(key string, options []store.Option) []store.Option {
 func (s sessionRows) getFields(ctx context.Context, row string, options []store.Option) (store.Entry, error) {
 	options = s.covering(row, append(slices.Clip(options), func(o *Request) { o.KeepFor(clientop.OpGetFields) }))
 	rows := s.store.Collection(s.collection)
-	typ, fields, err := (*box.Open(rows.Map(row, options...))).Fields(ctx)
+	typ, fields, err := (*box.Open(rows.Map(row, options...))).Fields(ctx, types.None)
 	switch {
 	case err != nil:
 		return store.Entry{}, err

@@ -98,10 +98,10 @@ func (s *Store) newTypedKey(key string, options []store.Option) typedKey {
 	return typedKey{s, key, slices.Clone(options)}
 }
 
-func (k *typedKey) Fields(ctx context.Context, names ...string) (types.Type, []types.Field, error) {
+func (k *typedKey) Fields(ctx context.Context, as types.Type, names ...string) (types.Type, []types.Field, error) {
 	q := k.store.newRequest(clientop.OpGetFields, k.key, k.options)
 	defer k.store.recycle(q)
-	q.Names = names
+	q.Type, q.Names = as, names
 	r, err := k.store.send(ctx, q)
 	return r.Type, r.Fields, err
 }

@@ -28,7 +28,7 @@ type Result struct {
 	Quorum  store.QuorumMet // of a get
 	Context *store.Context  // of a get, put or delete; with Request.Remember also of a counter, set or map
 
-	Type   types.Type // and Fields: of clientop.OpGetFields, as from types.Read
+	Type   types.Type // and Fields: of clientop.OpGetFields, as from types.ReadAs
 	Fields []types.Field
 	Number int64  // of clientop.OpUpdate
 	State  *State // of a guarded key, an expiry or a clientop.Increment

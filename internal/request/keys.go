@@ -10,8 +10,8 @@ import (
 
 // Key reads and changes the key of a counter, set or map.
 type Key interface {
-	// Fields returns the content of the key, as types.Read does. With names it may leave out other fields.
-	Fields(ctx context.Context, names ...string) (types.Type, []types.Field, error)
+	// Fields returns the content of the key, as types.ReadAs does. With names it may leave out other fields.
+	Fields(ctx context.Context, as types.Type, names ...string) (types.Type, []types.Field, error)
 	// Update changes the key, and returns the number of types.Result.
 	Update(ctx context.Context, u types.Update) (int64, error)
 	// Hit executes a clientop.OpHit, and returns the new number and the time until the window ends.

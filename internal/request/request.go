@@ -21,6 +21,7 @@ type Request[Context, QuorumMet, Version any] struct {
 	Context *Context     // what a write replaces, or else Seen; may be nil
 	Update  types.Update // of clientop.OpUpdate
 	Names   []string     // of the fields that clientop.OpGetFields must return; none: all
+	Type    types.Type   // that it prefers
 	clientop.Increment
 	Page
 	Guarded

@@ -2453,8 +2453,11 @@ type FieldsRequest struct {
 	// Blocking_repair and seen have the same meaning as in a GetRequest.
 	BlockingRepair bool   `protobuf:"varint,5,opt,name=blocking_repair,json=blockingRepair,proto3" json:"blocking_repair,omitempty"`
 	Seen           []byte `protobuf:"bytes,6,opt,name=seen,proto3" json:"seen,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Type chooses the content if clients have created the key with several types. If the key has no content of
+	// this type, or none is given, the reply has the type that was written last.
+	Type          KeyType `protobuf:"varint,7,opt,name=type,proto3,enum=dynamo.v1.KeyType" json:"type,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FieldsRequest) Reset() {
@@ -2527,6 +2530,13 @@ func (x *FieldsRequest) GetSeen() []byte {
 		return x.Seen
 	}
 	return nil
+}
+
+func (x *FieldsRequest) GetType() KeyType {
+	if x != nil {
+		return x.Type
+	}
+	return KeyType_KEY_TYPE_UNSPECIFIED
 }
 
 // FieldsReply has the members of a set, or the fields of a map, in the order of their names.
@@ -5046,14 +5056,15 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x03ttl\x18\x03 \x01(\x04R\x03ttl\x12\x1a\n" +
 	"\breplicas\x18\x04 \x01(\rR\breplicas\x12\x1c\n" +
 	"\tfallbacks\x18\x05 \x01(\rR\tfallbacks\x12\x1a\n" +
-	"\brequired\x18\x06 \x01(\rR\brequired\"\xb1\x01\n" +
+	"\brequired\x18\x06 \x01(\rR\brequired\"\xd9\x01\n" +
 	"\rFieldsRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\f\n" +
 	"\x01r\x18\x02 \x01(\rR\x01r\x12-\n" +
 	"\x06quorum\x18\x03 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\x12\x14\n" +
 	"\x05names\x18\x04 \x03(\fR\x05names\x12'\n" +
 	"\x0fblocking_repair\x18\x05 \x01(\bR\x0eblockingRepair\x12\x12\n" +
-	"\x04seen\x18\x06 \x01(\fR\x04seen\"\xf8\x01\n" +
+	"\x04seen\x18\x06 \x01(\fR\x04seen\x12&\n" +
+	"\x04type\x18\a \x01(\x0e2\x12.dynamo.v1.KeyTypeR\x04type\"\xf8\x01\n" +
 	"\vFieldsReply\x12&\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x12.dynamo.v1.KeyTypeR\x04type\x12(\n" +
 	"\x06fields\x18\x02 \x03(\v2\x10.dynamo.v1.FieldR\x06fields\x12\x1a\n" +
@@ -5435,110 +5446,111 @@ var file_dynamo_v1_kv_proto_depIdxs = []int32{
 	3,   // 25: dynamo.v1.GetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
 	3,   // 26: dynamo.v1.SetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
 	3,   // 27: dynamo.v1.FieldsRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	0,   // 28: dynamo.v1.FieldsReply.type:type_name -> dynamo.v1.KeyType
-	31,  // 29: dynamo.v1.FieldsReply.fields:type_name -> dynamo.v1.Field
-	0,   // 30: dynamo.v1.UpdateRequest.type:type_name -> dynamo.v1.KeyType
-	33,  // 31: dynamo.v1.UpdateRequest.changes:type_name -> dynamo.v1.Change
-	3,   // 32: dynamo.v1.UpdateRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	1,   // 33: dynamo.v1.Change.action:type_name -> dynamo.v1.Action
-	17,  // 34: dynamo.v1.GuardedGetRequest.wait:type_name -> dynamo.v1.Wait
-	40,  // 35: dynamo.v1.GuardedPutRequest.condition:type_name -> dynamo.v1.Condition
-	40,  // 36: dynamo.v1.GuardedDeleteRequest.condition:type_name -> dynamo.v1.Condition
-	2,   // 37: dynamo.v1.Condition.kind:type_name -> dynamo.v1.ConditionKind
-	4,   // 38: dynamo.v1.Failure.reason:type_name -> dynamo.v1.Reason
-	5,   // 39: dynamo.v1.Failure.outcome:type_name -> dynamo.v1.WriteOutcome
-	37,  // 40: dynamo.v1.Failure.present:type_name -> dynamo.v1.GuardedValue
-	45,  // 41: dynamo.v1.Requests.requests:type_name -> dynamo.v1.Request
-	18,  // 42: dynamo.v1.Request.get:type_name -> dynamo.v1.GetRequest
-	21,  // 43: dynamo.v1.Request.put:type_name -> dynamo.v1.PutRequest
-	22,  // 44: dynamo.v1.Request.delete:type_name -> dynamo.v1.DeleteRequest
-	23,  // 45: dynamo.v1.Request.keys:type_name -> dynamo.v1.KeysRequest
-	21,  // 46: dynamo.v1.Request.ending_put:type_name -> dynamo.v1.PutRequest
-	29,  // 47: dynamo.v1.Request.fields:type_name -> dynamo.v1.FieldsRequest
-	32,  // 48: dynamo.v1.Request.update:type_name -> dynamo.v1.UpdateRequest
-	36,  // 49: dynamo.v1.Request.guarded_get:type_name -> dynamo.v1.GuardedGetRequest
-	38,  // 50: dynamo.v1.Request.guarded_put:type_name -> dynamo.v1.GuardedPutRequest
-	39,  // 51: dynamo.v1.Request.guarded_delete:type_name -> dynamo.v1.GuardedDeleteRequest
-	42,  // 52: dynamo.v1.Request.guarded_keys:type_name -> dynamo.v1.GuardedKeysRequest
-	32,  // 53: dynamo.v1.Request.ending_update:type_name -> dynamo.v1.UpdateRequest
-	26,  // 54: dynamo.v1.Request.get_expiry:type_name -> dynamo.v1.GetExpiryRequest
-	27,  // 55: dynamo.v1.Request.set_expiry:type_name -> dynamo.v1.SetExpiryRequest
-	11,  // 56: dynamo.v1.Request.row:type_name -> dynamo.v1.RowRequest
-	12,  // 57: dynamo.v1.Request.range:type_name -> dynamo.v1.RangeRequest
-	8,   // 58: dynamo.v1.Request.collections:type_name -> dynamo.v1.CollectionsRequest
-	9,   // 59: dynamo.v1.Request.count:type_name -> dynamo.v1.CollectionRequest
-	15,  // 60: dynamo.v1.Request.watch:type_name -> dynamo.v1.WatchRequest
-	51,  // 61: dynamo.v1.Request.hit:type_name -> dynamo.v1.HitRequest
-	52,  // 62: dynamo.v1.Request.guarded_add:type_name -> dynamo.v1.GuardedAddRequest
-	6,   // 63: dynamo.v1.Request.repeat:type_name -> dynamo.v1.RepeatKind
-	47,  // 64: dynamo.v1.Replies.replies:type_name -> dynamo.v1.Reply
-	19,  // 65: dynamo.v1.Reply.got:type_name -> dynamo.v1.GetReply
-	35,  // 66: dynamo.v1.Reply.written:type_name -> dynamo.v1.WriteReply
-	43,  // 67: dynamo.v1.Reply.failure:type_name -> dynamo.v1.Failure
-	24,  // 68: dynamo.v1.Reply.keys:type_name -> dynamo.v1.KeysReply
-	30,  // 69: dynamo.v1.Reply.fields:type_name -> dynamo.v1.FieldsReply
-	34,  // 70: dynamo.v1.Reply.updated:type_name -> dynamo.v1.UpdateReply
-	37,  // 71: dynamo.v1.Reply.guarded_got:type_name -> dynamo.v1.GuardedValue
-	41,  // 72: dynamo.v1.Reply.guarded_written:type_name -> dynamo.v1.GuardedWriteReply
-	28,  // 73: dynamo.v1.Reply.expiry:type_name -> dynamo.v1.ExpiryReply
-	13,  // 74: dynamo.v1.Reply.range:type_name -> dynamo.v1.RangeReply
-	10,  // 75: dynamo.v1.Reply.counted:type_name -> dynamo.v1.CollectionReply
-	16,  // 76: dynamo.v1.Reply.watch:type_name -> dynamo.v1.WatchReply
-	50,  // 77: dynamo.v1.TopologyReply.nodes:type_name -> dynamo.v1.TopologyNode
-	7,   // 78: dynamo.v1.TopologyNode.health:type_name -> dynamo.v1.NodeHealth
-	3,   // 79: dynamo.v1.HitRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	40,  // 80: dynamo.v1.GuardedAddRequest.condition:type_name -> dynamo.v1.Condition
-	18,  // 81: dynamo.v1.KV.Get:input_type -> dynamo.v1.GetRequest
-	21,  // 82: dynamo.v1.KV.Put:input_type -> dynamo.v1.PutRequest
-	22,  // 83: dynamo.v1.KV.Delete:input_type -> dynamo.v1.DeleteRequest
-	44,  // 84: dynamo.v1.KV.Stream:input_type -> dynamo.v1.Requests
-	48,  // 85: dynamo.v1.KV.Topology:input_type -> dynamo.v1.TopologyRequest
-	48,  // 86: dynamo.v1.KV.Watch:input_type -> dynamo.v1.TopologyRequest
-	23,  // 87: dynamo.v1.Lists.Keys:input_type -> dynamo.v1.KeysRequest
-	29,  // 88: dynamo.v1.Types.Fields:input_type -> dynamo.v1.FieldsRequest
-	32,  // 89: dynamo.v1.Types.Update:input_type -> dynamo.v1.UpdateRequest
-	36,  // 90: dynamo.v1.Guarded.Get:input_type -> dynamo.v1.GuardedGetRequest
-	38,  // 91: dynamo.v1.Guarded.Put:input_type -> dynamo.v1.GuardedPutRequest
-	39,  // 92: dynamo.v1.Guarded.Delete:input_type -> dynamo.v1.GuardedDeleteRequest
-	42,  // 93: dynamo.v1.Guarded.Keys:input_type -> dynamo.v1.GuardedKeysRequest
-	51,  // 94: dynamo.v1.Increments.Hit:input_type -> dynamo.v1.HitRequest
-	52,  // 95: dynamo.v1.Increments.AddGuarded:input_type -> dynamo.v1.GuardedAddRequest
-	26,  // 96: dynamo.v1.Expiry.Get:input_type -> dynamo.v1.GetExpiryRequest
-	27,  // 97: dynamo.v1.Expiry.Set:input_type -> dynamo.v1.SetExpiryRequest
-	11,  // 98: dynamo.v1.Rows.Do:input_type -> dynamo.v1.RowRequest
-	12,  // 99: dynamo.v1.Rows.Range:input_type -> dynamo.v1.RangeRequest
-	15,  // 100: dynamo.v1.Rows.Watch:input_type -> dynamo.v1.WatchRequest
-	8,   // 101: dynamo.v1.Collections.List:input_type -> dynamo.v1.CollectionsRequest
-	9,   // 102: dynamo.v1.Collections.Count:input_type -> dynamo.v1.CollectionRequest
-	9,   // 103: dynamo.v1.Collections.Delete:input_type -> dynamo.v1.CollectionRequest
-	19,  // 104: dynamo.v1.KV.Get:output_type -> dynamo.v1.GetReply
-	35,  // 105: dynamo.v1.KV.Put:output_type -> dynamo.v1.WriteReply
-	35,  // 106: dynamo.v1.KV.Delete:output_type -> dynamo.v1.WriteReply
-	46,  // 107: dynamo.v1.KV.Stream:output_type -> dynamo.v1.Replies
-	49,  // 108: dynamo.v1.KV.Topology:output_type -> dynamo.v1.TopologyReply
-	49,  // 109: dynamo.v1.KV.Watch:output_type -> dynamo.v1.TopologyReply
-	24,  // 110: dynamo.v1.Lists.Keys:output_type -> dynamo.v1.KeysReply
-	30,  // 111: dynamo.v1.Types.Fields:output_type -> dynamo.v1.FieldsReply
-	34,  // 112: dynamo.v1.Types.Update:output_type -> dynamo.v1.UpdateReply
-	37,  // 113: dynamo.v1.Guarded.Get:output_type -> dynamo.v1.GuardedValue
-	41,  // 114: dynamo.v1.Guarded.Put:output_type -> dynamo.v1.GuardedWriteReply
-	41,  // 115: dynamo.v1.Guarded.Delete:output_type -> dynamo.v1.GuardedWriteReply
-	24,  // 116: dynamo.v1.Guarded.Keys:output_type -> dynamo.v1.KeysReply
-	34,  // 117: dynamo.v1.Increments.Hit:output_type -> dynamo.v1.UpdateReply
-	34,  // 118: dynamo.v1.Increments.AddGuarded:output_type -> dynamo.v1.UpdateReply
-	28,  // 119: dynamo.v1.Expiry.Get:output_type -> dynamo.v1.ExpiryReply
-	28,  // 120: dynamo.v1.Expiry.Set:output_type -> dynamo.v1.ExpiryReply
-	47,  // 121: dynamo.v1.Rows.Do:output_type -> dynamo.v1.Reply
-	13,  // 122: dynamo.v1.Rows.Range:output_type -> dynamo.v1.RangeReply
-	16,  // 123: dynamo.v1.Rows.Watch:output_type -> dynamo.v1.WatchReply
-	24,  // 124: dynamo.v1.Collections.List:output_type -> dynamo.v1.KeysReply
-	10,  // 125: dynamo.v1.Collections.Count:output_type -> dynamo.v1.CollectionReply
-	10,  // 126: dynamo.v1.Collections.Delete:output_type -> dynamo.v1.CollectionReply
-	104, // [104:127] is the sub-list for method output_type
-	81,  // [81:104] is the sub-list for method input_type
-	81,  // [81:81] is the sub-list for extension type_name
-	81,  // [81:81] is the sub-list for extension extendee
-	0,   // [0:81] is the sub-list for field type_name
+	0,   // 28: dynamo.v1.FieldsRequest.type:type_name -> dynamo.v1.KeyType
+	0,   // 29: dynamo.v1.FieldsReply.type:type_name -> dynamo.v1.KeyType
+	31,  // 30: dynamo.v1.FieldsReply.fields:type_name -> dynamo.v1.Field
+	0,   // 31: dynamo.v1.UpdateRequest.type:type_name -> dynamo.v1.KeyType
+	33,  // 32: dynamo.v1.UpdateRequest.changes:type_name -> dynamo.v1.Change
+	3,   // 33: dynamo.v1.UpdateRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	1,   // 34: dynamo.v1.Change.action:type_name -> dynamo.v1.Action
+	17,  // 35: dynamo.v1.GuardedGetRequest.wait:type_name -> dynamo.v1.Wait
+	40,  // 36: dynamo.v1.GuardedPutRequest.condition:type_name -> dynamo.v1.Condition
+	40,  // 37: dynamo.v1.GuardedDeleteRequest.condition:type_name -> dynamo.v1.Condition
+	2,   // 38: dynamo.v1.Condition.kind:type_name -> dynamo.v1.ConditionKind
+	4,   // 39: dynamo.v1.Failure.reason:type_name -> dynamo.v1.Reason
+	5,   // 40: dynamo.v1.Failure.outcome:type_name -> dynamo.v1.WriteOutcome
+	37,  // 41: dynamo.v1.Failure.present:type_name -> dynamo.v1.GuardedValue
+	45,  // 42: dynamo.v1.Requests.requests:type_name -> dynamo.v1.Request
+	18,  // 43: dynamo.v1.Request.get:type_name -> dynamo.v1.GetRequest
+	21,  // 44: dynamo.v1.Request.put:type_name -> dynamo.v1.PutRequest
+	22,  // 45: dynamo.v1.Request.delete:type_name -> dynamo.v1.DeleteRequest
+	23,  // 46: dynamo.v1.Request.keys:type_name -> dynamo.v1.KeysRequest
+	21,  // 47: dynamo.v1.Request.ending_put:type_name -> dynamo.v1.PutRequest
+	29,  // 48: dynamo.v1.Request.fields:type_name -> dynamo.v1.FieldsRequest
+	32,  // 49: dynamo.v1.Request.update:type_name -> dynamo.v1.UpdateRequest
+	36,  // 50: dynamo.v1.Request.guarded_get:type_name -> dynamo.v1.GuardedGetRequest
+	38,  // 51: dynamo.v1.Request.guarded_put:type_name -> dynamo.v1.GuardedPutRequest
+	39,  // 52: dynamo.v1.Request.guarded_delete:type_name -> dynamo.v1.GuardedDeleteRequest
+	42,  // 53: dynamo.v1.Request.guarded_keys:type_name -> dynamo.v1.GuardedKeysRequest
+	32,  // 54: dynamo.v1.Request.ending_update:type_name -> dynamo.v1.UpdateRequest
+	26,  // 55: dynamo.v1.Request.get_expiry:type_name -> dynamo.v1.GetExpiryRequest
+	27,  // 56: dynamo.v1.Request.set_expiry:type_name -> dynamo.v1.SetExpiryRequest
+	11,  // 57: dynamo.v1.Request.row:type_name -> dynamo.v1.RowRequest
+	12,  // 58: dynamo.v1.Request.range:type_name -> dynamo.v1.RangeRequest
+	8,   // 59: dynamo.v1.Request.collections:type_name -> dynamo.v1.CollectionsRequest
+	9,   // 60: dynamo.v1.Request.count:type_name -> dynamo.v1.CollectionRequest
+	15,  // 61: dynamo.v1.Request.watch:type_name -> dynamo.v1.WatchRequest
+	51,  // 62: dynamo.v1.Request.hit:type_name -> dynamo.v1.HitRequest
+	52,  // 63: dynamo.v1.Request.guarded_add:type_name -> dynamo.v1.GuardedAddRequest
+	6,   // 64: dynamo.v1.Request.repeat:type_name -> dynamo.v1.RepeatKind
+	47,  // 65: dynamo.v1.Replies.replies:type_name -> dynamo.v1.Reply
+	19,  // 66: dynamo.v1.Reply.got:type_name -> dynamo.v1.GetReply
+	35,  // 67: dynamo.v1.Reply.written:type_name -> dynamo.v1.WriteReply
+	43,  // 68: dynamo.v1.Reply.failure:type_name -> dynamo.v1.Failure
+	24,  // 69: dynamo.v1.Reply.keys:type_name -> dynamo.v1.KeysReply
+	30,  // 70: dynamo.v1.Reply.fields:type_name -> dynamo.v1.FieldsReply
+	34,  // 71: dynamo.v1.Reply.updated:type_name -> dynamo.v1.UpdateReply
+	37,  // 72: dynamo.v1.Reply.guarded_got:type_name -> dynamo.v1.GuardedValue
+	41,  // 73: dynamo.v1.Reply.guarded_written:type_name -> dynamo.v1.GuardedWriteReply
+	28,  // 74: dynamo.v1.Reply.expiry:type_name -> dynamo.v1.ExpiryReply
+	13,  // 75: dynamo.v1.Reply.range:type_name -> dynamo.v1.RangeReply
+	10,  // 76: dynamo.v1.Reply.counted:type_name -> dynamo.v1.CollectionReply
+	16,  // 77: dynamo.v1.Reply.watch:type_name -> dynamo.v1.WatchReply
+	50,  // 78: dynamo.v1.TopologyReply.nodes:type_name -> dynamo.v1.TopologyNode
+	7,   // 79: dynamo.v1.TopologyNode.health:type_name -> dynamo.v1.NodeHealth
+	3,   // 80: dynamo.v1.HitRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	40,  // 81: dynamo.v1.GuardedAddRequest.condition:type_name -> dynamo.v1.Condition
+	18,  // 82: dynamo.v1.KV.Get:input_type -> dynamo.v1.GetRequest
+	21,  // 83: dynamo.v1.KV.Put:input_type -> dynamo.v1.PutRequest
+	22,  // 84: dynamo.v1.KV.Delete:input_type -> dynamo.v1.DeleteRequest
+	44,  // 85: dynamo.v1.KV.Stream:input_type -> dynamo.v1.Requests
+	48,  // 86: dynamo.v1.KV.Topology:input_type -> dynamo.v1.TopologyRequest
+	48,  // 87: dynamo.v1.KV.Watch:input_type -> dynamo.v1.TopologyRequest
+	23,  // 88: dynamo.v1.Lists.Keys:input_type -> dynamo.v1.KeysRequest
+	29,  // 89: dynamo.v1.Types.Fields:input_type -> dynamo.v1.FieldsRequest
+	32,  // 90: dynamo.v1.Types.Update:input_type -> dynamo.v1.UpdateRequest
+	36,  // 91: dynamo.v1.Guarded.Get:input_type -> dynamo.v1.GuardedGetRequest
+	38,  // 92: dynamo.v1.Guarded.Put:input_type -> dynamo.v1.GuardedPutRequest
+	39,  // 93: dynamo.v1.Guarded.Delete:input_type -> dynamo.v1.GuardedDeleteRequest
+	42,  // 94: dynamo.v1.Guarded.Keys:input_type -> dynamo.v1.GuardedKeysRequest
+	51,  // 95: dynamo.v1.Increments.Hit:input_type -> dynamo.v1.HitRequest
+	52,  // 96: dynamo.v1.Increments.AddGuarded:input_type -> dynamo.v1.GuardedAddRequest
+	26,  // 97: dynamo.v1.Expiry.Get:input_type -> dynamo.v1.GetExpiryRequest
+	27,  // 98: dynamo.v1.Expiry.Set:input_type -> dynamo.v1.SetExpiryRequest
+	11,  // 99: dynamo.v1.Rows.Do:input_type -> dynamo.v1.RowRequest
+	12,  // 100: dynamo.v1.Rows.Range:input_type -> dynamo.v1.RangeRequest
+	15,  // 101: dynamo.v1.Rows.Watch:input_type -> dynamo.v1.WatchRequest
+	8,   // 102: dynamo.v1.Collections.List:input_type -> dynamo.v1.CollectionsRequest
+	9,   // 103: dynamo.v1.Collections.Count:input_type -> dynamo.v1.CollectionRequest
+	9,   // 104: dynamo.v1.Collections.Delete:input_type -> dynamo.v1.CollectionRequest
+	19,  // 105: dynamo.v1.KV.Get:output_type -> dynamo.v1.GetReply
+	35,  // 106: dynamo.v1.KV.Put:output_type -> dynamo.v1.WriteReply
+	35,  // 107: dynamo.v1.KV.Delete:output_type -> dynamo.v1.WriteReply
+	46,  // 108: dynamo.v1.KV.Stream:output_type -> dynamo.v1.Replies
+	49,  // 109: dynamo.v1.KV.Topology:output_type -> dynamo.v1.TopologyReply
+	49,  // 110: dynamo.v1.KV.Watch:output_type -> dynamo.v1.TopologyReply
+	24,  // 111: dynamo.v1.Lists.Keys:output_type -> dynamo.v1.KeysReply
+	30,  // 112: dynamo.v1.Types.Fields:output_type -> dynamo.v1.FieldsReply
+	34,  // 113: dynamo.v1.Types.Update:output_type -> dynamo.v1.UpdateReply
+	37,  // 114: dynamo.v1.Guarded.Get:output_type -> dynamo.v1.GuardedValue
+	41,  // 115: dynamo.v1.Guarded.Put:output_type -> dynamo.v1.GuardedWriteReply
+	41,  // 116: dynamo.v1.Guarded.Delete:output_type -> dynamo.v1.GuardedWriteReply
+	24,  // 117: dynamo.v1.Guarded.Keys:output_type -> dynamo.v1.KeysReply
+	34,  // 118: dynamo.v1.Increments.Hit:output_type -> dynamo.v1.UpdateReply
+	34,  // 119: dynamo.v1.Increments.AddGuarded:output_type -> dynamo.v1.UpdateReply
+	28,  // 120: dynamo.v1.Expiry.Get:output_type -> dynamo.v1.ExpiryReply
+	28,  // 121: dynamo.v1.Expiry.Set:output_type -> dynamo.v1.ExpiryReply
+	47,  // 122: dynamo.v1.Rows.Do:output_type -> dynamo.v1.Reply
+	13,  // 123: dynamo.v1.Rows.Range:output_type -> dynamo.v1.RangeReply
+	16,  // 124: dynamo.v1.Rows.Watch:output_type -> dynamo.v1.WatchReply
+	24,  // 125: dynamo.v1.Collections.List:output_type -> dynamo.v1.KeysReply
+	10,  // 126: dynamo.v1.Collections.Count:output_type -> dynamo.v1.CollectionReply
+	10,  // 127: dynamo.v1.Collections.Delete:output_type -> dynamo.v1.CollectionReply
+	105, // [105:128] is the sub-list for method output_type
+	82,  // [82:105] is the sub-list for method input_type
+	82,  // [82:82] is the sub-list for extension type_name
+	82,  // [82:82] is the sub-list for extension extendee
+	0,   // [0:82] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_kv_proto_init() }

@@ -74,7 +74,7 @@ func (m largeMap) at(n id.Node, q clientop.Request, missedBy ...id.Node) cliento
 
 // shows returns the type of the key, and whether it has a field at a time, by a read of only that field.
 func (m largeMap) shows(field int, at time.Duration) (types.Type, bool) {
-	typ, fields := types.ReadOnly(m.at("n1", m.get(field)).Set, int64(at), [][]byte{fmt.Append(nil, field)})
+	typ, fields := types.ReadOnly(m.at("n1", m.get(field)).Set, int64(at), types.Map, [][]byte{fmt.Append(nil, field)})
 	return typ, len(fields) > 0
 }
 
@@ -148,7 +148,7 @@ func TestLargeKeyRecognizesRepeatedWrite(t *testing.T) {
 
 func (m largeMap) storesField(n id.Node, field int) bool {
 	set := m.at(n, clientop.Request{Op: clientop.OpInspect, Key: m.key}).Set
-	_, fields := types.ReadOnly(set, int64(time.Hour), [][]byte{fmt.Append(nil, field)})
+	_, fields := types.ReadOnly(set, int64(time.Hour), types.Map, [][]byte{fmt.Append(nil, field)})
 	return len(fields) > 0
 }
 

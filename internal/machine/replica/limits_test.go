@@ -260,7 +260,7 @@ func trimmedBeforeCrash(t *testing.T) string {
 
 // unlessOne returns what is wrong if a field of the map is not 1.
 func unlessOne(h *harness, field string) string {
-	if _, fields := types.ReadOnly(h.read(), 1, [][]byte{[]byte(field)}); len(fields) != 1 || string(fields[0].Value) != "1" {
+	if _, fields := types.ReadOnly(h.read(), 1, types.Map, [][]byte{[]byte(field)}); len(fields) != 1 || string(fields[0].Value) != "1" {
 		return fmt.Sprintf("the map has %q, want %s=1", fields, field)
 	}
 	return ""

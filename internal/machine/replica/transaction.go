@@ -29,7 +29,7 @@ func (r *Replica) applyTransaction(rec record, known version.Siblings, actor ver
 	if found == nil {
 		// known also has this node's writes since the quorum read. With the read alone, two concurrent scripts could
 		// both find 5 and set 6.
-		found = types.SnapshotOf(known, w.Wall)
+		found = w.Update.Transaction.Find(known, w.Wall)
 	}
 	steps := w.Update.Transaction.Steps
 	expected := w.Update.Transaction.Expected
@@ -60,7 +60,11 @@ func (r *Replica) applyTransaction(rec record, known version.Siblings, actor ver
 
 // apply applies or skips a step. Any other code than CodeOK fails the whole transaction.
 func (t *transaction) apply(s *types.Step) contract.Code {
-	if t.deletesNothing(s) || !s.Holds(t.set, t.write.Wall) {
+	if t.needsSecondType(s) {
+		// The sender computes its replies from the snapshot, so it would report this step as refused although it is executed.
+		return contract.CodeWrongType
+	}
+	if t.deletesNothing(s) || !s.Holds(t.set, t.write.Wall, t.typ) {
 		return contract.CodeOK
 	}
 	expires := t.expiryOf(s)
@@ -79,6 +83,16 @@ func (t *transaction) apply(s *types.Step) contract.Code {
 	return result.Code
 }
 
+// needsSecondType reports whether a step needs another type than the transaction works on, and the key has that type too.
+func (t *transaction) needsSecondType(s *types.Step) bool {
+	needed := s.Type()
+	if needed == types.None || t.typ == types.None || needed == t.typ {
+		return false
+	}
+	found, _ := types.ReadOnly(t.set, t.write.Wall, needed, nil)
+	return found == needed
+}
+
 // deletesNothing reports whether a step deletes a missing key that has no expired content for it either.
 func (t *transaction) deletesNothing(s *types.Step) bool {
 	if s.Kind != types.StepDelete || types.TypeOf(t.set, t.write.Wall) != types.None {
@@ -94,7 +108,7 @@ func (t *transaction) senderForesees(code contract.Code) bool {
 	}
 	// An earlier step may have uncovered content of another type, which the snapshot does not show. If the failed step
 	// were only skipped then, its client would be told that it was executed.
-	return t.typ != types.None && t.typ == types.TypeOf(t.set, t.write.Wall)
+	return t.typ != types.None && t.typ == types.TypeAs(t.set, t.write.Wall, t.typ)
 }
 
 // mint applies a step as a single write.
@@ -113,7 +127,7 @@ func (t *transaction) expiryOf(s *types.Step) int64 {
 	at := t.write.Wall
 	switch {
 	case s.Kind == types.StepPutKeepTTL && types.TypeOf(t.set, at) != types.None:
-		return types.ExpiryOf(t.set, at)
+		return types.ExpiryAs(t.set, at, t.typ)
 	case s.Expires == 0:
 		return 0
 	}
@@ -125,7 +139,7 @@ func (t *transaction) expiryOf(s *types.Step) int64 {
 // restoreExpiry writes pastExpiry after the last step, unless a later step has replaced the postponed expiry. With the postponed
 // expiry, the next write at the same instant would find the key, and could extend it.
 func (t *transaction) restoreExpiry() contract.Code {
-	if at := t.write.Wall; t.pastExpiry == 0 || types.ExpiryOf(t.set, at) != at+1 {
+	if at := t.write.Wall; t.pastExpiry == 0 || types.ExpiryAs(t.set, at, t.typ) != at+1 {
 		return contract.CodeOK
 	}
 	after, result := t.mint(&types.Step{Update: types.ExpireUpdate()}, t.pastExpiry)

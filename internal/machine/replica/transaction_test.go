@@ -16,6 +16,7 @@ func transactionScenarios() []coretest.Scenario {
 		{Name: "expired-since-read", Bug: "ignore-expected", Run: expiredSinceRead},
 		{Name: "expire-between-steps", Bug: "expire-between-steps", Run: expireBetweenSteps},
 		{Name: "skip-unforeseen", Bug: "skip-unforeseen", Run: skipUnforeseen},
+		{Name: "step-of-second-type", Bug: "step-of-second-type", Run: stepOfSecondType},
 	}
 }
 
@@ -75,6 +76,16 @@ func skipUnforeseen(t *testing.T) string {
 	a.change(types.Map, types.Change{Action: types.Put, Field: []byte("old")})
 	a.exchange(b)
 	return a.transact(contract.CodeWrongType, nil, stepFor(types.Map, types.Remove, "old"), stepFor(types.Map, types.Put, "new")) + a.differs(20, "old")
+}
+
+// stepOfSecondType: the key is a set and a map, and a transaction changes both. Its snapshot can show only one.
+func stepOfSecondType(t *testing.T) string {
+	a, b := twoOwners(t)
+	b.sadd("member")
+	a.wall = 10
+	a.change(types.Map, types.Change{Action: types.Put, Field: []byte("old")})
+	a.exchange(b)
+	return a.transact(contract.CodeWrongType, nil, stepFor(types.Map, types.Put, "new"), stepFor(types.Set, types.Put, "other")) + a.differs(20, "old")
 }
 
 // B has extended a set that looks expired to A. DEL removes it there, and GETDEL, which is for values, does not.

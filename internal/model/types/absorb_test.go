@@ -36,7 +36,7 @@ func (n *countedNode) receive(t fatal, from state) {
 // checkField compares the field f of a copy with its history.
 func (c *counted) checkField(t fatal, s state) {
 	want, exists := s.seen.sum()
-	_, fields := ReadOnly(s.set, c.wall, [][]byte{[]byte("f")})
+	_, fields := ReadOnly(s.set, c.wall, Map, [][]byte{[]byte("f")})
 	if exists != (len(fields) == 1) || exists && string(fields[0].Value) != strconv.FormatInt(want, 10) {
 		t.Fatalf("the map shows %q, want %d (%t)\n%s", fields, want, exists, describe(s.set))
 	}

@@ -20,6 +20,8 @@ type content struct {
 	// rest has the versions that say nothing about the present content: deletes, and values that have expired and are not hidden. The
 	// next change replaces them.
 	rest []*version.Version
+	// isMissing says that no type has content. typ is then the one that was asked for.
+	isMissing bool
 }
 
 // isGone reports whether a version was deleted or has expired.
@@ -36,7 +38,7 @@ type field struct {
 	tally    tally
 }
 
-// read returns the content of a set at a time. If nothing exists, the type is as. wants says which fields are
+// read returns the content of a set at a time. The type is as, unless only other types have content. wants says which fields are
 // needed; nil: all of them.
 func read(set version.Siblings, at int64, as Type, wants func(name []byte) bool) content {
 	c := content{View: expiry.At(set, at)}
@@ -53,7 +55,7 @@ func (c *content) findType(set version.Siblings, as Type) {
 		if h.typ == None || c.isGone(v, h) {
 			continue
 		}
-		if newest == nil || isNewer(v, newest) {
+		if newest == nil || c.prefers(v, h.typ, newest, as) {
 			newest, c.typ = v, h.typ
 		}
 		if h.typ == Value && h.hasText && (put == nil || isNewer(v, put)) {
@@ -62,13 +64,23 @@ func (c *content) findType(set version.Siblings, as Type) {
 	}
 	switch {
 	case newest == nil:
-		c.typ = as
+		c.typ, c.isMissing = as, true
 	case c.typ == Value && put != nil:
 		c.expires, c.life = c.ExpiryOf(put), put.LifeOf()
 	default:
 		c.latest = nameOf(newest)
 		c.findLife(set)
 	}
+}
+
+// prefers reports whether a version of a type decides the type of the key in place of the one that has done so far.
+func (c *content) prefers(v *version.Version, typ Type, current *version.Version, as Type) bool {
+	if (typ == as) != (c.typ == as) {
+		// Concurrent writes have given the key two types. If the newer one won, clients could neither read nor change the
+		// acknowledged content of the other.
+		return typ == as
+	}
+	return isNewer(v, current)
 }
 
 // read adds the type and the fields of a set.
@@ -90,8 +102,8 @@ func (c *content) read(set version.Siblings, as Type, wants func(name []byte) bo
 		case h.typ == None, gone && v.Kind != version.Count:
 			c.rest = append(c.rest, v)
 		case h.typ != c.typ:
-			// Concurrent writes have given the key two types. The hidden one stays until a put or delete replaces the
-			// whole key. In c.rest, the next change of the visible type would remove acknowledged members or fields.
+			// Concurrent writes have given the key two types. The other one stays until a put or delete replaces the
+			// whole key. In c.rest, the next change of this type would remove acknowledged members or fields.
 			continue
 		case wants == nil || wants(nameOf(v)):
 			if p := partOf(v); p.typ == None {
@@ -236,23 +248,30 @@ func Number(value []byte) (n int64, ok bool) {
 type Field struct{ Name, Value []byte }
 
 // Read returns the type of a key at a time, and its fields in the order of their names. A value has one field
-// with an empty name.
-func Read(set version.Siblings, at int64) (Type, []Field) {
-	typ, fields := read(set, at, None, nil).shown(set.Clock)
+// with an empty name. Of several types it returns the one that was written last.
+func Read(set version.Siblings, at int64) (Type, []Field) { return ReadAs(set, at, None) }
+
+// ReadAs is Read for a request that needs a type. It returns another type only if the key has no content of that one.
+func ReadAs(set version.Siblings, at int64, as Type) (Type, []Field) {
+	typ, fields := read(set, at, as, nil).shown(set.Clock)
 	if len(fields) == 0 {
 		return None, nil
 	}
 	return typ, fields
 }
 
-// ReadOnly is Read for the fields with these names. It is faster for large sets and maps.
-func ReadOnly(set version.Siblings, at int64, names [][]byte) (Type, []Field) {
+// ReadOnly is ReadAs for the fields with these names. It is faster for large sets and maps. The type is None if the key has no content.
+func ReadOnly(set version.Siblings, at int64, as Type, names [][]byte) (Type, []Field) {
 	wanted := make(map[string]bool, len(names))
 	for _, name := range names {
 		wanted[string(name)] = true
 	}
 	wants := func(name []byte) bool { return wanted[string(name)] }
-	return read(set, at, None, wants).shown(set.Clock)
+	c := read(set, at, as, wants)
+	if c.isMissing {
+		return None, nil
+	}
+	return c.shown(set.Clock)
 }
 
 // shown returns the type and the fields that exist.
@@ -268,21 +287,29 @@ func (c content) shown(clock version.Clock) (Type, []Field) {
 }
 
 // ExpiryOf returns when a key expires, in Unix nanoseconds, or 0 if it never does.
-func ExpiryOf(set version.Siblings, at int64) int64 {
-	return read(set, at, None, func([]byte) bool { return false }).expires
+func ExpiryOf(set version.Siblings, at int64) int64 { return ExpiryAs(set, at, None) }
+
+// ExpiryAs is ExpiryOf for the content that ReadAs returns.
+func ExpiryAs(set version.Siblings, at int64, as Type) int64 {
+	return read(set, at, as, func([]byte) bool { return false }).expires
 }
 
 // AsValues returns a set as readers see it who know only values: a counter is one value with its number. typ is
 // Set or Map if the key has no value because it is one.
 func AsValues(set version.Siblings, at int64) (values version.Siblings, typ Type) {
+	return ValuesAs(set, at, Value)
+}
+
+// ValuesAs is AsValues for the content that ReadAs returns.
+func ValuesAs(set version.Siblings, at int64, as Type) (values version.Siblings, typ Type) {
 	if !slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Kind == version.Part || v.Kind == version.Count }) {
 		return expiry.ReadAt(set, at), Value
 	}
-	c := read(set, at, None, func(name []byte) bool { return len(name) == 0 })
+	c := read(set, at, as, func(name []byte) bool { return len(name) == 0 })
 	f := c.fields[""]
 	if c.typ == Set || c.typ == Map {
 		latest := func(name []byte) bool { return bytes.Equal(name, c.latest) } // it nearly always exists
-		if read(set, at, None, latest).hasField(set.Clock) || read(set, at, None, nil).hasField(set.Clock) {
+		if read(set, at, as, latest).hasField(set.Clock) || read(set, at, as, nil).hasField(set.Clock) {
 			return version.Siblings{Clock: set.Clock}, c.typ
 		}
 	} else if f != nil {

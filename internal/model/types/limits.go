@@ -25,8 +25,12 @@ func FieldsOverLimit(set version.Siblings, at int64) int {
 	if len(names) <= MaxFields {
 		return 0
 	}
-	_, fields := Read(set, at)
-	return max(0, len(fields)-MaxFields)
+	over := 0
+	for _, typ := range TypesIn(set) {
+		_, fields := ReadAs(set, at, typ)
+		over = max(over, len(fields)-MaxFields)
+	}
+	return over
 }
 
 // A remnant is what a counter in a map leaves when it is removed or has expired: a version that says how much of each

@@ -20,8 +20,11 @@ type Snapshot struct {
 }
 
 // SnapshotOf returns what a key shows at a time.
-func SnapshotOf(set version.Siblings, at int64) *Snapshot {
-	c := read(set, at, None, nil)
+func SnapshotOf(set version.Siblings, at int64) *Snapshot { return SnapshotAs(set, at, None) }
+
+// SnapshotAs is SnapshotOf for the content that ReadAs returns.
+func SnapshotAs(set version.Siblings, at int64, as Type) *Snapshot {
+	c := read(set, at, as, nil)
 	typ, fields := c.shown(set.Clock)
 	if len(fields) == 0 {
 		return &Snapshot{}
@@ -30,8 +33,11 @@ func SnapshotOf(set version.Siblings, at int64) *Snapshot {
 }
 
 // TypeOf returns the type that Read returns. It is faster for large sets and maps.
-func TypeOf(set version.Siblings, at int64) Type {
-	values, typ := AsValues(set, at)
+func TypeOf(set version.Siblings, at int64) Type { return TypeAs(set, at, None) }
+
+// TypeAs returns the type that ReadAs returns.
+func TypeAs(set version.Siblings, at int64, as Type) Type {
+	values, typ := ValuesAs(set, at, as)
 	if typ == Value && Newest(values) == nil {
 		return None
 	}

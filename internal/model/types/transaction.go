@@ -82,22 +82,22 @@ func (c Condition) Allow(present, next int64) bool {
 	return !c.Has(IfNoTTL) && !tooEarly && !tooLate
 }
 
-// Holds reports whether a key meets the condition of the step at a time.
-func (s *Step) Holds(set version.Siblings, at int64) bool {
+// Holds reports whether a key meets the condition of the step at a time. as is the type on which its transaction works.
+func (s *Step) Holds(set version.Siblings, at int64, as Type) bool {
 	if s.If == 0 {
 		return true
 	}
-	switch typ := TypeOf(set, at); {
+	switch typ := TypeAs(set, at, as); {
 	case typ == None:
 		return !s.If.Has(IfExists | ifAnyTTL)
 	case s.If.Has(IfMissing), s.If.Has(IfNoSetOrMap) && typ != Value:
 		return false
 	case s.If.Has(IfNoField):
-		if _, found := ReadOnly(set, at, [][]byte{s.Update.Changes[0].Field}); len(found) > 0 {
+		if _, found := ReadOnly(set, at, as, [][]byte{s.Update.Changes[0].Field}); len(found) > 0 {
 			return false
 		}
 	}
-	return s.If.Allow(ExpiryOf(set, at), s.Expires)
+	return s.If.Allow(ExpiryAs(set, at, as), s.Expires)
 }
 
 // Adds returns the type of the data that the step adds, or None if it adds none.

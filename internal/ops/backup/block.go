@@ -24,8 +24,8 @@ type Record struct {
 	// Digest tells apart the states of a key in one cluster; see Digest. That of a guarded key is its version. It is 0 if
 	// the key is gone.
 	Digest uint64
-	// Values has the siblings in the order of their dots. It is empty if the key is gone, and in a list
-	// of the keys that a node need not send.
+	// Values has the siblings in the order of their dots, and then the set and the map: a key can have been created with
+	// several types. It is empty if the key is gone, and in a list of the keys that a node need not send.
 	Values []Value
 	// HasTTL means that an import has computed an expiry from the present time. It is not encoded.
 	HasTTL bool
@@ -56,18 +56,27 @@ func (b *Block) Last() bool { return b.Through.IsZero() }
 // is deleted. If the set lacks the data of its versions, the digest is right, and the values are not.
 func RecordOf(key kvstore.Key, set version.Siblings, at int64) Record {
 	r := Record{Key: key, Digest: Digest(set, at)}
-	if set.CountParts() > 0 {
-		values, typ := types.AsValues(set, at) // a counter is a value with its number
-		if typ != types.Value {
-			r.Values = []Value{contentOf(set, at)}
-			return r
-		}
-		set = values
+	if set.CountParts() == 0 {
+		r.Values = valuesOf(set, at)
+		return r
 	}
-	for _, v := range expiry.ReadAt(set, at).Live() {
-		r.Values = append(r.Values, Value{Data: v.Data, Timestamp: v.Timestamp, Expires: v.Expires})
+	for _, typ := range types.TypesIn(set) {
+		if typ == types.Value {
+			values, _ := types.AsValues(set, at) // a counter is a value with its number
+			r.Values = valuesOf(values, at)
+		} else if v, exists := contentOf(set, at, typ); exists {
+			r.Values = append(r.Values, v)
+		}
 	}
 	return r
+}
+
+// valuesOf returns the siblings of a key that has only values.
+func valuesOf(set version.Siblings, at int64) (values []Value) {
+	for _, v := range expiry.ReadAt(set, at).Live() {
+		values = append(values, Value{Data: v.Data, Timestamp: v.Timestamp, Expires: v.Expires})
+	}
+	return values
 }
 
 // Digest returns a hash of the dots that have values at a time, and of those that set their expiries. Two states of a

@@ -8,16 +8,13 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// contentOf returns the set or map that a set of versions is at a time.
-func contentOf(set version.Siblings, at int64) Value {
-	typ, fields := types.Read(set, at)
-	v := Value{Type: typ, Data: appendFields(nil, fields), Expires: types.ExpiryOf(set, at)}
-	for i := range set.Versions {
-		if part := &set.Versions[i]; part.IsLive() { // what a replaced key leaves behind is newer than the restored content
-			v.Timestamp = max(v.Timestamp, part.Timestamp)
-		}
+// contentOf returns the set or the map that a key has at a time.
+func contentOf(set version.Siblings, at int64, typ types.Type) (_ Value, exists bool) {
+	s := types.SnapshotAs(set, at, typ)
+	if s.Type != typ {
+		return Value{}, false
 	}
-	return v
+	return Value{Type: typ, Data: appendFields(nil, s.Fields), Timestamp: types.LatestWrite(set, typ), Expires: s.Expires}, true
 }
 
 // guardedFields is the first byte of a guarded set or hash, as package onekey stores it. The rest is as for an ordinary one.
@@ -51,6 +48,16 @@ func (v *Value) Fields(database uint8) (fields []types.Field, err error) {
 		return nil, errMalformed
 	}
 	return fields, nil
+}
+
+// CountSiblings returns the number of a record's values that are not a set or a map.
+func (r *Record) CountSiblings() (n int) {
+	for i := range r.Values {
+		if r.Values[i].Type == types.None {
+			n++
+		}
+	}
+	return n
 }
 
 // HasTypes reports whether a block has sets or maps, which need a newer format than values.

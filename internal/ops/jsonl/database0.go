@@ -87,6 +87,8 @@ func (p *parser) moveTo(database uint8) {
 	switch wasGuarded := r.Database != 0; {
 	case wasGuarded && database == 0:
 		r.Digest = 0
+	case !wasGuarded && database != 0 && r.CountSiblings() < len(r.Values):
+		p.failf("a sibling is a set or a map, but a guarded key has only one type; give each type a key and a line of its own")
 	case !wasGuarded && database != 0 && len(r.Values) > 0:
 		// Redis clients have seen only the newest sibling.
 		newest := slices.MaxFunc(r.Values, func(a, b backup.Value) int { return cmp.Compare(a.Timestamp, b.Timestamp) })

@@ -117,16 +117,6 @@ func (p *parser) readField(name string, first json.Token) {
 		p.tally = tally{lines: 1, total: p.number(name, first, math.MaxInt64)}
 	case "siblings":
 		p.array(name, first, p.readSibling)
-	case "members", "members_base64":
-		p.own.Type = types.Set
-		p.array(name, first, func(member json.Token) { p.addField(p.content("an element of "+name, member), nil) })
-	case "fields", "fields_base64":
-		p.own.Type = types.Map
-		p.object(name, first, func(field string, value json.Token) {
-			if value != nil {
-				p.addField(p.bytes("a name in "+name, field), p.content("a value in "+name, value))
-			}
-		})
 	case "scores", "scores_base64":
 		p.readScores(name, first)
 	default:
@@ -145,6 +135,16 @@ func (p *parser) readValueField(v *backup.Value, name string, token json.Token) 
 	switch name {
 	case "value", "value_base64":
 		v.Type, v.Data = types.Value, p.content(name, token)
+	case "members", "members_base64":
+		v.Type = types.Set
+		p.array(name, token, func(member json.Token) { p.addField(v.Type, p.content("an element of "+name, member), nil) })
+	case "fields", "fields_base64":
+		v.Type = types.Map
+		p.object(name, token, func(field string, value json.Token) {
+			if value != nil {
+				p.addField(v.Type, p.bytes("a name in "+name, field), p.content("a value in "+name, value))
+			}
+		})
 	case "ttl":
 		v.Expires = p.expiryAfter(token)
 		p.record.HasTTL = p.record.HasTTL || v.Expires != 0
@@ -164,22 +164,27 @@ func (p *parser) readSibling(first json.Token) {
 	p.readObject("a sibling", first, func(name string, token json.Token) {
 		p.hasDatedSibling = p.hasDatedSibling || name == "timestamp"
 		if !p.readValueField(&v, name, token) {
-			p.failf("a sibling has the field %s; use value, ttl, expires and timestamp", quote(name))
+			p.failf("a sibling has the field %s; use value, members, fields, ttl, expires and timestamp", quote(name))
 		}
 	})
 	switch {
 	case v.Type == types.None:
 		p.failf("a sibling has no value")
-	case len(p.record.Values) == id.MaxSiblings:
+	case v.Type == types.Value && p.record.CountSiblings() == id.MaxSiblings:
 		p.failf("there are more than %d siblings", id.MaxSiblings)
+	case v.Type == types.Value:
+		v.Type = types.None
+	case slices.ContainsFunc(p.record.Values, func(other backup.Value) bool { return other.Type == v.Type }):
+		p.failf("two siblings are a %s; merge them", v.Type)
+	default:
+		v.Data, p.fields = p.encodeFields(v.Type), nil
 	}
-	v.Type = types.None
 	p.record.Values = append(p.record.Values, v)
 }
 
-func (p *parser) addField(name, value []byte) {
+func (p *parser) addField(typ types.Type, name, value []byte) {
 	if len(p.fields) == clientop.MaxGuardedEntries { // the line may name its database later
-		p.failf("the %s has more than %d members or fields; use several keys", p.own.Type, clientop.MaxGuardedEntries)
+		p.failf("the %s has more than %d members or fields; use several keys", typ, clientop.MaxGuardedEntries)
 	}
 	p.fields = append(p.fields, types.Field{Name: name, Value: value})
 }
@@ -218,7 +223,7 @@ func (p *parser) complete() {
 	case p.scores != nil:
 		v.Data = p.encodeScores()
 	case !hasSiblings:
-		v.Data = p.encodeFields()
+		v.Data = p.encodeFields(p.own.Type)
 	}
 	if !guarded && v.Timestamp == 0 {
 		v.Timestamp = p.now.UnixNano()
@@ -232,17 +237,17 @@ func (p *parser) complete() {
 }
 
 // encodeFields checks and encodes the set or map.
-func (p *parser) encodeFields() []byte {
+func (p *parser) encodeFields(typ types.Type) []byte {
 	if len(p.fields) == 0 {
-		p.failf("the %s is empty, and such a key does not exist; remove the line", p.own.Type)
+		p.failf("the %s is empty, and such a key does not exist; remove the line", typ)
 	}
 	if p.record.Database == 0 && len(p.fields) > types.MaxFields {
-		p.failf("the %s has more than %d members or fields; use several keys, or add db for a guarded key", p.own.Type, types.MaxFields)
+		p.failf("the %s has more than %d members or fields; use several keys, or add db for a guarded key", typ, types.MaxFields)
 	}
 	slices.SortFunc(p.fields, func(a, b types.Field) int { return bytes.Compare(a.Name, b.Name) })
 	unique := slices.CompactFunc(p.fields, func(a, b types.Field) bool {
 		same := bytes.Equal(a.Name, b.Name)
-		if same && p.own.Type == types.Map {
+		if same && typ == types.Map {
 			p.failf("the field %s occurs twice", quote(string(a.Name)))
 		}
 		return same

@@ -34,6 +34,8 @@ const ErrReplyLost = "ERR the command was executed, but the node cannot send its
 type Ordinary struct {
 	backlog
 	known *types.Snapshot // what the latest request has found; nil: the key must be read
+	// types has a snapshot for each type if known comes from a read that has found several. Otherwise it is empty.
+	types []*types.Snapshot
 	// unconfirmed is set if W nodes may not store what the latest read has found. A script then needs a write, even without steps.
 	unconfirmed bool
 	// partial is set if the latest read has asked only for the fields of the jobs that it serves, which are read-only.
@@ -130,11 +132,12 @@ func (q *Ordinary) record(clock func() core.Now, began core.Now) (steps []types.
 	env, readsFirst := q.newEnv(), q.jobs[0].readsFirst()
 	var v clientop.GuardedValue
 	if readsFirst {
+		q.chooseType()
 		v = onekey.ValueOf(q.known)
 		env.Clock, q.usesTime = q.clock, false
 	}
 	for _, j := range q.sharing() {
-		joins := q.alone == 0 && j.readsFirst() == readsFirst && clock().Mono-began.Mono <= maxApplyTime
+		joins := q.alone == 0 && len(q.types) == 0 && j.readsFirst() == readsFirst && clock().Mono-began.Mono <= maxApplyTime
 		if n > 0 && (!joins || q.partial && n == q.fresh) {
 			break
 		}
@@ -155,6 +158,19 @@ func (q *Ordinary) record(clock func() core.Now, began core.Now) (steps []types.
 		n++
 	}
 	return steps, n
+}
+
+// chooseType lets the first job work on a type that fits its commands, if the key has several. Only a trial run can show which
+// type a script needs.
+func (q *Ordinary) chooseType() {
+	for _, candidate := range q.types {
+		q.known = candidate
+		env := q.newEnv()
+		env.Clock = q.clock
+		if _, reply := q.jobs[0].Apply(onekey.ValueOf(candidate), env); !reply.HasWrongType() {
+			return
+		}
+	}
 }
 
 // newEnv returns the environment of the latest write. The owner limits the size of the whole key.
@@ -185,20 +201,30 @@ func (q *Ordinary) send(now core.Now, n int, t *types.Transaction) (*clientop.Re
 func (q *Ordinary) Finish(now core.Now, r clientop.Result) time.Duration {
 	q.noteResult(now, &r)
 	q.fresh = 0
+	hadTypes := len(q.types) > 0
+	q.types = nil
 	switch {
 	case q.fetching:
 		return q.finishFetch(now, r)
 	case q.sent != nil && r.Code == contract.CodeConditionFailed && r.Outcome == clientop.NotWritten:
 		q.lostAt = now.Mono
+		switch {
+		case hadTypes: // the owner's snapshot has only one of them, so the key is read again
+			q.known = nil
+		case r.Found != nil:
+			q.known = r.Found
+		}
 		if r.Found == nil {
 			return turnPause
 		}
-		q.known = r.Found
 	case q.sent != nil:
 		return q.finishWrite(now, r)
 	case r.Code == contract.CodeOK:
 		q.known, q.fresh = types.SnapshotOf(r.Set, int64(now.Wall)), q.sentFor
 		q.unconfirmed = r.Unconfirmed
+		if others := types.OtherSnapshots(r.Set, int64(now.Wall), q.known.Type); len(others) > 0 {
+			q.types = append([]*types.Snapshot{q.known}, others...)
+		}
 	default:
 		return q.failRead(now, q.sentFor, r)
 	}

@@ -67,7 +67,7 @@ func (e *encoder) add(c *call) {
 	case c.request.Op == clientop.OpGuardedWrite:
 		s.reply.Result = &dynamov1.Reply_GuardedWritten{GuardedWritten: guardedWrittenOf(&c.request, c.result)}
 	case c.request.Options.Typed:
-		s.reply.Result = &dynamov1.Reply_Fields{Fields: fieldsOf(&c.request, &c.result, c.names)}
+		s.reply.Result = &dynamov1.Reply_Fields{Fields: fieldsOf(&c.request, &c.result, c.fields)}
 	case c.request.Op == clientop.OpGet:
 		e.gotInto(s, &c.request, c.result)
 		s.got.Tag, s.reply.Result = tagFor(c.wait, &c.result), &s.gotOf

@@ -28,7 +28,7 @@ func (v rowsService) Do(ctx context.Context, m *dynamov1.RowRequest) (*dynamov1.
 	if err == nil && s.Users != nil {
 		err = check(ctx, s.sessionOf(ctx), c.request.Op, usedKeys{name: string(m.Collection)})
 	}
-	c.names, c.wait = r.GetFields().GetNames(), waitOf(r)
+	c.fields, c.wait = wantedBy(r.GetFields()), waitOf(r)
 	return unaryWaiting(ctx, s, &c.request, c.wait, err, func(_ *clientop.Request, result clientop.Result) *dynamov1.Reply {
 		var e encoder
 		c.result = result

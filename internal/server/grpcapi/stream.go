@@ -32,10 +32,10 @@ type call struct {
 	result  clientop.Result
 	page    *dynamov1.Reply // has the result of a request for keys or rows
 	wait    *dynamov1.Wait  // of a get; nil: it does not wait
-	names   [][]byte        // of a FieldsRequest
-	present bool            // the failure of a guarded write may have the value of the key
-	failure *failure        // set instead of result if the request failed
-	begun   top.Begun       // of a request that was passed to Enqueue
+	fields  fieldsWanted
+	present bool      // the failure of a guarded write may have the value of the key
+	failure *failure  // set instead of result if the request failed
+	begun   top.Begun // of a request that was passed to Enqueue
 
 	// Only watches and gets that wait have these fields.
 	waiter      *rules.Waiter // has their memory, in place of held
@@ -295,7 +295,7 @@ func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 	c := &call{session: t, id: r.Id, request: q, requestInfo: infoOf(r.RequestId), wait: waitOf(r)}
 	c.request.Value, c.request.Update, c.request.Guarded = nil, nil, nil // until their memory is reserved
 	if op, ok := r.Op.(*dynamov1.Request_Fields); ok {
-		c.names = op.Fields.Names
+		c.fields = wantedBy(op.Fields)
 	}
 	switch {
 	case err != nil:

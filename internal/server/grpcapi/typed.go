@@ -17,7 +17,9 @@ import (
 // Fields handles a unary call.
 func (s *Service) Fields(ctx context.Context, m *dynamov1.FieldsRequest) (*dynamov1.FieldsReply, error) {
 	var q clientop.Request
-	reply := func(q *clientop.Request, r clientop.Result) *dynamov1.FieldsReply { return fieldsOf(q, &r, m.Names) }
+	reply := func(q *clientop.Request, r clientop.Result) *dynamov1.FieldsReply {
+		return fieldsOf(q, &r, wantedBy(m))
+	}
 	return unary(ctx, s, &q, s.parseFields(&q, m), reply)
 }
 
@@ -49,14 +51,23 @@ func (s *Service) parseUpdate(q *clientop.Request, m *dynamov1.UpdateRequest) er
 	return cmp.Or(parseContext(q, m.Seen), s.Limits.Check(q))
 }
 
-// fieldsOf returns the reply to a read of a set or map. names says which fields it has; none: all of them.
-func fieldsOf(q *clientop.Request, r *clientop.Result, names [][]byte) *dynamov1.FieldsReply {
-	typ, fields := types.Read(r.Set, time.Now().UnixNano())
+// fieldsWanted is the part of a FieldsRequest that its reply depends on.
+type fieldsWanted struct {
+	typ   dynamov1.KeyType
+	names [][]byte
+}
+
+// wantedBy returns what a request wants. m may be nil.
+func wantedBy(m *dynamov1.FieldsRequest) fieldsWanted { return fieldsWanted{m.GetType(), m.GetNames()} }
+
+// fieldsOf returns the reply to a read of a set or map. Without names in the request, it has all fields.
+func fieldsOf(q *clientop.Request, r *clientop.Result, m fieldsWanted) *dynamov1.FieldsReply {
+	typ, fields := types.ReadAs(r.Set, time.Now().UnixNano(), known(m.typ, types.MaxType))
 	out := &dynamov1.FieldsReply{
 		Type: dynamov1.KeyType(typ), Replicas: uint32(r.Acknowledged), Fallbacks: uint32(r.Fallbacks), Required: uint32(r.Required),
 		OptionsApplied: true, Context: coveredBy(q, r),
 	}
-	names = slices.SortedFunc(slices.Values(names), bytes.Compare)
+	names := slices.SortedFunc(slices.Values(m.names), bytes.Compare)
 	for _, f := range fields {
 		if _, wanted := slices.BinarySearchFunc(names, f.Name, bytes.Compare); wanted || len(names) == 0 {
 			out.Fields = append(out.Fields, &dynamov1.Field{Name: f.Name, Value: f.Value})

@@ -47,7 +47,7 @@ func (s *Server) getTyped(w http.ResponseWriter, r *http.Request, typ types.Type
 	}
 	h := head{}
 	h.result(q, &result)
-	if expires := types.ExpiryOf(result.Set, time.Now().UnixNano()); result.Code == contract.CodeOK && expires != 0 {
+	if expires := types.ExpiryAs(result.Set, time.Now().UnixNano(), typ); result.Code == contract.CodeOK && expires != 0 {
 		h.time(HeaderExpires, expires)
 	}
 	h.setIn(w.Header())

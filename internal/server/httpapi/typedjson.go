@@ -38,7 +38,7 @@ type mapFieldsJSON struct {
 
 // contentOf returns the body for what a read has found, or the code that says why there is none.
 func contentOf(r clientop.Result, typ types.Type, now int64) (body any, code contract.Code) {
-	found, fields := types.Read(r.Set, now)
+	found, fields := types.ReadAs(r.Set, now, typ)
 	switch {
 	case found == types.None:
 		return nil, contract.CodeNotFound

@@ -38,7 +38,7 @@ func (e *Executor) hit(ctx context.Context, q *clientop.Request, timeout time.Du
 	if present.Code != contract.CodeOK && present.Code != contract.CodeNotFound {
 		return clientop.Result{Code: present.Code, Outcome: clientop.Unknown}
 	}
-	r.Found = types.SnapshotOf(present.Set, time.Now().UnixNano())
+	r.Found = types.SnapshotAs(present.Set, time.Now().UnixNano(), types.Value)
 	if r = withCount(r, 0, expires); r.Code != contract.CodeOK {
 		r.Outcome = clientop.Unknown // another write may have replaced the counter after the hit
 	}

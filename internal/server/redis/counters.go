@@ -12,7 +12,7 @@ func (r *request) explainNotNumber() {
 	u := r.asked.update
 	r.then = func(r *request) {
 		name := u.Changes[0].Field
-		_, fields := types.ReadOnly(r.result.Set, now(), [][]byte{name})
+		_, fields := types.ReadOnly(r.result.Set, now(), u.Type, [][]byte{name})
 		switch _, isNumber := types.Number(syntax.Find(fields, name)); {
 		case isNumber:
 			r.call.fail(syntax.ErrOverflow)

@@ -89,7 +89,7 @@ func readFields(reader *onekey.Reader) handler {
 // answerFromFields starts to read a set or hash, and replies with the reader's answer.
 func (c *call) answerFromFields(reader *onekey.Reader, q onekey.Query) {
 	c.add(c.key).readOnly(types.NamesOf(q.Names...), func(r *request) {
-		typ, fields := r.fields(q.Names)
+		typ, fields := r.fields(reader.Type, q.Names)
 		c.countLookup(typ != types.None)
 		if len(q.Names) > 1 { // a name may be repeated, and then its value is too
 			c.reserve(clientop.OpGet, replySize(fields, q.Names))
@@ -98,12 +98,12 @@ func (c *call) answerFromFields(reader *onekey.Reader, q onekey.Query) {
 	})
 }
 
-// fields returns the type and the fields that a request has read. If there are names, it may leave out other fields.
-func (r *request) fields(names [][]byte) (types.Type, []types.Field) {
+// fields returns the type and the fields that a request for a type has read. If there are names, it may leave out other fields.
+func (r *request) fields(as types.Type, names [][]byte) (types.Type, []types.Field) {
 	if len(names) > 0 && len(names) <= fewNames {
-		return types.ReadOnly(r.result.Set, now(), names)
+		return types.ReadOnly(r.result.Set, now(), as, names)
 	}
-	return types.Read(r.result.Set, now())
+	return types.ReadAs(r.result.Set, now(), as)
 }
 
 // replySize returns the memory of a reply with a value for each name, in bytes.

@@ -13,8 +13,10 @@ import (
 func rename(c *call, args [][]byte) {
 	from, to := args[1], args[2]
 	var old *types.Snapshot
+	hasOtherTypes := false
 	read := func(r *request) {
 		old = types.SnapshotOf(r.result.Set, now())
+		hasOtherTypes = len(types.OtherSnapshots(r.result.Set, now(), old.Type)) > 0
 		r.keep()
 	}
 	switch {
@@ -22,6 +24,8 @@ func rename(c *call, args [][]byte) {
 	case old.Type == types.None:
 		c.fail("ERR no such key")
 	case string(from) == string(to):
+	case hasOtherTypes: // the copy would lack them
+		c.fail("ERR clients have created the key with several types; remove the content of all but one, or copy each with its own commands")
 	case len(old.Fields) > types.MaxFields: // concurrent additions were merged
 		c.failAndCount(refusal.TooLarge, fmt.Sprintf("ERR the key has %d members or fields; a copy can have at most %d, so remove some", len(old.Fields), types.MaxFields))
 	case c.write(to, old):

@@ -32,7 +32,7 @@ func (c *call) store(value []byte, o syntax.SetOptions, e syntax.Expiry) {
 	write := func(r *request) {
 		expires := e.At
 		if o.KeepTTL && r.typ() != types.None {
-			expires = types.ExpiryOf(r.result.Set, now())
+			expires = types.ExpiryAs(r.result.Set, now(), types.Value)
 		}
 		if e.IsPast(now()) {
 			r.removeAt(e, o.Get)

@@ -298,8 +298,8 @@ func differs(r *backup.Record, stored *version.Siblings, now int64) bool {
 
 // checkValues returns an error for values that clients could not write either.
 func (w *Writer) checkValues(values []backup.Value) *rules.Refused {
-	if len(values) > id.MaxSiblings {
-		return &rules.Refused{Code: contract.CodeTooManySiblings, Message: fmt.Sprintf("the key has %d siblings in the backup; at most %d are allowed", len(values), id.MaxSiblings)}
+	if n := (&backup.Record{Values: values}).CountSiblings(); n > id.MaxSiblings {
+		return &rules.Refused{Code: contract.CodeTooManySiblings, Message: fmt.Sprintf("the key has %d siblings in the backup; at most %d are allowed", n, id.MaxSiblings)}
 	}
 	for i := range values {
 		if values[i].Type == types.None && len(values[i].Data) > w.Limits.MaxValueBytes {

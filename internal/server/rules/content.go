@@ -26,7 +26,7 @@ const (
 
 // contentOf returns the content of an ordinary key at a time. Its type is None if the key does not exist.
 func contentOf(set version.Siblings, latest bool, now int64) Content {
-	values, typ := types.AsValues(set, now)
+	values, typ := types.ValuesAs(set, now, types.None)
 	c := Content{Type: typ, Expires: types.ExpiryOf(set, now)}
 	if typ != types.Value {
 		c.Type, c.Fields = types.Read(set, now)

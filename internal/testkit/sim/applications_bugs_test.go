@@ -9,10 +9,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/bug"
 )
 
-func TestTwoTypesNeedTheirRule(t *testing.T) {
-	bug.Set("drop-hidden-type")
+func TestTwoTypesNeedTheirRules(t *testing.T) {
 	t.Cleanup(func() { bug.Set(bug.None) })
+	bug.Set("drop-hidden-type")
 	if r := twoTypesInACut(t); !slices.Contains(r.Checkers(), "not lost") {
-		t.Errorf("the model has not found the bug: %v", r.Violations)
+		t.Errorf("the model has not found that a type is removed: %v", r.Violations)
+	}
+	bug.Set("newest-type-wins")
+	if r := twoTypesStay(t); !slices.Contains(r.Checkers(), "not lost") {
+		t.Errorf("the model has not found that a type is hidden: %v", r.Violations)
 	}
 }

@@ -113,6 +113,24 @@ func twoTypesInACut(t *testing.T) *Report {
 	return s.report
 }
 
+// twoTypesStay is twoTypesInACut without the removal, so both types have content at the end.
+func twoTypesStay(t *testing.T) *Report {
+	t.Helper()
+	s := newCart(t)
+	s.inject(Fault{Kind: Cut, For: 3 * time.Second})
+	s.do(s.eu, func(d *drawing) *operation { return d.addMembers("tea", "milk") })
+	s.put(s.us, "jam")
+	s.runUntil(s.now + time.Minute)
+	s.checkEnd()
+	return s.report
+}
+
+func TestTwoTypesStay(t *testing.T) {
+	if r := twoTypesStay(t); r.Failed() || r.Stats.Excuses != (ExcuseStats{}) {
+		t.Error(r.Violations, &r.Stats.Excuses)
+	}
+}
+
 func TestTwoTypesInACut(t *testing.T) {
 	if r := twoTypesInACut(t); r.Failed() || r.Stats.Excuses != (ExcuseStats{}) {
 		t.Error(r.Violations, &r.Stats.Excuses)

@@ -24,7 +24,7 @@ func (c modelChecker) observe(e event) {
 	switch e := e.(type) {
 	case keyRead:
 		if e.operation.key.mixed != nil {
-			typ, fields := contentOf(e.result.Set, int64(epoch+c.now))
+			typ, fields := contentOf(e.result.Set, int64(epoch+c.now), types.None)
 			c.checkAnswer(e.operation, e.result, typ, fields)
 		}
 	case finished:
@@ -96,14 +96,17 @@ func (c modelChecker) checkAnswer(o *operation, r *clientop.Result, typ types.Ty
 	})
 }
 
-// checkFinal checks the merged replicas of all owners, which must agree with all acknowledged writes.
+// checkFinal checks the merged replicas of all owners, which must agree with all acknowledged writes, in each type.
 func (c modelChecker) checkFinal(k *keyHistory, final *version.Siblings) {
-	typ, fields := contentOf(*final, int64(epoch+c.now))
-	read := c.readOf(c.now, typ, fields)
-	for i := range k.mixed.writes {
-		read.Seen.Add(i)
+	for _, as := range []types.Type{types.Value, types.Set, types.Map} {
+		typ, fields := contentOf(*final, int64(epoch+c.now), as)
+		read := c.readOf(c.now, typ, fields)
+		read.Asked = modelType(as)
+		for i := range k.mixed.writes {
+			read.Seen.Add(i)
+		}
+		c.verify(func() { c.compare("the final merge", k, read) })
 	}
-	c.verify(func() { c.compare("the final merge", k, read) })
 }
 
 // compare reports what the model finds wrong with a read.
@@ -209,10 +212,10 @@ func modelType(t types.Type) usermodel.Type {
 }
 
 // contentOf returns what readers see of a sibling set: several values if there are siblings.
-func contentOf(set version.Siblings, at int64) (types.Type, []types.Field) {
-	values, typ := types.AsValues(set, at)
+func contentOf(set version.Siblings, at int64, as types.Type) (types.Type, []types.Field) {
+	values, typ := types.ValuesAs(set, at, as)
 	if typ != types.Value {
-		return types.Read(set, at)
+		return types.ReadAs(set, at, as)
 	}
 	var fields []types.Field
 	for _, v := range values.Live() {

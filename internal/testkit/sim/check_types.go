@@ -44,18 +44,35 @@ func (c typeChecker) checkRead(o *operation, r *clientop.Result) {
 	})
 }
 
-// checkContent checks what a sibling set of a counter, set or map shows.
+// checkContent checks what a sibling set of a counter, set or map shows to a request for each type, and to one for any type. It
+// returns the expectation for the last.
 func (c typeChecker) checkContent(who string, k *keyHistory, set *version.Siblings, shown, seen audit.Set) (e expectation) {
-	e = k.expect(shown, seen)
-	typ, fields := types.Read(*set, int64(epoch+c.now))
-	got := make(map[string]string)
-	for _, f := range fields {
-		got[string(f.Name)] = string(f.Value)
+	asked := []types.Type{types.None}
+	if all := k.typesOf(shown); len(all) > 1 {
+		asked = append(all, types.None)
 	}
-	if a, b := describeFields(typ, got), describeFields(e.typ, e.fields); a != b {
-		c.fail("types", "%s of %s shows %s, and its versions have %s", who, k.key, a, b)
+	for _, as := range asked {
+		e = k.expect(shown, seen, as)
+		typ, fields := types.ReadAs(*set, int64(epoch+c.now), as)
+		got := make(map[string]string)
+		for _, f := range fields {
+			got[string(f.Name)] = string(f.Value)
+		}
+		if a, b := describeFields(typ, got), describeFields(e.typ, e.fields); a != b {
+			c.fail("types", "%s of %s as %v shows %s, and its versions have %s", who, k.key, as, a, b)
+		}
 	}
 	return e
+}
+
+// typesOf returns the types that some versions give to their key.
+func (k *keyHistory) typesOf(shown audit.Set) (all []types.Type) {
+	shown.Each(func(i int) {
+		if m := &k.mints[i]; !m.tombstone && !slices.Contains(all, m.typ()) {
+			all = append(all, m.typ())
+		}
+	})
+	return all
 }
 
 // checkIncrements checks that each acknowledged increment counts, unless a delete or put may have seen it.
@@ -82,7 +99,7 @@ func (c typeChecker) valueGetDone(o *operation, r *clientop.Result) {
 	}
 	covered, _ := k.CoveredBy(r.Context)
 	seen := k.Closure(covered)
-	e := k.expect(seen.Minus(k.ReplacedBy(seen)), seen)
+	e := k.expect(seen.Minus(k.ReplacedBy(seen)), seen, types.Value)
 	code, want := contract.CodeOK, e.fields[""]
 	switch e.typ {
 	case types.None:
@@ -108,8 +125,8 @@ type expectation struct {
 	counted, removed audit.Set // increments
 }
 
-// expect returns what the versions shown must show, of which seen has everything that they have seen.
-func (k *keyHistory) expect(shown, seen audit.Set) (e expectation) {
+// expect returns what the versions shown must show to a request for a type, which may be None. seen has everything that they have seen.
+func (k *keyHistory) expect(shown, seen audit.Set, as types.Type) (e expectation) {
 	newest := make(map[string]*mint) // by field, versions with a text
 	var latest *mint
 	shown.Each(func(i int) {
@@ -122,6 +139,9 @@ func (k *keyHistory) expect(shown, seen audit.Set) (e expectation) {
 		return e
 	}
 	e.typ = latest.typ()
+	if slices.Contains(k.typesOf(shown), as) {
+		e.typ = as
+	}
 	shown.Each(func(i int) {
 		m := &k.mints[i]
 		if m.tombstone || m.typ() != e.typ || m.write.counts() {

@@ -64,6 +64,7 @@ type Read struct {
 	Began, Ended time.Duration
 	Seen         audit.Set // the acknowledged writes that the read must take into account
 	Type         Type
+	Asked        Type    // the type that the client has asked for; "": any
 	Fields       []Field // a value has one for each sibling
 	OneSibling   bool    // the client has asked for only one of them
 	OnlyField    string  // the only member or field that the client has asked for; "": all

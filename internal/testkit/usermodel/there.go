@@ -14,11 +14,11 @@ func (v verdicts) mustBeThere(i int, item Item) bool {
 	})
 }
 
-// isHidden reports whether the read shows something else in place of an item: "The content of the other type is hidden", and "The later
+// isHidden reports whether the read shows something else in place of an item: "Each request sees the content of its own type", and "The later
 // of two puts wins" in a field of a map or under a counter. Other values are siblings.
 func (v verdicts) isHidden(typ Type, item Item) bool {
 	if v.read.Type != typ {
-		return v.read.Type != ""
+		return v.read.Type != "" && v.read.Asked != typ
 	}
 	showsOnePut := typ == Map || v.read.OneSibling || v.shows(item.Field, true)
 	return !item.Increment && showsOnePut && v.shows(item.Field, false)

@@ -30,7 +30,8 @@ JSON Lines as dynamo export writes them, with one key per line:
   key        1 to 2048 bytes; for a row, the name of its collection
   row        the sort key of a row
   value      a string, or other JSON as it is written; a number for a counter
-  siblings   concurrent values, each with its own ttl, expires and timestamp
+  siblings   concurrent values, each with its own ttl, expires and timestamp;
+             in a key with several types, one may have members, and one fields
   members    a set
   fields     a map, which is a hash in Redis
   scores     a Redis sorted set, such as {"ann":1.5,"bob":"inf"}; needs db

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua/number"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
 // Kind is the type of a reply.
@@ -61,6 +63,12 @@ func (r Reply) Size() int {
 		n += item.Size()
 	}
 	return n
+}
+
+// HasWrongType reports whether a reply, or one of its items, is the error for a key of another type.
+func (r Reply) HasWrongType() bool {
+	isError := r.Kind == KindError && bytes.Contains(r.Data, []byte(syntax.ErrWrongType)) // a script adds its line
+	return isError || slices.ContainsFunc(r.Items, Reply.HasWrongType)
 }
 
 // Status returns a word such as OK.
