@@ -359,6 +359,7 @@ type Refill struct {
 	BytesLeft      uint64 // an estimate; zero until something has been copied
 	BytesPerSecond uint64 // the recent rate
 	WaitsFor       string // a member that must answer, and does not
+	DiskFull       bool   // the node is full, so the rest may not fit
 	// TimeLeft is an estimate, or 0 if there is none.
 	TimeLeft time.Duration
 }
@@ -713,6 +714,7 @@ func convertRefill(in *nodestatus.Refill) Refill {
 		BytesLeft:      in.BytesLeft,
 		BytesPerSecond: in.BytesPerSecond,
 		WaitsFor:       in.WaitsFor,
+		DiskFull:       in.DiskFull,
 		TimeLeft:       in.PublicTimeLeft(),
 	}
 }

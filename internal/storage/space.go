@@ -43,7 +43,8 @@ func Room(o Options, e Engine, drivers ...Driver) (kvstore.SpaceReport, error) {
 	}
 	report := kvstore.SpaceReport{Left: usage.AvailBytes, Total: usage.TotalBytes, Need: driver.Need}
 	if driver.Reuses {
-		report.Reusable = uint64(e.Stats().ReusableBytes)
+		stats := e.Stats()
+		report.Reusable, report.FileBytes = uint64(stats.ReusableBytes), uint64(stats.DiskBytes)
 	}
 	return report, nil
 }

@@ -1161,6 +1161,8 @@ export interface components {
             seconds_left?: number;
             /** @description a member that must answer, and does not. */
             waits_for?: string;
+            /** @description the node is full, so the rest may not fit. */
+            disk_full?: boolean;
         };
         /** @description A member of the cluster. */
         Member: {

@@ -7323,8 +7323,10 @@ type Member struct {
 	Ip string `protobuf:"bytes,38,opt,name=ip,proto3" json:"ip,omitempty"`
 	// Redis_database0 is the database that the member gives Redis clients for database 0.
 	RedisDatabase0 uint32 `protobuf:"varint,39,opt,name=redis_database0,json=redisDatabase0,proto3" json:"redis_database0,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Lost_hints is a random number that changes whenever damage costs the member's disk hints.
+	LostHints     uint64 `protobuf:"fixed64,40,opt,name=lost_hints,json=lostHints,proto3" json:"lost_hints,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
@@ -7612,6 +7614,13 @@ func (x *Member) GetIp() string {
 func (x *Member) GetRedisDatabase0() uint32 {
 	if x != nil {
 		return x.RedisDatabase0
+	}
+	return 0
+}
+
+func (x *Member) GetLostHints() uint64 {
+	if x != nil {
+		return x.LostHints
 	}
 	return 0
 }
@@ -8490,7 +8499,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\x04R\achanged\x12\x1c\n" +
-	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xfa\b\n" +
+	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\x99\t\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x12\n" +
@@ -8533,7 +8542,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\tdisk_full\x18$ \x01(\bR\bdiskFull\x12!\n" +
 	"\fcache_limits\x18% \x01(\tR\vcacheLimits\x12\x0e\n" +
 	"\x02ip\x18& \x01(\tR\x02ip\x12'\n" +
-	"\x0fredis_database0\x18' \x01(\rR\x0eredisDatabase0\"\xd4\x01\n" +
+	"\x0fredis_database0\x18' \x01(\rR\x0eredisDatabase0\x12\x1d\n" +
+	"\n" +
+	"lost_hints\x18( \x01(\x06R\tlostHints\"\xd4\x01\n" +
 	"\x04Fill\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x01(\rR\n" +

@@ -6488,6 +6488,14 @@ func (m *Member) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.LostHints != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.LostHints))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xc1
+	}
 	if m.RedisDatabase0 != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RedisDatabase0))
 		i--
@@ -9909,6 +9917,9 @@ func (m *Member) SizeVT() (n int) {
 	}
 	if m.RedisDatabase0 != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.RedisDatabase0))
+	}
+	if m.LostHints != 0 {
+		n += 10
 	}
 	n += len(m.unknownFields)
 	return n
@@ -25651,6 +25662,16 @@ func (m *Member) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 40:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LostHints", wireType)
+			}
+			m.LostHints = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.LostHints = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

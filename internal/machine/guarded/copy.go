@@ -146,6 +146,12 @@ func (m *Machine) hasSources(p ring.Partition) bool {
 	return countFunc(old.Owners(p), func(d decision.Disk) bool { return m.hasDisk(d) }) >= old.Sources(p)
 }
 
+// isRefill reports whether an earlier disk of this node was an owner of the partition that is being copied.
+func (c *copier) isRefill() bool {
+	own := c.m.disk()
+	return slices.ContainsFunc(c.guard.Live[0].Owners(c.partition), func(d decision.Disk) bool { return d.Node == own.Node && d != own })
+}
+
 // store stores the states of the page that are newer than this node's, whatever it has promised.
 func (c *copier) store(now core.Now, out *core.Out) {
 	invariant.Check(c.guard.Name == c.m.view.Guard.Name && c.partition == c.left[0].partition, "a page belongs to the present guard and partition")
@@ -172,7 +178,8 @@ func (c *copier) store(now core.Now, out *core.Out) {
 		if votes && (!isNeeded || isVoid(s.Ballot, v.Accepted, v.tenure.Sealed)) {
 			continue
 		}
-		if !votes || !m.space.Reserve(s.Key, len(s.State), func() bool { return isStored }) {
+		fullDiskStores := func() bool { return isStored || c.isRefill() && m.space.CanRefill(recordBytes(s.Key)+len(s.State)) }
+		if !votes || !m.space.Reserve(s.Key, len(s.State), fullDiskStores) {
 			c.wake(now, out)
 			return
 		}

@@ -80,6 +80,7 @@ func (n *node) Reserve(_ kvstore.GuardedKey, _ int, needed func() bool) bool {
 func (n *node) HasSpace() bool             { return !n.full }
 func (n *node) IsFull() bool               { return n.full }
 func (n *node) FitsReserve(bytes int) bool { return bytes <= 0 || !n.reserveUsed }
+func (n *node) CanRefill(int) bool         { return !n.reserveUsed }
 func (n *node) MayRewrite(int, bool) bool  { return !n.rewritesUsed }
 func (n *node) KeepsHeadroom() bool        { return n.keepsHeadroom }
 

@@ -53,8 +53,9 @@ type Local interface {
 	// Apply merges a set into this node's replica, or returns why it refuses it.
 	Apply(key kvstore.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal)
 	// StoreCopies is Apply for the first of some sorted items that Prepare has converted. It returns how many it has stored: at
-	// least one, unless it has refused that one. It may set out.Ingest, but not with less than ingestBytes.
-	StoreCopies(copies []core.Copy, ingestBytes int, out *core.Out) (stored int, batch uint64, refused bool)
+	// least one, unless it has refused that one. It may set out.Ingest, but not with less than ingestBytes. A full node
+	// stores only the copies of a refill.
+	StoreCopies(copies []core.Copy, ingestBytes int, refill bool, out *core.Out) (stored int, batch uint64, refused bool)
 	Prepare(item clientop.Item) core.Copy
 	// HasSpace reports whether this node accepts data that needs disk space.
 	HasSpace() bool
@@ -180,6 +181,8 @@ func (h *Handoff) Next() (time.Duration, bool) {
 		at = min(at, j.next())
 	}
 	switch {
+	case h.reportDue() && h.hasFirstHint():
+		at = min(at, h.reportedAt)
 	case h.reportDue():
 		at = min(at, h.reportedAt+reportInterval)
 	case h.hintsChanged():
@@ -243,7 +246,13 @@ const (
 // reportDue reports whether Control must get a new report. A shard without a view has nothing
 // to report.
 func (h *Handoff) reportDue() bool {
-	return h.changed || h.reported.Alarms != h.local.Alarms() && !h.view.Stamp().IsZero()
+	return h.changed || (h.reported.Alarms != h.local.Alarms() || h.hasFirstHint()) && !h.view.Stamp().IsZero()
+}
+
+// hasFirstHint reports whether the shard has a hint, and its latest report says that it has none. Until the next report, the node
+// could get the permission to stop with the only copy of a write.
+func (h *Handoff) hasFirstHint() bool {
+	return h.reported.Hints.Records == 0 && h.local.Hints().Records > 0
 }
 
 // hintsChanged reports whether the numbers of hints differ from those in the last report.
@@ -259,7 +268,7 @@ func (h *Handoff) hintsChanged() bool {
 func (h *Handoff) sendReport(now core.Now, out *core.Out) {
 	due := h.reportDue() || h.hintsChanged() && now.Mono >= h.reportedAt+hintReportInterval
 	recent := h.reportedAt != 0 && now.Mono < h.reportedAt+reportInterval
-	if !due || recent && len(h.puller.pulls) > 0 {
+	if !due || recent && len(h.puller.pulls) > 0 && !h.hasFirstHint() {
 		return
 	}
 	h.changed, h.reportedAt = false, now.Mono

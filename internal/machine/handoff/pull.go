@@ -146,7 +146,8 @@ func (q *puller) timedOut(now core.Now, p *pull) {
 func (q *puller) requestChunk(now core.Now, p *pull, out *core.Out) {
 	invariant.Check(p.state == waiting && !p.call.Pending(), "a pull requests one chunk at a time")
 	invariant.Check(p.batch == 0, "a pull goes on only when its chunks are durable")
-	if !q.local.HasSpace() {
+	// A refill goes on at a full node. It may use the reserve, and the rest of its sources often have nothing new.
+	if !q.local.HasSpace() && !p.refill {
 		p.releaseSlot(now)
 		p.state = waiting
 		p.due = now.Mono + spacePause

@@ -47,7 +47,7 @@ func (s *restored) storeNext(now core.Now, out *core.Out) {
 		s.refusal = why
 		return
 	}
-	stored, batch, refused := s.local.StoreCopies(s.copies, s.config.ingestBytes(), out)
+	stored, batch, refused := s.local.StoreCopies(s.copies, s.config.ingestBytes(), false, out)
 	s.copies = s.copies[stored:]
 
 	// The slice is acknowledged later, when its batch and its ingest are durable. Otherwise all owners could acknowledge

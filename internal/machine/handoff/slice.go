@@ -111,7 +111,7 @@ func (p *pull) storeSome(now core.Now, out *core.Out) {
 		p.dropSlice(now)
 		return
 	}
-	stored, batch, refused := p.local.StoreCopies(s.copies, p.config.ingestBytes(), out)
+	stored, batch, refused := p.local.StoreCopies(s.copies, p.config.ingestBytes(), p.refill, out)
 	invariant.Check(stored > 0 || refused, "each step stores a copy")
 	for i := range stored {
 		size := uint64(s.copies[i].Key.Len() + s.copies[i].Set.Size())
@@ -123,6 +123,9 @@ func (p *pull) storeSome(now core.Now, out *core.Out) {
 	s.copies = s.copies[stored:]
 	p.batch = max(p.batch, batch)
 	if refused {
+		if !p.local.HasSpace() {
+			p.due = max(p.due, now.Mono+spacePause)
+		}
 		p.dropSlice(now)
 	}
 }

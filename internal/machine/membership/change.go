@@ -14,23 +14,37 @@ import (
 // is decided or refused.
 func (m *Machine) Change(now core.Now, q *clientop.Request, out *core.Out) {
 	m.gossip.DetectStall(now)
-	st := m.Status()
-	c := m.votingChange(now, &st, q.Change)
-	c.Request = q
-	refuse := func(code contract.Code, why string) {
-		out.Replies = append(out.Replies, clientop.Reply{Request: q, Result: clientop.Result{Code: code}, Detail: why})
-	}
 	switch {
 	case m.roster.Cluster == 0 || len(m.topology.Published.Live) == 0:
-		refuse(contract.CodeNotReady, "this node is not in a cluster yet")
+		refuseChange(q, contract.CodeNotReady, "this node is not in a cluster yet", out)
 	case m.topology.Forming():
-		refuse(contract.CodeNotReady, "this node waits for "+m.joiner.DescribeForming())
+		refuseChange(q, contract.CodeNotReady, "this node waits for "+m.joiner.DescribeForming(), out)
+	case q.Change.Kind == clientop.StopNode && !m.started:
+		refuseChange(q, contract.CodeNotReady, "this node waits for "+m.waitReason(), out)
+	case q.Change.Kind == clientop.StopNode:
+		m.beginRollCall(now, q, out)
+	default:
+		m.submitChange(now, new(m.Status()), q, out)
+	}
+	m.finishStep(now, out)
+}
+
+// submitChange gives a change to the voters. It is judged by the status st.
+func (m *Machine) submitChange(now core.Now, st *telemetry.ClusterStatus, q *clientop.Request, out *core.Out) {
+	c := m.votingChange(now, st, q.Change)
+	c.Request = q
+	switch {
+	case st.Layouts.Newest() == nil: // it has left its cluster during a roll call
+		refuseChange(q, contract.CodeNotReady, "this node is not in a cluster yet", out)
 	case st.VotersLost && !c.AcceptsLoss && len(c.Lost) == 0:
-		refuse(contract.CodeQuorum, "all voters that this node knows have lost their disks, so nothing can be decided; 'dynamo status' says how to continue")
+		refuseChange(q, contract.CodeQuorum, "all voters that this node knows have lost their disks, so nothing can be decided; 'dynamo status' says how to continue", out)
 	default:
 		m.voting.Add(now, c, out)
 	}
-	m.finishStep(now, out)
+}
+
+func refuseChange(q *clientop.Request, code contract.Code, why string, out *core.Out) {
+	out.Replies = append(out.Replies, clientop.Reply{Request: q, Result: clientop.Result{Code: code}, Detail: why})
 }
 
 // votingChange returns a change as the voters decide on it.

@@ -26,7 +26,8 @@
 // The Machine puts the parts together. It passes each input to the parts that it concerns
 // (receive.go), and then lets all of them advance in a fixed order (finishStep). It changes
 // this node's cluster and datacentre, which concerns all parts (cluster.go). It takes the changes
-// of operators (change.go), and notes when a new disk is admitted (newdisk.go). It refuses the data of
+// of operators (change.go), asks all members before a node may stop (rollcall.go), and notes when a new disk is admitted
+// (newdisk.go) or must keep its space for the refill (space.go). It refuses the data of
 // removed disks (sources.go), checks the members' releases before it takes over an older release's disk (releases.go),
 // and recovers an in-memory cluster (memory.go). It writes what has changed (persist.go), and builds the view and the status (view.go).
 //

@@ -48,6 +48,7 @@ type Machine struct {
 	drain      drain
 	admission  admission
 	releases   releaseCheck
+	rollCalls  []*rollCall
 
 	started bool
 	now     time.Duration // time of the latest step
@@ -148,6 +149,7 @@ func (m *Machine) finishStep(now core.Now, out *core.Out) {
 	m.advanceFounding(now, out)
 	m.announceDatabase0()
 	m.planner.Plan(now, m.disk.Confirmed)
+	m.advanceRollCalls(now, out)
 	if m.roster.CanSend() {
 		m.recoverInMemory(now, out)
 		m.upkeep.Advance(now)
@@ -196,7 +198,7 @@ func (m *Machine) Next() (mono time.Duration, ok bool) {
 	if !m.started {
 		return 0, false
 	}
-	next := min(m.health.StatusDue, m.disk.Next(), m.joiner.Next())
+	next := min(m.health.StatusDue, m.disk.Next(), m.joiner.Next(), m.nextRollCall())
 	if m.roster.CanSend() {
 		next = min(next, m.health.BreakersDue, m.gossip.Next(), m.planner.PlanAt, m.voting.Next(&m.upkeep.Wanted), m.upkeep.Next())
 	}
@@ -244,6 +246,15 @@ func (m *Machine) Shard(now core.Now, r core.ShardReport, out *core.Out) {
 func (m *Machine) SetKept(now core.Now, k core.Kept, out *core.Out) {
 	m.gossip.DetectStall(now)
 	m.filling.SetKept(k)
+	m.finishStep(now, out)
+}
+
+// NoteLostHints tells the other members that this node's disk has lost hints, so that they compare their partitions.
+func (m *Machine) NoteLostHints(now core.Now, out *core.Out) {
+	m.gossip.DetectStall(now)
+	if m.topology.Agreed() >= core.FormatLostHints {
+		m.filling.NoteLostHints(max(1, m.rng.Uint64()))
+	}
 	m.finishStep(now, out)
 }
 

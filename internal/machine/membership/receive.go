@@ -122,6 +122,7 @@ func (m *Machine) handleReply(now core.Now, e *core.Envelope, state *core.Gossip
 	case state.Cluster == m.roster.Cluster:
 		if p := m.mergeState(now, e, state, sender, out); p != nil {
 			m.gossip.HandleAnswer(now, p, e, &state.Digest, out)
+			m.noteRollCallAnswer(p, e)
 		}
 	case m.joiner.HandleOtherCluster(now, e, &sender, state, wasForeign, out):
 		m.joinCluster(now, &sender, state)

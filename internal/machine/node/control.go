@@ -106,10 +106,13 @@ func (c *Control) MeasuredSpace(_ core.Now, m kvstore.SpaceReport) {
 	c.caches.isStale = true
 }
 
-// Damaged handles records that the disk has lost. It writes those of Control again.
+// Damaged handles records that the disk has lost. It writes those of Control again, and announces lost hints.
 func (c *Control) Damaged(now core.Now, d core.Damage, out *core.Out) {
 	if d.More || slices.ContainsFunc(d.Keys, kvstore.IsControlKey) {
 		c.Restore(now, out)
+	}
+	if d.More || slices.ContainsFunc(d.Keys, kvstore.IsHintKey) {
+		c.NoteLostHints(now, out)
 	}
 }
 
@@ -134,6 +137,9 @@ func (c *Control) Next() (mono time.Duration, ok bool) {
 // View returns a new view for the shards if something has changed since the last call, otherwise nil. A
 // view contains only durable state.
 func (c *Control) View() *core.View {
+	// Full nodes forward their writes to this one. No write would get its quorum, but each would stay here, and take the space
+	// that the refill needs.
+	c.space.setOnlyRefill(c.RefillsAmongFullNodes())
 	if v := c.Machine.View(); v != nil {
 		c.view = v
 		c.revision++

@@ -95,8 +95,30 @@ func TestControlRefusesDamagedRecord(t *testing.T) {
 	}
 }
 
+// A node that loses a hint says so in its record, also after a restart.
+func TestControlAnnouncesLostHints(t *testing.T) {
+	d := coretest.NewStore()
+	var announced uint64
+	for start := range 2 {
+		c, err := node.NewControl(controlOptions("a:1"), d)
+		if err != nil {
+			t.Fatal(err)
+		}
+		drain(c, d, c.Begin)
+		if start == 0 {
+			drain(c, d, func(now core.Now, out *core.Out) {
+				c.Damaged(now, core.Damage{Keys: [][]byte{newKey("k").Hint()}}, out)
+			})
+			announced = c.Status().Members[0].LostHints
+		}
+		if got := c.Status().Members[0].LostHints; got == 0 || got != announced {
+			t.Errorf("start %d: LostHints is %d, and was %d after the loss", start, got, announced)
+		}
+	}
+}
+
 // If the disk loses records of Control, a running node writes them again, so that the next start finds
-// them. Lost records of shards do not matter to Control.
+// them. Lost replicas do not matter to Control.
 func TestControlRestoresLostRecords(t *testing.T) {
 	for _, lost := range []core.Damage{{Keys: [][]byte{newKey("k").Data(), kvstore.ControlKey("layouts")}}, {More: true}} {
 		d := coretest.NewStore()
@@ -109,12 +131,15 @@ func TestControlRestoresLostRecords(t *testing.T) {
 		records := d.Len()
 		*d = *coretest.NewStore() // the disk has lost them
 		drain(c, d, func(now core.Now, out *core.Out) {
-			c.Damaged(now, core.Damage{Keys: [][]byte{newKey("k").Data(), newKey("k").Hint()}}, out)
+			c.Damaged(now, core.Damage{Keys: [][]byte{newKey("k").Data()}}, out)
 		})
 		if n := d.Len(); n != 0 {
 			t.Errorf("%d records of Control are written, though none was lost", n)
 		}
 		drain(c, d, func(now core.Now, out *core.Out) { c.Damaged(now, lost, out) })
+		if lost.More { // it may include hints, which the node announces and stores
+			records++
+		}
 		if n := d.Len(); n != records || !c.Status().Serving {
 			t.Errorf("%d records are written; want %d", n, records)
 		}

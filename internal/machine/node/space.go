@@ -19,6 +19,9 @@ type gauge struct {
 	current      *core.Space // for the shards; nil: not measured yet
 	measurements uint64
 	changed      bool // current has changed since the latest view
+
+	keepsHeadroom bool // of the latest measurement
+	onlyRefill    bool // the shards act as if the node were full, which leaves all of its space to its refill
 }
 
 func newGauge(o *Options) gauge {
@@ -29,15 +32,32 @@ func newGauge(o *Options) gauge {
 	return gauge{space: space.NewGauge(thresholds), shards: uint64(o.Shards)}
 }
 
-// measure handles a new measurement. The shards get it unless their space stays unlimited.
+// measure handles a new measurement.
 func (g *gauge) measure(m kvstore.SpaceReport) {
-	g.space.Measure(space.Measurement{Left: m.Left, Total: m.Total, Need: m.Need, Reusable: m.Reusable})
-	next := core.Space{State: stateOf(g.space.State()), Allowance: g.space.Allowance() / g.shards, KeepsHeadroom: m.KeepsHeadroom}
+	g.space.Measure(space.Measurement{Left: m.Left, Total: m.Total, Need: m.Need, Reusable: m.Reusable, FileBytes: m.FileBytes})
+	g.keepsHeadroom = m.KeepsHeadroom
+	g.publish()
+}
+
+// setOnlyRefill sets whether the shards must leave all space to the refill.
+func (g *gauge) setOnlyRefill(only bool) {
+	if g.current != nil && only != g.onlyRefill {
+		g.onlyRefill = only
+		g.publish()
+	}
+}
+
+// publish gives the shards their share of the latest measurement, unless their space stays unlimited.
+func (g *gauge) publish() {
+	next := core.Space{State: stateOf(g.space.State()), Allowance: g.space.Allowance() / g.shards, KeepsHeadroom: g.keepsHeadroom}
 	next.ForDeletes = g.space.Reserve() / 2 / g.shards
 	_, full := g.space.Thresholds()
 	next.NearlyFull = next.State == core.SpaceFull || next.State == core.SpaceLow && g.space.Last().Left/2 <= full
 	if next.Allowance > uint64(share.Of(ampleSpace, int(g.shards))) {
 		next.Allowance = core.UnlimitedSpace
+	}
+	if g.onlyRefill {
+		next.State = core.SpaceFull
 	}
 	sameState := g.current != nil && next.State == g.current.State && next.NearlyFull == g.current.NearlyFull
 	if sameState && next.Allowance == core.UnlimitedSpace && g.current.Allowance == core.UnlimitedSpace {
@@ -67,6 +87,6 @@ func (g *gauge) status() telemetry.SpaceStatus {
 	low, full := g.space.Thresholds()
 	last := g.space.Last()
 	return telemetry.SpaceStatus{
-		Measured: true, State: g.current.State, Left: last.Left, Total: last.Total, Low: low, Full: full,
+		Measured: true, State: stateOf(g.space.State()), Left: last.Left, Total: last.Total, Low: low, Full: full,
 	}
 }

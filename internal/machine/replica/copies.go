@@ -29,10 +29,14 @@ func (*Replica) Prepare(item clientop.Item) core.Copy {
 //
 // If the records of these keys have ingestBytes or more, they go to out.Ingest. The step must then be the last one of its
 // batch, and they are durable when Ingested is called. So an ingest only adds keys, and hides no write.
-func (r *Replica) StoreCopies(copies []core.Copy, ingestBytes int, out *core.Out) (stored int, batch uint64, refused bool) {
+//
+// The copies of a refill may use the reserve of a full node.
+func (r *Replica) StoreCopies(copies []core.Copy, ingestBytes int, refill bool, out *core.Out) (stored int, batch uint64, refused bool) {
 	r.trees.BuildBefore(len(copies), copies[len(copies)-1].Key, out)
 	r.rows.holding = true
+	r.space.refilling = refill
 	defer func() {
+		r.space.refilling = false
 		r.rows.holding = false
 		r.rows.writePages(out)
 	}()

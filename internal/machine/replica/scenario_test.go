@@ -35,7 +35,7 @@ func missingThenIngested(t *testing.T) string {
 	h := newHarness(t)
 	h.Replica = New(Config{Self: "a", Start: 1, Shards: 1, CacheBytes: 1 << 20}, h.store)
 	h.read()
-	h.StoreCopies([]core.Copy{h.Prepare(clientop.Item{Key: newKey("k"), Set: setOf("b", "x")})}, 0, &h.out)
+	h.StoreCopies([]core.Copy{h.Prepare(clientop.Item{Key: newKey("k"), Set: setOf("b", "x")})}, 0, false, &h.out)
 	h.store.Commit(h.out.Ingest)
 	h.commit()
 	if h.read().IsEmpty() {

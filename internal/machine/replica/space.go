@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -30,6 +32,7 @@ type space struct {
 	// usedBefore.
 	used, usedBefore uint64
 	refused          uint64 // writes, sets and hints
+	refilling        bool   // set while the copies of a refill are being stored
 }
 
 // SetSpace sets the latest measurement of the node's space, or nil if it is not
@@ -70,6 +73,9 @@ func (r *Replica) CanSpare(bytes int) bool {
 	return bytes <= 0 || r.space.fits(uint64(bytes)+r.space.ForDeletes)
 }
 
+// CanRefill reports whether a full node can store so many bytes that its earlier disk has had.
+func (r *Replica) CanRefill(bytes int) bool { return r.space.fitsRefill(uint64(bytes)) }
+
 // MayRewrite reports whether a full node may replace a record by one of the same size. On a disk, the old record takes space until the
 // engine compacts it. promised says that the node has just done so for a promise, and the change follows.
 func (r *Replica) MayRewrite(bytes int, promised bool) bool {
@@ -101,13 +107,23 @@ func (s *space) fits(bytes uint64) bool {
 	return s.Allowance == core.UnlimitedSpace || s.used+s.usedBefore+bytes <= s.Allowance
 }
 
+// fitsRefill reports whether a refill may store so many bytes. The earlier disk may have been full, and a node that has just become
+// full has used a part of its reserve. So without the reserve, the same data would not fit again.
+func (s *space) fitsRefill(bytes uint64) bool {
+	if s.KeepsHeadroom { // deletes need no reserve
+		return s.fits(bytes)
+	}
+	return s.fits(bytes + s.ForDeletes)
+}
+
 // reserve reports whether a key's set may change from before to after, and counts the bytes that this needs.
 func (s *space) reserve(key kvstore.Key, before, after version.Siblings) bool {
 	if s.Allowance == core.UnlimitedSpace && s.State != core.SpaceFull {
 		return true
 	}
 	need := footprint(key.Len(), after.Size())
-	if !s.has(need) && !s.fitsDelete(key, before, after) {
+	fits := s.has(need) || s.refilling && s.fitsRefill(need) || s.fitsDelete(key, before, after) || s.fitsTombstone(key, before, after)
+	if !fits {
 		s.refused++
 		return false
 	}
@@ -127,6 +143,26 @@ func (s *space) fitsDelete(key kvstore.Key, before, after version.Siblings) bool
 	}
 	// The tombstone of a small value needs more space than the value. Without this limit, deleting many of them would stop the node.
 	return s.KeepsHeadroom || growth <= 0 || s.fits(uint64(growth))
+}
+
+// fitsTombstone reports whether a change adds only tombstones, and the reserve has space for them. Such a change repeats a delete, is
+// concurrent with one, or deletes what this node has missed. The owners can remove a tombstone only when all have the same, so a full
+// node that refused the change would never get its space back.
+func (s *space) fitsTombstone(key kvstore.Key, before, after version.Siblings) bool {
+	growth, left := after.Size()-before.Size(), after.Live()
+	isNew := func(v version.Version) bool { return !before.Clock.Covers(v.Dot) }
+	switch {
+	case after.IsEmpty(), after.Equal(before): // it notes an owner of a hint
+		return false
+	case len(left) > 0 && (growth > maxTombstoneGrowth || slices.ContainsFunc(left, isNew)):
+		return false
+	case len(left) > 0, before.IsEmpty():
+		// Clients can cause any number of these changes, and free nothing by them. They must not block the deletes that do.
+		return s.fits(footprint(key.Len(), after.Size()) + s.ForDeletes)
+	case len(before.Live()) > 0:
+		growth += kvstore.DueEntryBytes(key.Data())
+	}
+	return growth <= 0 && s.KeepsHeadroom || s.fits(uint64(max(0, growth)))
 }
 
 // headroom returns the kvstore.Write.Headroom of a replica.

@@ -565,7 +565,7 @@ func (h *treeHarness) storeCopies(items []clientop.Item, ingestBytes int) (batch
 		copies = append(copies, h.Prepare(item))
 	}
 	for len(copies) > 0 {
-		stored, pending, _ := h.StoreCopies(copies, ingestBytes, &h.out)
+		stored, pending, _ := h.StoreCopies(copies, ingestBytes, false, &h.out)
 		copies, batch = copies[stored:], max(batch, pending)
 		if records := slices.Clone(h.out.Ingest); len(records) > 0 {
 			h.commit(true)

@@ -69,12 +69,12 @@ func (f Fill) Plus(o Fill) Fill {
 // NeverCompared is the Member.Compared of a disk that has not compared its partitions yet.
 const NeverCompared = 1
 
-// DisksDigest returns a digest of the disks of a layout's members. It changes when one of them gets another disk, or is
-// removed. instance returns 0 for a node that is no member any more.
-func DisksDigest(l *ring.Layout, instance func(id.Node) uint64) uint64 {
+// DisksDigest returns a digest of the disks of a layout's members. It changes when one of them gets another disk, loses hints,
+// or is removed. state returns the Member.DiskState of a node, or 0 if the node is no longer a member.
+func DisksDigest(l *ring.Layout, state func(id.Node) uint64) uint64 {
 	var b []byte
 	for _, m := range l.Members() {
-		b = binary.BigEndian.AppendUint64(b, instance(m.ID))
+		b = binary.BigEndian.AppendUint64(b, state(m.ID))
 	}
 	return max(NeverCompared+1, xxhash.Sum64(b))
 }

@@ -18,5 +18,8 @@ const FormatLargeCollections Format = 22
 // not need.
 const FormatOmittedValues Format = 22
 
+// FormatLostHints is the format from which a member announces and stores Member.LostHints.
+const FormatLostHints Format = 22
+
 // FormatDatabase0 is the format from which there are keys in kvstore.GuardedZero, and a decision.Database0.
 const FormatDatabase0 Format = 22

@@ -84,7 +84,7 @@ type Member struct {
 	Delivered   bool      // it stores nothing for others: no hints and no unowned keys
 	Stopped     bool      // the process has announced its end
 	DiskHangs   bool      // its disk does not answer, so peers count it as dead
-	DiskFull    bool      // it refuses new data; only the status uses this
+	DiskFull    bool      // it refuses new data
 	// AcceptsLoss says that it runs in memory, is not filled, finds all voters lost, and reaches all members and seeds.
 	AcceptsLoss bool
 	// Renewed is a random number with which the member votes on guarded keys in place of Instance, because its disk has lost
@@ -96,7 +96,9 @@ type Member struct {
 	// Compared is a digest of the members' disks, see DisksDigest. The member has compared its partitions with the other
 	// owners since it knows these disks. 0: it compares nothing.
 	Compared uint64
-	Redis    RedisOffer
+	// LostHints is a random number that changes whenever damage costs the member's disk hints; 0: that has never happened.
+	LostHints uint64
+	Redis     RedisOffer
 	// CacheLimits is the text of the member's CacheLimits. Only the status uses it.
 	CacheLimits string
 	// RedisDatabase0 is the database that the member gives Redis clients for database 0. It is the member's setting until the
@@ -108,6 +110,9 @@ type Member struct {
 
 // Disk returns the data directory of the member.
 func (m *Member) Disk() decision.Disk { return decision.Disk{Node: m.ID, Instance: m.Instance} }
+
+// DiskState returns a number that changes whenever the member may have lost hints: with its disk, or by damage.
+func (m *Member) DiskState() uint64 { return m.Instance ^ m.LostHints }
 
 // Newer reports whether m is a newer record than o: the higher incarnation wins, then the later
 // change. A higher heartbeat alone does not make a record newer.

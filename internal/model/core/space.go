@@ -32,7 +32,7 @@ type Space struct {
 	// NearlyFull is set if the space is low, and at most twice that at which the node is full.
 	NearlyFull bool
 	// Allowance is the number of bytes that the shard may store until the next measurement, or UnlimitedSpace. In the state
-	// SpaceFull it is the reserve, which is only for deletes and for what keeps guarded keys usable.
+	// SpaceFull it is the reserve, which is only for deletes, for a refill, and for what keeps guarded keys usable.
 	Allowance uint64
 	// ForDeletes is the last part of the Allowance, which only deletes may use. It is half of the whole reserve.
 	ForDeletes uint64

@@ -8,6 +8,8 @@ type SpaceReport struct {
 	Need uint64
 	// Reusable is the free space in the engine's files. Left does not include it.
 	Reusable uint64
+	// FileBytes is the size of these files. It is 0 for an engine that reuses no space.
+	FileBytes uint64
 	// KeepsHeadroom says that Left does not include the Write.Headroom of the stored keys. Engines with a disk do not know it.
 	KeepsHeadroom bool
 }

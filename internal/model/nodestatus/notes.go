@@ -114,7 +114,7 @@ func (n *noteList) addOldDisks(st *Status) {
 func (n *noteList) addRefills(members []Member) {
 	for _, m := range members {
 		if m.Refill != nil {
-			*n = append(*n, Note{Text: m.ID + " " + m.Refill.Doing(), Urgent: m.Refill.WaitsFor != ""})
+			*n = append(*n, Note{Text: m.ID + " " + m.Refill.Doing(), Urgent: m.Refill.WaitsFor != "" || m.Refill.DiskFull})
 		}
 		n.when(m.KeepsTables && !m.NeedsSalvage, "%s keeps damaged tables until it has copied their data again", m.ID)
 		n.urgentWhen(m.NeedsSalvage, "%s keeps damaged tables with data that it could not copy again; stop it, use 'dynamo salvage DIR', and start it with the same disk", m.ID)

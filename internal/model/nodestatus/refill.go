@@ -19,6 +19,7 @@ type Refill struct {
 	BytesPerSecond uint64 `json:"bytes_per_second,omitzero"`        // the recent rate
 	SecondsLeft    int64  `json:"seconds_left,omitzero" public:"-"` // an estimate; absent if there is none
 	WaitsFor       string `json:"waits_for,omitempty"`              // a member that must answer, and does not
+	DiskFull       bool   `json:"disk_full,omitzero"`               // the node is full, so the rest may not fit
 }
 
 // RefillOf returns the refill of a member, or nil if its disk is filled or there is no such member.
@@ -30,10 +31,13 @@ func RefillOf(m *telemetry.MemberStatus) *Refill {
 	if m.Status == core.Dead { // its last record says what it did while it ran
 		f.Rate, f.WaitsFor = 0, ""
 	}
+	if m.DiskFull { // no rate says when there will be space
+		f.Rate = 0
+	}
 	left, _ := f.TimeLeft()
 	return &Refill{
 		Partitions: int(f.Partitions), Left: int(f.Left), Bytes: f.Bytes, BytesLeft: f.BytesLeft, BytesPerSecond: f.Rate,
-		SecondsLeft: int64(left / time.Second), WaitsFor: string(f.WaitsFor),
+		SecondsLeft: int64(left / time.Second), WaitsFor: string(f.WaitsFor), DiskFull: m.DiskFull,
 	}
 }
 
@@ -54,6 +58,9 @@ func (r *Refill) Doing() string {
 	text := "is refilling its disk: " + r.Missing()
 	if r.WaitsFor != "" {
 		text += "; it is waiting for " + r.WaitsFor + ", which does not answer"
+	}
+	if r.DiskFull {
+		text += "; it is full, so it may not finish until you give it more space or delete keys"
 	}
 	return text
 }

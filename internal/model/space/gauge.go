@@ -61,6 +61,8 @@ type Measurement struct {
 	Need uint64
 	// Reusable is the free space in the engine's files. Gauge.Measure adds it to Left.
 	Reusable uint64
+	// FileBytes is the size of these files.
+	FileBytes uint64
 }
 
 // Gauge derives the state from the measurements. Use NewGauge.
@@ -69,8 +71,8 @@ type Gauge struct {
 	last       Measurement
 	state      State
 
-	fileSystemLeft uint64 // Measurement.Left of the latest measurement, without Reusable
-	fragments      uint64 // the part of Measurement.Reusable that has proved too small for the writes
+	fileBytes uint64 // Measurement.FileBytes of the latest measurement; 0: there was none
+	fragments uint64 // the part of Measurement.Reusable that has proved too small for the writes
 }
 
 // NewGauge returns a Gauge in the state Plenty, without a measurement.
@@ -96,8 +98,9 @@ func (g *Gauge) Measure(m Measurement) (changed bool) {
 
 // usableGaps returns the part of Measurement.Reusable that counts as free space.
 func (g *Gauge) usableGaps(m Measurement, full uint64) uint64 {
-	hasGrown := m.Left < g.fileSystemLeft
-	g.fileSystemLeft = m.Left
+	// The free space of the file system cannot show this, because other programs write to it too.
+	hasGrown := g.fileBytes != 0 && m.FileBytes > g.fileBytes
+	g.fileBytes = m.FileBytes
 	switch {
 	case m.Left > full:
 		g.fragments = 0

@@ -100,14 +100,23 @@ func TestGaugeProperties(t *testing.T) {
 
 func TestReusableSpaceCountsUnlessTheFileGrowsAnyway(t *testing.T) {
 	g := NewGauge(Thresholds{Low: Threshold{Bytes: 200, Share: 0.5}, Full: Threshold{Bytes: 100, Share: 0.5}})
-	if g.Measure(Measurement{Left: 50, Reusable: 500, Total: 1000}); g.State() != Plenty || g.Last().Left != 550 {
+	if g.Measure(Measurement{Left: 50, Reusable: 500, FileBytes: 950, Total: 1000}); g.State() != Plenty || g.Last().Left != 550 {
 		t.Errorf("the state is %v, with %d bytes", g.State(), g.Last().Left)
 	}
-	if g.Measure(Measurement{Left: 25, Reusable: 500, Total: 1000}); g.State() != Full || g.Allowance() != 0 {
+	if g.Measure(Measurement{Left: 25, Reusable: 500, FileBytes: 975, Total: 1000}); g.State() != Full || g.Allowance() != 0 {
 		t.Errorf("with a full file system the state is %v, and the allowance %d", g.State(), g.Allowance())
 	}
-	if g.Measure(Measurement{Left: 24, Reusable: 900, Total: 1000}); g.State() != Plenty || g.Last().Left != 424 {
+	if g.Measure(Measurement{Left: 24, Reusable: 900, FileBytes: 976, Total: 1000}); g.State() != Plenty || g.Last().Left != 424 {
 		t.Errorf("after deletes the state is %v, with %d bytes", g.State(), g.Last().Left)
+	}
+}
+
+func TestReusableSpaceCountsAfterAnotherProgramHasWritten(t *testing.T) {
+	g := NewGauge(Thresholds{Low: Threshold{Bytes: 200, Share: 0.5}, Full: Threshold{Bytes: 100, Share: 0.5}})
+	for _, left := range []uint64{50, 49, 10} {
+		if g.Measure(Measurement{Left: left, Reusable: 900, FileBytes: 950, Total: 1000}); g.State() != Plenty || g.Last().Left != 900+left {
+			t.Errorf("with %d bytes in the file system the state is %v, with %d bytes", left, g.State(), g.Last().Left)
+		}
 	}
 }
 

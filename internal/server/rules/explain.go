@@ -25,6 +25,9 @@ func ExplainTo(op clientop.Op, r clientop.Result, ifUnknown string) string {
 			"remove some of its data, or divide it among several keys", types.MaxFields, id.MaxSetBytes>>20)
 	}
 	message := r.Code.Info().Message
+	if r.Code == contract.CodeStorageFull && op == clientop.OpDelete {
+		message = "too few nodes have space for the tombstone of this delete{outcome}; delete larger values first, or retry later"
+	}
 	if !strings.Contains(message, "{") {
 		return message
 	}

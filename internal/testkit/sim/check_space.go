@@ -21,19 +21,26 @@ func (c spaceChecker) observe(e event) {
 	}
 }
 
-// checkSpace checks the writes of a full shard. It may remove records, and change records
-// without making them larger.
+// checkSpace checks the writes of a full shard. It may remove records, store tombstones, finish its refill, and change other records
+// without making them larger. Small disks show whether the reserve is enough for that.
 func (c spaceChecker) checkSpace(p *process, l *loop, wr kvstore.Write, earlier []kvstore.Write) {
 	if l.view == nil || l.view.Space == nil || l.view.Space.State != core.SpaceFull {
 		return
 	}
 	before := c.recordOf(p, wr.Key, earlier)
+	had, has := setIn(before), setIn(wr.Value)
+	isNew := func(v version.Version) bool { return !had.Clock.Covers(v.Dot) }
 	limit := len(before) + maxGrowth
-	if countLive(wr.Value) < countLive(before) {
+	switch {
+	case len(has.Live()) < len(had.Live()):
 		c.report.Stats.Space.Shrunk++
 		limit += tombstoneGrowth
+	case !slices.ContainsFunc(has.Live(), isNew):
+		limit += tombstoneGrowth
 	}
-	if len(wr.Value) > limit {
+	isDeleted := !has.IsEmpty() && len(has.Live()) == 0
+	mayBeRefill := l.filling && kvstore.IsDataKey(wr.Key)
+	if len(wr.Value) > limit && !isDeleted && !mayBeRefill {
 		c.fail("space", "%v has no space left, but a record of %q grows from %d to %d bytes", p.id, kvstore.ClientKey(wr.Key), len(before), len(wr.Value))
 	}
 }
@@ -53,12 +60,10 @@ func (c spaceChecker) recordOf(p *process, key []byte, earlier []kvstore.Write) 
 	return value
 }
 
-// countLive returns the number of values in a record. It ignores errors, because other checks
-// report them.
-func countLive(value []byte) int {
-	var set version.Siblings
+// setIn returns the versions in a record. It ignores errors, because other checks report them.
+func setIn(value []byte) (set version.Siblings) {
 	if len(value) > 0 {
 		set, _ = replica.StoredSet(value)
 	}
-	return len(set.Live())
+	return set
 }

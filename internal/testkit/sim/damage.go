@@ -20,8 +20,9 @@ const scrubInterval = 5 * time.Minute
 
 // discardState is what the simulator knows about the latest range that a node has discarded.
 type discardState struct {
-	start uint64 // of the process that has found the damage
-	hints bool   // it had hints, which are not all replaced yet
+	lostHints uint64 // the core.Member.LostHints that announces the latest loss of hints
+	start     uint64 // of the process that has found the damage
+	hints     bool   // it had hints, which are not all replaced yet
 	// votelessStart is the number of the node's next start, if the range had guarded keys.
 	votelessStart int
 }
@@ -97,9 +98,11 @@ func (w *injector) drawRange(data table) kvstore.Lost {
 func (w *injector) discard(p *process, lost kvstore.Lost, unreadable func(row) bool) {
 	data := slices.Clone(p.disk.data)
 	var d node.Discard
+	var name uint64
 	for range 1 + w.rng.IntN(2) { // a crash before the keys are removed repeats it
 		var err error
-		if d, err = node.PlanDiscard(&Disk{data: data}, p.id, lost, w.rng.Uint64()|1); err != nil {
+		name = w.rng.Uint64() | 1
+		if d, err = node.PlanDiscard(&Disk{data: data}, p.id, lost, name); err != nil {
 			w.trace.printf(w.now, "%v discards nothing: %v", p.id, err)
 			return
 		}
@@ -114,7 +117,10 @@ func (w *injector) discard(p *process, lost kvstore.Lost, unreadable func(row) b
 	w.keep(p, lost, slices.DeleteFunc(slices.Clone(data), func(r row) bool { return !lost.Has(r.key) || unreadable(r) }))
 	p.disk.replace(slices.DeleteFunc(data, func(r row) bool { return d.Lost.Has(r.key) }))
 	w.loadDisk(p)
-	p.lostDisk.discard = discardState{start: p.start, hints: p.lostDisk.discard.hints && p.lostDisk.notRestored || len(d.Hints) > 0}
+	if len(d.Hints) == 0 {
+		name = p.lostDisk.discard.lostHints
+	}
+	p.lostDisk.discard = discardState{start: p.start, lostHints: name, hints: p.lostDisk.discard.hints && p.lostDisk.notRestored || len(d.Hints) > 0}
 	p.lostDisk.hasLostData = true
 	if lost.Overlaps(kvstore.AllGuarded()) {
 		p.loseVotes()
@@ -150,11 +156,12 @@ func (w *facts) noteDiscarded(p *process, k *keyHistory, replica, all version.Cl
 }
 
 // overlooksDiscard reports whether a node that knows p as m cannot know what p lacks. It still takes the process that has
-// found the damage for alive, or p has lost hints, for which the runbook demands a round of anti-entropy.
+// found the damage for alive, or p has lost hints and has not told it: p is unreachable, or the members include release 0.9.
 func (w *injector) overlooksDiscard(p *process, m *telemetry.MemberStatus) bool {
 	d := p.lostDisk.discard
 	if d.hints {
 		w.updateRestored()
 	}
-	return d.hints && p.lostDisk.notRestored || d.start != 0 && m != nil && m.Status == core.Alive && m.Start == d.start
+	hintsAreOverlooked := d.hints && p.lostDisk.notRestored && (m == nil || m.LostHints != d.lostHints)
+	return hintsAreOverlooked || d.start != 0 && m != nil && m.Status == core.Alive && m.Start == d.start
 }

@@ -51,6 +51,8 @@ type operator struct {
 	datacentre string
 	fallbacks  int  // the limit to set
 	draining   bool // it drains the datacentre before it removes it, and gives up at the time next
+	// questions has the state of the cluster at each request to stop a node.
+	questions map[*clientop.Change]stopQuestion
 }
 
 type operatorState uint8
@@ -208,6 +210,7 @@ func (w *crew) askChange(o *operator) {
 		c.Kind, c.Nodes, c.Force = clientop.RemoveNodes, []id.Node{o.node.id}, o.force
 	case Swap:
 		c.Kind, c.Nodes = clientop.StopNode, []id.Node{o.node.id}
+		o.questions[c] = w.newStopQuestion(o.node)
 	case Divide:
 		c = w.divide()
 	case Limit:
@@ -258,6 +261,7 @@ func (w *crew) changeAnswered(p *process, r *clientop.Reply) {
 	case Remove:
 		w.removeNode(o)
 	case Swap:
+		w.checkPermission(new(o.questions[r.Request.Change]), o.node, p)
 		w.queue.push(w.now, func() { w.swapDisk(o, p) }) // the node that stops may be in the middle of this step
 	case Divide:
 		w.divided = true

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
-	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
@@ -25,9 +24,6 @@ const (
 	measureShare    = 256
 	// idleMeasurements is how many measurements a shard needs before it has forgotten its latest writes. Later ones change nothing.
 	idleMeasurements = 3
-
-	// stuckShare is the part of the disk that a full node must free to accept writes again: a quarter of its full threshold.
-	stuckShare = 16
 
 	fillerCache = 2 // the database with a limit
 )
@@ -136,44 +132,16 @@ func (w *world) measureSmallDisk(p *process) {
 	w.input(p, controlLoop, report)
 }
 
-// enlargeStuckDisks enlarges the full disks for which the runbook says that nothing else helps. A full node copies no partition, and no
-// tombstone is removed until it has. Nor does it store a newer tombstone, without which the older one stays.
+// enlargeStuckDisks enlarges the full disks for which the runbook says that nothing else helps. A full node gains no partition, and no
+// tombstone is removed until it has.
 func (w *world) enlargeStuckDisks() {
 	for _, p := range w.nodes {
-		if spaceOf(p) != core.SpaceFull {
-			continue
-		}
-		hasWaited := w.now > w.healedAt+emptyTimeout/2 // most clusters free their space by themselves
-		if p.view.Stamp().Phase != core.PhaseDone || hasWaited && w.differingTombstoneBytes(p) > smallDiskBytes/stuckShare {
+		if spaceOf(p) == core.SpaceFull && p.view.Stamp().Phase != core.PhaseDone {
 			w.trace.printf(w.now, "the operator enlarges the disk of %v", p.id)
 			p.smallDisk.added += smallDiskBytes
 			w.measureSmallDisk(p)
 		}
 	}
-}
-
-// differingTombstoneBytes returns the size of the deleted ordinary keys of a node of which another node has other versions.
-func (w *world) differingTombstoneBytes(p *process) int {
-	var differing table
-	for _, own := range p.disk.data.between(kvstore.AllData()) {
-		set, err := replica.StoredSet(own.value)
-		if err != nil || len(set.Live()) > 0 {
-			continue
-		}
-		differs := func(q *process) bool {
-			i, found := q.disk.data.find(own.key)
-			if !found {
-				return false
-			}
-			other, err := replica.StoredSet(q.disk.data[i].value)
-			return err == nil && !other.Equal(set)
-		}
-		if slices.ContainsFunc(w.nodes[:w.startedNodes], differs) {
-			differing = append(differing, own)
-		}
-	}
-	bytes, _ := differing.usage()
-	return bytes
 }
 
 // spaceOf returns the state of a node's space. A node that is off has plenty.

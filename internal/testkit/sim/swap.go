@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
@@ -65,7 +66,7 @@ func (p *Plan) addSwaps(rng *rand.Rand) {
 func (w *crew) startSwap(i int, f *Fault) bool {
 	for p := range w.membersIn(f.Nodes) {
 		if !w.isOperated(p) {
-			w.addOperator(&operator{fault: i, kind: Swap, node: p, within: f.For})
+			w.addOperator(&operator{fault: i, kind: Swap, node: p, within: f.For, questions: map[*clientop.Change]stopQuestion{}})
 			return true
 		}
 	}

@@ -76,7 +76,8 @@ func (t *trouble) note(p *process) {
 	if !serves || t.anyFault(func(f *Fault) bool { return f.hinders(p) }) {
 		t.node[p.index] = max(t.node[p.index], t.now+catchUpTime)
 	}
-	if t.anyFault(func(f *Fault) bool { return f.Kind == Full && p.isIn(f.Nodes) }) {
+	refusesData := spaceOf(p) == core.SpaceFull // it may have space, and keep that for its refill
+	if refusesData || t.anyFault(func(f *Fault) bool { return f.Kind == Full && p.isIn(f.Nodes) }) {
 		// A peer sends it no puts for catchUpTime after its last refusal, which may still have to cross the link.
 		t.node[p.index] = max(t.node[p.index], t.now+catchUpTime+2*(t.plan.Latency+t.plan.Link.Latency))
 	}

@@ -4,7 +4,8 @@
 // copied are filled. The shards store which ones these are, and report their progress, which goes into this node's record.
 //
 // The record also says for which disks of the members this node has compared its partitions. A member that loses its disk
-// loses its hints, so until this comparison other owners may lack writes that only this node has.
+// loses its hints, so until this comparison other owners may lack writes that only this node has. The same holds
+// if damage costs a member some hints, which its record then shows.
 package filling
 
 import (
@@ -62,11 +63,21 @@ func (f *Filling) SetKept(k core.Kept) {
 	f.Revision++
 }
 
+// NoteLostHints gives the disk another core.Member.LostHints.
+func (f *Filling) NoteLostHints(name uint64) {
+	f.Disk.LostHints = name
+	f.Revision++
+	self := f.roster.Self
+	self.LostHints = name
+	f.roster.SetSelf(self)
+}
+
 // presume sets this node's record before the shards have reported, so that its first gossip does not call an empty disk
 // filled.
 func (f *Filling) presume() {
 	self := &f.roster.Self
 	self.Fill, self.Compared = core.Fill{Kept: f.Kept.State()}, f.compared()
+	self.LostHints = f.Disk.LostHints
 	if l := f.topology.Layouts.Reading(); l != nil && f.Disk.Filling {
 		owned := uint32(l.Load(self.ID))
 		self.Fill.Partitions, self.Fill.Left = owned, owned
@@ -85,7 +96,7 @@ func (f *Filling) compared() uint64 {
 func (f *Filling) Disks() uint64 {
 	return core.DisksDigest(f.topology.Published.Reading(), func(n id.Node) uint64 {
 		rec, _ := f.roster.Record(n)
-		return rec.Instance
+		return rec.DiskState()
 	})
 }
 

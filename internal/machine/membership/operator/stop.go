@@ -8,7 +8,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
-	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
@@ -38,35 +37,42 @@ func (a *applier) stop(n id.Node) {
 		// for good.
 		a.refuse("%s keeps damaged tables, which may have the only copy of some writes; 'dynamo status' says what to do", n)
 	case m.Fill.IsFilling():
-		if a.isOnlyUnfilled(n) && a.hasMajoritiesWithout(n) {
+		if a.isOnlyUnfilled(n) && a.hasQuorumsWithout(n) && a.hasMajoritiesWithout(n) {
 			a.state.Stop = permission
 		}
 	case a.st.Layouts.Phase != core.PhaseDone:
 		a.refuse("partitions are being copied to new owners; wait until the layout is stable")
 	case !m.Delivered:
 		a.refuse("%s stores writes that other nodes have missed, and may be the only one that has them; wait until the others have received them", n)
-	case !a.hasQuorumsWithout(n), !a.hasMajoritiesWithout(n), !a.hasCompared(&m):
+	case !a.hasQuorumsWithout(n), !a.hasMajoritiesWithout(n), !a.hasCompared(&m), !a.hasNoSilentFallback(n):
 	default:
 		a.state.Stop = permission
 	}
 }
 
-// isOnlyUnfilled reports whether no other owner of a node's partitions is unfilled.
+// isOnlyUnfilled reports whether no other member of the layout is unfilled.
 func (a *applier) isOnlyUnfilled(n id.Node) bool {
-	l := a.st.Layouts.Reading()
-	for p := range ring.Partition(l.Partitions()) {
-		if !l.Owns(n, p) {
-			continue
+	for _, o := range a.st.Layouts.Reading().Members() {
+		if m := a.st.Member(o.ID); o.ID != n && m != nil && m.Fill.IsFilling() {
+			// The two may have acknowledged a write alone, as owners or as fallbacks. If both could stop and get empty
+			// disks again, it would be lost.
+			a.refuse("%s and %s both have new disks, and may be the only nodes that have some writes; wait until one of them is filled", n, o.ID)
+			return false
 		}
-		for _, o := range l.Owners(p) {
-			m := a.st.Member(o)
-			isUnfilled := m != nil && m.Fill.IsFilling()
-			if o != n && isUnfilled {
-				// The two may have acknowledged a write alone. If both could stop and get empty disks again, it would be
-				// lost.
-				a.refuse("%s and %s both have new disks, and may be the only nodes that have some writes; wait until one of them is filled", n, o)
-				return false
-			}
+	}
+	return true
+}
+
+// hasNoSilentFallback reports whether all members answer that last said that they store writes for others.
+func (a *applier) hasNoSilentFallback(n id.Node) bool {
+	if !a.layout.HasFallbacks() || !a.layout.Has(n) {
+		return true
+	}
+	for _, o := range a.layout.Members() {
+		if m := a.st.Member(o.ID); o.ID != n && m != nil && m.Status != core.Alive && !m.Delivered {
+			// The quorums count only owners. A write may be on this fallback and on n alone, and the fallback may be lost.
+			a.refuse("%s does not answer, and stores writes for other nodes, of which %s may have the only other copy; start %[1]s, or remove it", o.ID, n)
+			return false
 		}
 	}
 	return true
@@ -76,7 +82,7 @@ func (a *applier) isOnlyUnfilled(n id.Node) bool {
 func (a *applier) hasCompared(m *telemetry.MemberStatus) bool {
 	disks := core.DisksDigest(a.layout, func(n id.Node) uint64 {
 		if member := a.st.Member(n); member != nil {
-			return member.Instance
+			return member.DiskState()
 		}
 		return 0
 	})

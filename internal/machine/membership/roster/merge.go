@@ -132,7 +132,7 @@ func (r *Roster) replaceRecord(now core.Now, p *Peer, rec core.Member) {
 	}
 	r.Revision.Records++
 	if rec.Addr != old.Addr || rec.Start != old.Start || rec.State != old.State ||
-		rec.HomeID != old.HomeID || rec.Zone != old.Zone || rec.Weight != old.Weight {
+		rec.HomeID != old.HomeID || rec.Zone != old.Zone || rec.Weight != old.Weight || rec.LostHints != old.LostHints {
 		r.Revision.Members++
 	}
 	learntOfChange := rec.Stamp != old.Stamp && rec.Stamp.Phase == core.PhaseCopy
@@ -149,6 +149,7 @@ func (r *Roster) replaceRecord(now core.Now, p *Peer, rec core.Member) {
 func PersistentPart(rec core.Member) core.Member {
 	rec.Heartbeat, rec.Changed, rec.Stamp, rec.Synced = 0, 0, core.Stamp{}, ring.Name{}
 	rec.Renewed, rec.Copied, rec.Lag, rec.Fill, rec.Compared = 0, 0, core.Lag{}, core.Fill{}, 0
+	rec.LostHints = 0
 	rec.AcceptsLoss = false
 	rec.DiskHangs = false
 	rec.DiskFull = false

@@ -215,12 +215,15 @@ type Fill struct {
 	Joined   bool   // as in core.View
 	Filling  bool   // partitions are not filled
 	Compared uint64 // as in core.Member, or 0
+	// LostHints is as in core.Member. It is stored only if it is not 0, which needs core.FormatLostHints.
+	LostHints uint64
 }
 
 // The flags of a stored Fill.
 const (
 	fillJoined = 1 << iota
 	fillFilling
+	fillLostHints
 )
 
 // EncodeFill encodes FillRecord.
@@ -232,13 +235,19 @@ func EncodeFill(f Fill) []byte {
 	if f.Filling {
 		flags |= fillFilling
 	}
+	if f.LostHints != 0 {
+		return encodeNumbers(flags|fillLostHints, f.Compared, f.LostHints)
+	}
 	return encodeNumbers(flags, f.Compared)
 }
 
 func decodeFill(b []byte) (Fill, error) {
 	d := newDecoder(b, FillRecord)
-	flags := d.Uvarint(fillJoined | fillFilling)
+	flags := d.Uvarint(fillJoined | fillFilling | fillLostHints)
 	f := Fill{Joined: flags&fillJoined != 0, Filling: flags&fillFilling != 0, Compared: d.Uvarint(math.MaxUint64)}
+	if flags&fillLostHints != 0 {
+		f.LostHints = d.Uvarint(math.MaxUint64)
+	}
 	return f, d.end()
 }
 

@@ -560,6 +560,7 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		Lag:         core.Lag{Keys: in.Lacks, Comparing: in.Comparing},
 		Fill:        progress,
 		Compared:    in.Compared,
+		LostHints:   in.LostHints,
 		Redis:       offerOf(in),
 		State:       st,
 		Stamp:       adopted,

@@ -364,6 +364,7 @@ func member(m *core.Member) *dynamov1.Member {
 		Comparing:    m.Lag.Comparing,
 		Fill:         fill(&m.Fill),
 		Compared:     m.Compared,
+		LostHints:    m.LostHints,
 
 		RedisDatabase0: uint32(m.RedisDatabase0),
 		RedisAddr:      m.Redis.Addr,

@@ -194,6 +194,7 @@ func genMember(t *rapid.T) core.Member {
 		Copied:      rapid.Uint64().Draw(t, "copied"),
 		Fill:        genFill(t),
 		Compared:    rapid.Uint64().Draw(t, "compared"),
+		LostHints:   rapid.Uint64().Draw(t, "lost hints"),
 		HomeID:      rapid.StringN(0, 10, ring.MaxZoneBytes).Draw(t, "site"),
 	}
 }
@@ -534,7 +535,7 @@ func samples(tb testing.TB) []core.Message {
 			ID: "n1", Addr: "127.0.0.1:7171", Zone: "z", Datacentre: "d", Weight: 1, Instance: 2, Start: 3,
 			Incarnation: 4, Heartbeat: 5, Changed: 3, State: core.Active,
 			Stamp: core.Stamp{Layout: name, Phase: core.PhaseDone}, Synced: name,
-			Delivered: true, Stopped: true, DiskHangs: true, AcceptsLoss: true, DiskFull: true, HomeID: "us", Renewed: 6, Copied: 7, Compared: 8, Lag: core.Lag{Keys: 9, Comparing: true},
+			Delivered: true, Stopped: true, DiskHangs: true, AcceptsLoss: true, DiskFull: true, HomeID: "us", Renewed: 6, Copied: 7, Compared: 8, LostHints: 9, Lag: core.Lag{Keys: 9, Comparing: true},
 			Fill:        core.Fill{Partitions: 9, Left: 8, Bytes: 7, BytesLeft: 6, Rate: 5, Incomplete: 4, WaitsFor: "n2", Kept: core.KeptNeeded},
 			CacheLimits: "2=1GiB", IP: "10.0.0.1", RedisDatabase0: 2,
 			Redis: core.RedisOffer{Addr: "db.example:6379", Readiness: core.ReadinessFull, SentinelUsed: true, SentinelAddr: "db.example:26379", Claim: 7, Recovering: true},
