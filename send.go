@@ -191,7 +191,7 @@ func resultOf(q *calls.Request, translated *clientop.Request, r *clientop.Result
 	case clientop.OpPut, clientop.OpDelete:
 		wantsContext = true
 	case clientop.OpGetFields:
-		out.Type, out.Fields = types.Read(r.Set, time.Now().UnixNano())
+		out.Type, out.Fields = types.ReadAs(r.Set, time.Now().UnixNano(), q.Type)
 		for i := range out.Fields {
 			out.Fields[i].Value = bytes.Clone(out.Fields[i].Value) // the caller may change it
 		}

@@ -32,7 +32,7 @@ type call struct {
 	result  clientop.Result
 	page    *dynamov1.Reply // has the result of a request for keys or rows
 	wait    *dynamov1.Wait  // of a get; nil: it does not wait
-	names   [][]byte        // of a FieldsRequest
+	fields fieldsWanted
 	present bool            // the failure of a guarded write may have the value of the key
 	counts  bool            // the client has asked for contexts with counts
 	failure *failure        // set instead of result if the request failed
@@ -298,7 +298,7 @@ func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 	c := &call{session: t, id: r.Id, request: q, requestInfo: infoOf(r.RequestId), wait: waitOf(r), counts: r.Counts}
 	c.request.Value, c.request.Update, c.request.Guarded = nil, nil, nil // until their memory is reserved
 	if op, ok := r.Op.(*dynamov1.Request_Fields); ok {
-		c.names = op.Fields.Names
+		c.fields = wantedBy(op.Fields)
 	}
 	switch {
 	case err != nil:

@@ -21,10 +21,12 @@ func rename(c *call, args [][]byte) {
 		found    version.Siblings
 		old      *types.Snapshot
 		siblings []version.Version
+		hasOtherTypes bool
 	)
 	read := func(r *request) {
 		at := now()
 		found, old = r.result.Set, types.SnapshotOf(r.result.Set, at)
+		hasOtherTypes = len(types.OtherSnapshots(found, at, old.Type)) > 0
 		if old.Type == types.Value {
 			values, _ := types.AsValues(found, at)
 			siblings = values.Live()
@@ -36,6 +38,8 @@ func rename(c *call, args [][]byte) {
 	case old.Type == types.None:
 		c.fail("ERR no such key")
 	case string(from) == string(to):
+	case hasOtherTypes: // the copy would lack them
+		c.fail("ERR clients have created the key with several types; remove the content of all but one, or copy each with its own commands")
 	case len(old.Fields) > types.MaxFields: // concurrent additions were merged
 		c.failAndCount(refusal.TooLarge, fmt.Sprintf("ERR the key has %d members or fields; a copy can have at most %d, so remove some", len(old.Fields), types.MaxFields))
 	case len(siblings) > id.MaxSiblings: // concurrent puts were merged

@@ -34,6 +34,9 @@ func ExplainTo(op clientop.Op, r clientop.Result, ifUnknown string) string {
 			"use the context of a new read, or overwrite"
 	}
 	message := r.Code.Info().Message
+	if r.Code == contract.CodeStorageFull && op == clientop.OpDelete {
+		message = "too few nodes have space for the tombstone of this delete{outcome}; delete larger values first, or retry later"
+	}
 	if !strings.Contains(message, "{") {
 		return message
 	}

@@ -576,6 +576,7 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		Fill:        progress,
 		Compared:    in.Compared,
 		Undelivered: undelivered,
+		LostHints:   in.LostHints,
 		Redis:       offerOf(in),
 		State:       st,
 		Stamp:       adopted,

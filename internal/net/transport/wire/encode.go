@@ -370,6 +370,7 @@ func member(m *core.Member) *dynamov1.Member {
 		Fill:         fill(&m.Fill),
 		Compared:     m.Compared,
 		Undelivered:  m.Undelivered.Encode(),
+		LostHints:    m.LostHints,
 
 		RedisDatabase0: uint32(m.RedisDatabase0),
 		RedisAddr:      m.Redis.Addr,
