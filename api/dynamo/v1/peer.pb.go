@@ -5156,7 +5156,9 @@ type ProposedValue struct {
 	// Time is the highest TIME of the scripts that have written the value, in nanoseconds since 1970.
 	Time int64 `protobuf:"fixed64,8,opt,name=time,proto3" json:"time,omitempty"`
 	// Omitted is the size of the data in the result of a read, if that is left out.
-	Omitted       uint32 `protobuf:"varint,9,opt,name=omitted,proto3" json:"omitted,omitempty"`
+	Omitted uint32 `protobuf:"varint,9,opt,name=omitted,proto3" json:"omitted,omitempty"`
+	// Removed is the version of the latest write in the result for a missing key, if the owners remember it.
+	Removed       uint64 `protobuf:"varint,10,opt,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5250,6 +5252,13 @@ func (x *ProposedValue) GetTime() int64 {
 func (x *ProposedValue) GetOmitted() uint32 {
 	if x != nil {
 		return x.Omitted
+	}
+	return 0
+}
+
+func (x *ProposedValue) GetRemoved() uint64 {
+	if x != nil {
+		return x.Removed
 	}
 	return 0
 }
@@ -8306,7 +8315,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12.\n" +
 	"\x05value\x18\x03 \x01(\v2\x18.dynamo.v1.ProposedValueR\x05value\x12\x16\n" +
 	"\x06losses\x18\x04 \x01(\rR\x06losses\x12\x14\n" +
-	"\x05above\x18\x05 \x01(\x04R\x05above\"\xd5\x01\n" +
+	"\x05above\x18\x05 \x01(\x04R\x05above\"\xef\x01\n" +
 	"\rProposedValue\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\rR\x04type\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x18\n" +
@@ -8316,7 +8325,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04left\x18\x06 \x01(\x04R\x04left\x12\x14\n" +
 	"\x05stamp\x18\a \x01(\x04R\x05stamp\x12\x12\n" +
 	"\x04time\x18\b \x01(\x10R\x04time\x12\x18\n" +
-	"\aomitted\x18\t \x01(\rR\aomitted\"\xe0\x01\n" +
+	"\aomitted\x18\t \x01(\rR\aomitted\x12\x18\n" +
+	"\aremoved\x18\n" +
+	" \x01(\x04R\aremoved\"\xe0\x01\n" +
 	"\bProposed\x12#\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x0f.dynamo.v1.CodeR\x04code\x12.\n" +
 	"\x05value\x18\x02 \x01(\v2\x18.dynamo.v1.ProposedValueR\x05value\x12\x14\n" +

@@ -4699,6 +4699,11 @@ func (m *ProposedValue) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Removed != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Removed))
+		i--
+		dAtA[i] = 0x50
+	}
 	if m.Omitted != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Omitted))
 		i--
@@ -9090,6 +9095,9 @@ func (m *ProposedValue) SizeVT() (n int) {
 	}
 	if m.Omitted != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Omitted))
+	}
+	if m.Removed != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Removed))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -20491,6 +20499,25 @@ func (m *ProposedValue) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Omitted |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Removed", wireType)
+			}
+			m.Removed = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Removed |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -114,6 +114,10 @@ func (r *rounds) encodeNext() []byte {
 	if !s.Value.Exists() && !keepsStamp {
 		s.Stamp = 0
 	}
+	// Release 0.9 would take Removed for a version. And an empty state must equal the erased record that follows it.
+	if r.m.view.Agreed < core.FormatNewest || s.IsEmpty() {
+		s.Value.Removed = 0
+	}
 	var encoded []byte
 	if isLarge(len(s.Value.Data)) {
 		r.buffer = keystate.NewBuffer(s.AppendWithoutData(nil), s.Value.Data)

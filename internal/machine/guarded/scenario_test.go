@@ -16,7 +16,7 @@ import (
 
 // scenarios play the failures in README.md.
 func scenarios() []coretest.Scenario {
-	return append(failedWriteScenarios(), []coretest.Scenario{
+	return slices.Concat(failedWriteScenarios(), watchScenarios(), []coretest.Scenario{
 		{Name: "guarded-volatile-promise", Bug: "guarded-volatile-promise", Run: volatilePromise},
 		{Name: "guarded-volatile-value", Bug: "guarded-volatile-value", Run: volatileValue},
 		{Name: "guarded-same-ballot", Bug: "guarded-same-ballot", Run: sameBallot},
@@ -93,7 +93,7 @@ func scenarios() []coretest.Scenario {
 		{Name: "turn-ends-early", Bug: "turn-ends-early", Run: turnEndsEarly},
 		{Name: "distant-turn-ends-early", Bug: "turn-ends-early", Run: distantTurnEndsEarly},
 		{Name: "release-overtakes", Bug: "release-overtakes", Run: releaseOvertakes},
-	}...)
+	})
 }
 
 func TestScenarios(t *testing.T) { coretest.RunScenarios(t, scenarios()) }

@@ -30,6 +30,7 @@ const (
 // script never times out.
 type transaction struct {
 	c         *cluster
+	mono      time.Duration // of the queue
 	scheduler *batch.Scheduler
 	attempts  []*batch.Across // they run one after the other
 	pending   []*clientop.Request
@@ -74,7 +75,7 @@ func (x *transaction) next() {
 	}
 }
 
-func (x *transaction) clock() core.Now { return core.Now{Wall: x.c.Now} }
+func (x *transaction) clock() core.Now { return core.Now{Mono: x.mono, Wall: x.c.Now} }
 
 // at chooses the key of the next requests.
 func (c *cluster) at(key string) *cluster {

@@ -33,6 +33,9 @@ type GuardedValue struct {
 	Left time.Duration
 	// Version grows with each change of the key, also after it was gone. It is below 2^63, and 0 if the key does not exist.
 	Version uint64
+	// Removed is only set if the key does not exist. It is the version of its latest write, for as long as the owners keep its record,
+	// and otherwise 0. They note it from format 22 on. A write ignores it.
+	Removed uint64
 	// Stamp is only set in the result of a GuardedStep. It changes with the version, but also with each delete, expiry, hold and abort.
 	Stamp uint64
 	// Time is the highest TIME of the scripts that have written the value, in Unix nanoseconds, or 0. A write can only raise it.
@@ -55,6 +58,9 @@ func (v *GuardedValue) Within(allowance int) GuardedValue {
 
 // Exists reports whether there is a value.
 func (v *GuardedValue) Exists() bool { return v.Type != types.None }
+
+// LatestWrite returns the version of the value, or Removed if there is none.
+func (v *GuardedValue) LatestWrite() uint64 { return max(v.Version, v.Removed) }
 
 // Condition says when a guarded key is written.
 type Condition uint8

@@ -250,7 +250,8 @@ func (q *Across) sortJobs() { slices.SortFunc(q.jobs, byArrival) }
 // run runs some jobs at the front of the queue on what the attempt has read.
 func (q *Across) run(clock func() core.Now, now core.Now) {
 	a := &q.attempt
-	env := newEnv(now.Wall, &q.limits, q.random)
+	env := newEnv(now, &q.limits, q.random)
+	a.watchesMissing = slices.ContainsFunc(q.jobs, func(j *Job) bool { return j.WatchesMissing })
 	if b := q.block(); b != nil {
 		q.runOrFetchBlock(b, env, clock)
 		return

@@ -37,6 +37,7 @@ type attempt struct {
 	headsOnly       bool // no job needs the data of a value
 	isBlock         bool
 	onlyReads       bool // none of its jobs can write
+	watchesMissing  bool // one of its jobs has the WATCH of a missing key
 
 	began time.Duration // Mono of the queue
 	until time.Duration // Mono of the node; afterwards a key that had no record may have been written and erased
@@ -284,7 +285,7 @@ func (a *attempt) request(i int, s clientop.GuardedStep) *clientop.Request {
 		q.Guarded.AtAnyOwner = a.staysUnheld(i)
 	}
 	if s.Writes {
-		v := withNewTime(a.read[i], a.values[i].GuardedValue)
+		v := forWrite(a.read[i], a.values[i].GuardedValue)
 		v.Left = 0
 		v.Stamp = 0
 		q.Guarded.Write.Value = v
@@ -297,6 +298,10 @@ func (a *attempt) request(i int, s clientop.GuardedStep) *clientop.Request {
 	if a.rereads() {
 		// A key that is missing both times could have existed in between. That does not matter for the keys that an attempt
 		// holds, because it holds them all at the same time.
+		q.Guarded.Until = min(a.until, a.checkBy)
+	}
+	if a.watchesMissing && (a.phase == holding || a.phase == committing) {
+		// A WATCH must notice such a value, even at a key that the attempt holds.
 		q.Guarded.Until = min(a.until, a.checkBy)
 	}
 	return q
@@ -313,8 +318,8 @@ func (a *attempt) noteReads(results []clientop.Result) {
 			a.readSizes.Add(len(r.Guarded.Data))
 		}
 		a.until = min(a.until, a.sent[n].Arrived+id.MaxMessageAge)
-		if r.Guarded.Stamp == 0 && a.database >= core.FirstCacheDatabase { // another node may have a limit for it
-			a.checkBy = min(a.checkBy, a.sent[n].Arrived+core.MinCacheTombstoneAge)
+		if r.Guarded.Stamp == 0 {
+			a.checkBy = min(a.checkBy, a.sent[n].Arrived+RemovalMemory(a.database))
 		}
 	}
 }

@@ -85,6 +85,7 @@ func (b *block) add(j *Job, isHot func(name) bool) bool {
 	b.members = append(b.members, j)
 	b.job.ReadOnly = b.job.ReadOnly && j.ReadOnly
 	b.job.HeadOnly = b.job.HeadOnly && j.HeadOnly
+	b.job.WatchesMissing = b.job.WatchesMissing || j.WatchesMissing
 	return true
 }
 

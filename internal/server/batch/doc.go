@@ -17,6 +17,8 @@
 // A Pipeline keeps the order of one connection's commands, and runs those for different keys as one transaction: see pipeline.go and
 // block.go. The simulator runs it too.
 //
+// A transaction with the WATCH of a missing key needs an Across, even if it has one key: see watch.go.
+//
 // A large value is read in a second step, when its size is known and there is memory for it: see fetch.go and memory.go.
 //
 // A script that uses a key without declaring it runs again with that key: see extend.go. If its keys change from run to run, the

@@ -236,7 +236,7 @@ func sharesRequest(a, b *Job) bool {
 	case a.Divide != nil, b.Divide != nil:
 		// The second job would overtake the parts of the first.
 		return false
-	case a.Database != b.Database, len(a.Others) != len(b.Others):
+	case a.Database != b.Database, len(a.Others) != len(b.Others), a.NeedsAttempt() != b.NeedsAttempt():
 		return false
 	}
 	return a.hasKey(b.Key) && !slices.ContainsFunc(b.Others, func(key []byte) bool { return !a.hasKey(key) })

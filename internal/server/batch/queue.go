@@ -69,7 +69,7 @@ func (q *Queue) Next(clock func() core.Now) (*clientop.Request, time.Duration) {
 		switch now = clock(); {
 		case len(q.jobs) == 0, q.isLate(now):
 		case !onekey.Same(start, v):
-			w := clientop.GuardedWrite{If: condition, Value: withNewTime(start, v), Losses: q.jobs[0].losses} // no later job has lost more often
+			w := clientop.GuardedWrite{If: condition, Value: forWrite(start, v), Losses: q.jobs[0].losses} // no later job has lost more often
 			if condition == clientop.IfVersion {
 				w.Version = start.Version
 			}
@@ -96,7 +96,7 @@ func (q *Queue) start(now core.Now) (v clientop.GuardedValue, condition clientop
 		// The owners promise that a value lasts for the time left that a reply shows. One owner's age is too little for that.
 		return v, 0, false
 	case !q.known.Exists():
-		return v, clientop.IfMissing, true
+		return *q.known, clientop.IfMissing, q.fresh > 0 || !first.Versioned // see lacksRead in apply
 	}
 	if v = *q.known; v.Left != 0 {
 		v.Left = max(1, q.expires-now.Mono)
@@ -107,17 +107,20 @@ func (q *Queue) start(now core.Now) (v clientop.GuardedValue, condition clientop
 // apply applies some jobs at the front of the queue, and returns the value after them and their number. The first unchanged
 // of them need no write: together they change nothing, and the value is fresh for them.
 func (q *Queue) apply(clock func() core.Now, began core.Now, start clientop.GuardedValue, condition clientop.Condition) (v clientop.GuardedValue, applied, unchanged int) {
-	env := newEnv(began.Wall, &q.limits, q.random)
+	env := newEnv(began, &q.limits, q.random)
 	v = start
 	var spares spareValues
 	blind := condition == clientop.Always || condition == clientop.IfExists
 	for _, j := range q.sharing() {
 		needsStored := j.Versioned && !onekey.Same(start, v) || j.Branches && blind // a script needs the time of the key
 		lacksData := v.Omitted > 0 && !j.HeadOnly
-		if applied > 0 && (needsStored || lacksData || clock().Mono-began.Mono > maxApplyTime+q.extraTime/extraApplyShare) {
+		// A guess may lack the latest write of a missing key. The renewal of a WATCH would then overlook that write.
+		lacksRead := j.Versioned && !v.Exists() && applied >= q.fresh
+		if applied > 0 && (needsStored || lacksRead || lacksData || clock().Mono-began.Mono > maxApplyTime+q.extraTime/extraApplyShare) {
 			break
 		}
 		before := v
+		env.RemembersUntil = j.Arrived + RemovalMemory(q.database)
 		v = spares.apply(j, v, env)
 		j.needs = needs{}
 		j.needs.add(&before, &v)
@@ -133,19 +136,22 @@ func (q *Queue) apply(clock func() core.Now, began core.Now, start clientop.Guar
 	return v, applied, unchanged
 }
 
-// withNewTime returns v with a time only if a script has raised it, because a node with a wrong clock refuses such a write.
-func withNewTime(stored, v clientop.GuardedValue) clientop.GuardedValue {
+// forWrite returns v as a write has it. It has a time only if a script has raised it, because a node with a wrong clock refuses
+// such a write.
+func forWrite(stored, v clientop.GuardedValue) clientop.GuardedValue {
+	v.Removed = 0
 	if v.Time <= stored.Time {
 		v.Time = 0
 	}
 	return v
 }
 
-// newEnv returns the environment for commands that run at a time since the Unix epoch. Redis counts whole milliseconds. The
+// newEnv returns the environment for commands that run at a time. Redis counts whole milliseconds. The
 // time is rounded up, so that no value expires earlier than its client expects.
-func newEnv(wall time.Duration, l *Limits, random *rand.Rand) onekey.Env {
+func newEnv(now core.Now, l *Limits, random *rand.Rand) onekey.Env {
 	env := l.env()
-	env.Now = int64((wall + time.Millisecond - 1).Truncate(time.Millisecond))
+	env.Mono = now.Mono
+	env.Now = int64((now.Wall + time.Millisecond - 1).Truncate(time.Millisecond))
 	env.Random = random
 	return env
 }
@@ -195,6 +201,8 @@ func (q *Queue) finishWrite(now core.Now, r clientop.Result) time.Duration {
 		v := onekey.Visible(q.sent.value)
 		if v.Exists() {
 			v.Version, v.Time = r.Guarded.Version, r.Guarded.Time
+		} else {
+			v.Removed = r.Guarded.Version
 		}
 		if v.TTL != 0 { // later writes keep this lifetime
 			q.expires, v.TTL = q.sent.began+v.TTL, 0

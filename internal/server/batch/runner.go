@@ -71,9 +71,9 @@ func New(o Options) *Runner {
 	return r
 }
 
-// Add adds jobs, whose keys must be valid. Jobs with the same keys take effect in the order in which they were added, and those of
-// one call can share a write. The caller limits their number. Add ends no job, so the caller may hold any lock. It must pass
-// the result to Start or Go.
+// Add adds jobs, whose keys must be valid. Jobs with the same keys and NeedsAttempt take effect in the order in which they were
+// added, and those of one call can share a write. The caller limits their number. Add ends no job, so the caller may hold any lock.
+// It must pass the result to Start or Go.
 func (r *Runner) Add(jobs ...*Job) Added {
 	now := time.Since(r.began)
 	r.mu.Lock()
@@ -86,7 +86,7 @@ func (r *Runner) add(now time.Duration, jobs []*Job) (added Added) {
 	for _, j := range jobs {
 		j.Arrived = now - j.Spent
 		j.run = nil // it may have had fewer keys before
-		if len(j.Others) > 0 {
+		if j.NeedsAttempt() {
 			r.startAttempts(r.scheduler.Add(j), clientop.CauseQueue)
 			continue
 		}
@@ -128,7 +128,7 @@ func (r *Runner) Go(added Added) {
 
 // ApplyWithoutKey executes a command that has no key, and returns its reply.
 func (r *Runner) ApplyWithoutKey(c onekey.Command) onekey.Reply {
-	_, reply := c.Apply(clientop.GuardedValue{}, newEnv(r.now().Wall, &r.options.Limits, r.random))
+	_, reply := c.Apply(clientop.GuardedValue{}, newEnv(r.now(), &r.options.Limits, r.random))
 	return reply
 }
 

@@ -19,6 +19,7 @@ func (s *spareValues) apply(j *Job, before clientop.GuardedValue, env onekey.Env
 		env.Spare = s.spare
 	}
 	after, j.reply = j.Apply(before, env)
+	onekey.NoteRemoval(&before, &after)
 	isCollection := after.Type == types.Map || after.Type == types.Set
 	switch {
 	case !j.Quick || j.reply.Kind != onekey.KindInteger || !isCollection || len(after.Data) == 0:

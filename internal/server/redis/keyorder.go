@@ -30,11 +30,12 @@ type databaseKey struct {
 
 // jobGroup has jobs that declare the same keys, between which no other job of the connection declares one of these keys.
 type jobGroup struct {
-	keys      []databaseKey
-	jobs      []*orderedJob // all from the first one that has not ended
-	running   int           // the number of jobs in the runner
-	blockers  int           // its entries in the followers of groups that have not ended
-	followers []*jobGroup   // for each key, the next group with that key, if there is one
+	keys       []databaseKey
+	inAttempts bool          // see batch.Job.NeedsAttempt
+	jobs       []*orderedJob // all from the first one that has not ended
+	running    int           // the number of jobs in the runner
+	blockers   int           // its entries in the followers of groups that have not ended
+	followers  []*jobGroup   // for each key, the next group with that key, if there is one
 
 	// See rerun.go.
 	hasScript bool
@@ -109,10 +110,10 @@ func (o *keyOrder) groupFor(j *batch.Job) *jobGroup {
 	for _, key := range j.Keys() {
 		keys = append(keys, databaseKey{j.Database, string(key)})
 	}
-	if g := o.latest[keys[0]]; g != nil && o.canJoin(g, keys) {
+	if g := o.latest[keys[0]]; g != nil && g.inAttempts == j.NeedsAttempt() && o.canJoin(g, keys) {
 		return g
 	}
-	g := &jobGroup{keys: keys}
+	g := &jobGroup{keys: keys, inAttempts: j.NeedsAttempt()}
 	for _, key := range keys {
 		if earlier := o.latest[key]; earlier != nil {
 			earlier.followers = append(earlier.followers, g)

@@ -42,12 +42,13 @@ type use struct {
 // watch is what WATCH has read.
 type watch struct {
 	database uint8
-	values   onekey.Values // without their data
+	watches  []*onekey.Watch
+	stop     func() // ends the reads that keep it valid
 }
 
 func (w *watch) keys() (keys [][]byte) {
-	for i := range w.values {
-		keys = append(keys, w.values[i].Key)
+	for _, one := range w.watches {
+		keys = append(keys, one.Key)
 	}
 	return keys
 }
@@ -87,7 +88,16 @@ func (t *session) endTransaction() {
 	if t.transaction != nil {
 		t.server.arriving.Release(t.transaction.held)
 	}
-	t.transaction, t.watch = nil, nil
+	t.transaction = nil
+	t.endWatch()
+}
+
+// endWatch ends the WATCH of the connection, if it has one.
+func (t *session) endWatch() {
+	if t.watch != nil {
+		t.watch.stop()
+		t.watch = nil
+	}
 }
 
 // refuse fails a call that could not begin, and with it the transaction that it belongs to. A refused EXEC also ends the
@@ -168,9 +178,9 @@ func multi(c *call, _ [][]byte) {
 
 func exec(c *call, _ [][]byte) {
 	t := c.session.transaction
-	var watched onekey.Values
+	var watches []*onekey.Watch
 	if w := c.session.watch; w != nil {
-		watched = w.values
+		watches = w.watches
 	}
 	if t == nil {
 		c.fail("ERR EXEC without MULTI")
@@ -181,7 +191,7 @@ func exec(c *call, _ [][]byte) {
 	case t.aborted:
 		c.fail("EXECABORT Transaction discarded because of previous errors.")
 	default:
-		reply := c.start(onekey.Transaction(t.commands, watched), t.size)
+		reply := c.start(onekey.Transaction(t.commands, watches), t.size)
 		if t.selected != c.session.selected && c.await(0) && reply.Kind == onekey.KindArray { // SELECT was executed
 			c.session.use(t.selected)
 		}
@@ -201,7 +211,7 @@ func unwatch(c *call, args [][]byte) {
 	if c.session.transaction != nil {
 		c.queue(args, replyOK)
 	} else {
-		c.session.watch = nil
+		c.session.endWatch()
 	}
 }
 
@@ -217,14 +227,17 @@ func watchKeys(c *call, args [][]byte) {
 		c.unsupported(refusal.Limit, onekey.TooManyKeys())
 		return
 	}
-	values := make(onekey.Values, len(keys))
-	for i := copy(values, before.values); i < len(keys); i++ {
-		values[i].Key = bytes.Clone(keys[i])
-		if !c.startJob(onekey.Watch(values[i].Key, &values[i].GuardedValue), jobBytes, func(onekey.Reply) {}) {
+	watches := slices.Clone(before.watches)
+	for _, key := range keys[len(watches):] {
+		w := &onekey.Watch{Key: bytes.Clone(key)}
+		watches = append(watches, w)
+		if !c.startJob(w.Begin(), jobBytes, func(onekey.Reply) {}) {
 			return
 		}
 	}
 	if c.await(0) {
-		c.session.watch = &watch{c.database, values}
+		t := c.session
+		t.endWatch()
+		t.watch = &watch{c.database, watches, t.server.Batches.KeepWatching(c.database, c.connection(), watches)}
 	}
 }

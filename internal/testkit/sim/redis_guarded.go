@@ -143,9 +143,14 @@ func (k *redisKey) isUsedUp() bool {
 type redisCall struct {
 	commands []redisCommand // none: the call is a WATCH
 	multi    bool
-	watch    uint64                // the bit of a WATCH in the model, also for its transaction; 0: there is none
-	watchOn  int                   // the member of that WATCH
-	watched  clientop.GuardedValue // what that WATCH has read
+	watch    uint64 // the bit of a WATCH in the model, also for its transaction; 0: there is none
+	watchOn  int    // the member of that WATCH
+	watched  *redisWatch
+
+	// These describe the WATCH of a transaction.
+	watchedAt    time.Duration // when it was sent
+	watchLasts   time.Duration // a missing key may count as changed afterwards
+	watchIsExact bool          // all members knew then that they can store removals
 
 	began, ended time.Duration // ended is 0 while the client waits
 	finalFrom    time.Duration // when its node has answered, or else its timeout has passed there; 0: it has not arrived
@@ -255,15 +260,7 @@ func (r *redisRun) act(k *redisKey, p *process, done func()) {
 		r.begin(k, p, call, done)
 		return
 	}
-	watch := &redisCall{watch: 1 << k.watches, watchOn: call.watchOn}
-	k.watches++
-	r.begin(k, p, watch, func() {
-		if call.watch, call.watched = watch.watch, watch.watched; watch.outcome == redisReplied {
-			r.begin(k, p, call, done)
-		} else {
-			done()
-		}
-	})
+	r.watchAndExecute(k, p, call, done)
 }
 
 // drawCommand returns a command for one or two members.
@@ -323,16 +320,15 @@ func (r *redisRun) drawWords(k *redisKey) []string {
 
 // parse returns what the server for Redis makes of a call.
 func (r *redisRun) parse(k *redisKey, call *redisCall) onekey.Command {
-	key := k.member(call.watchOn)
 	var commands []onekey.Command
 	for _, c := range call.commands {
 		commands = append(commands, r.parseCommand(k, c))
 	}
 	switch {
 	case len(commands) == 0:
-		return onekey.Watch(key, &call.watched)
+		return call.watched.Begin()
 	case call.watch != 0:
-		return onekey.Transaction(commands, onekey.Values{{Key: key, GuardedValue: call.watched}})
+		return onekey.Transaction(commands, []*onekey.Watch{&call.watched.Watch})
 	case call.multi:
 		return onekey.Transaction(commands, nil)
 	}
@@ -418,6 +414,10 @@ func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) 
 	}
 	w.arriveAt(p, w.now+drawTime(r.rng, 2*w.plan.Latency), func() {
 		call.finalFrom = w.now + k.pace.timeout
+		if call.watched != nil && call.watched.gen != p.gen { // the connection has ended with its process
+			job.Done(batch.Result{Result: clientop.NotExecuted(contract.CodeStopped)})
+			return
+		}
 		r.add(redisServer{p, k.pace}, job)
 	})
 	w.queue.push(w.now+k.pace.timeout+longestRequest-defaultRequest, func() {
@@ -502,7 +502,7 @@ func (r *redisRun) add(s redisServer, job *batch.Job) {
 	job.Arrived = r.w.mono(s.p) - job.Spent
 	n, key := r.nodeOf(s), string(job.Key)
 	switch {
-	case len(job.Others) > 0:
+	case job.NeedsAttempt():
 		r.stepAcross(n, n.scheduler.Add(job)...)
 	case n.queues[key] != nil:
 		n.users[key] = job.Connection

@@ -49,8 +49,8 @@ type redisStore struct {
 type redisModel struct {
 	redisValue
 	// These have a bit for each WATCH whose transaction has not come yet.
-	unchanged uint64 // it has found the present value
-	missing   uint64 // it has found no value, and does not notice one that is gone again
+	unchanged uint64 // the key was not written since
+	missing   uint64 // it has found no value
 
 	evictable time.Duration // from when an eviction may delete the value; 0: never
 }
@@ -177,17 +177,14 @@ func (s *redisStore) noteNewValues(old *[redisMembers]redisModel, call *redisCal
 // call executes a call, and returns its replies.
 func (s *redisStore) call(c *redisCall) (replies []string) {
 	m := &s.keys[c.watchOn]
-	exists := m.kind != redisMissing
-	switch {
-	case len(c.commands) == 0 && exists:
+	if len(c.commands) == 0 {
 		m.unchanged |= c.watch
-		return []string{"OK"}
-	case len(c.commands) == 0:
-		m.missing |= c.watch
+		if m.kind == redisMissing {
+			m.missing |= c.watch
+		}
 		return []string{"OK"}
 	}
-	aborts := c.watch != 0 && m.unchanged&c.watch == 0 && (exists || m.missing&c.watch == 0)
-	if m.unchanged, m.missing = m.unchanged&^c.watch, m.missing&^c.watch; aborts {
+	if c.watch != 0 && m.endWatch(c) {
 		return nil
 	}
 	for i, command := range c.commands {
@@ -392,7 +389,11 @@ func (m *redisModel) list() string {
 	return fmt.Sprint(words)
 }
 
-func (m *redisModel) remove() { *m = redisModel{missing: m.missing} }
+func (m *redisModel) remove() {
+	if m.kind != redisMissing {
+		*m = redisModel{missing: m.missing}
+	}
+}
 
 func (m *redisModel) isNot(kind redisKind) bool { return m.kind != redisMissing && m.kind != kind }
 

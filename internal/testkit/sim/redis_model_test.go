@@ -34,7 +34,10 @@ func TestRedisModel(t *testing.T) {
 		"incr: 1, watch: OK, exec incr: aborted":          false,
 		"incr: 1, watch: OK, incr: 2, exec incr: 3":       false,
 		"incr: 1, watch: OK, incr: 2, exec incr: aborted": true,
-		"watch: OK, incr: 1, del: 1, exec incr: 1":        true,
+		"watch: OK, incr: 1, del: 1, exec incr: 1":        false,
+		"watch: OK, incr: 1, del: 1, exec incr: aborted":  true,
+		"watch: OK, del: 0, exec incr: 1":                 true,
+		"watch: OK, del: 0, exec incr: aborted":           false,
 
 		"number 7: nil, second get: 7, number 8: 2":            true,
 		"number 7: nil, second get: nil":                       false,
@@ -97,7 +100,7 @@ func parseHistory(history string) *redisKey {
 		c.ended = c.began + time.Millisecond
 		c.finalFrom = c.ended
 		if rest, isExec := strings.CutPrefix(command, "exec "); isExec || command == "watch" {
-			command, c.watch = rest, 1
+			command, c.watch, c.watchIsExact = rest, 1, true
 		}
 		if command != "watch" {
 			c.commands = []redisCommand{parseModelCommand(command)}

@@ -20,7 +20,7 @@ const (
 
 // Encode returns the state for messages and records: the format, from formatAges on the TTL and the version that began it, the
 // type, version and expiry of the value, the senders with their outcomes, with formatTransactions what appendTransactions adds, and
-// the data. Numbers are unsigned varints, and lists follow their length.
+// the data. A missing value has its Removed in place of the version. Numbers are unsigned varints, and lists follow their length.
 func (s *State) Encode() []byte {
 	b := make([]byte, 0, 64*(1+len(s.senders))+len(s.Value.Data))
 	return append(s.AppendWithoutData(b), s.Value.Data...)
@@ -33,7 +33,7 @@ func (s *State) AppendWithoutData(b []byte) []byte {
 	if format >= formatAges {
 		b = AppendNumbers(b, uint64(s.Value.TTL), s.Began)
 	}
-	b = AppendNumbers(b, uint64(s.Value.Type), s.Value.Version, uint64(s.Value.Expires), uint64(len(s.senders)))
+	b = AppendNumbers(b, uint64(s.Value.Type), s.Value.LatestWrite(), uint64(s.Value.Expires), uint64(len(s.senders)))
 	for _, from := range s.senders {
 		b = AppendNumbers(b, from.start, from.open, uint64(from.keep), uint64(len(from.outcomes)))
 		for _, o := range from.outcomes {
@@ -125,6 +125,9 @@ func (d *Decoder) head() (s State) {
 		return State{}
 	}
 	s.Value.Type, s.Value.Version, s.Value.Expires = types.Type(d.Uvarint(uint64(types.MaxType))), d.Uvarint(math.MaxInt64), int64(d.Uvarint(math.MaxInt64))
+	if !s.Value.Exists() {
+		s.Value.Removed, s.Value.Version = s.Value.Version, 0
+	}
 	return s
 }
 

@@ -62,7 +62,9 @@ func (s *State) set(w *clientop.GuardedWrite, version uint64) {
 	before := s.Value
 	switch s.Value = w.Value; {
 	case !s.Value.Exists():
+		// This counts even if the key was missing: the write may stand for a SET and a DEL in one batch or transaction.
 		s.Remove(version)
+		s.Value.Removed = version
 		return
 	case s.Value.TTL != 0:
 		s.Began = version
@@ -71,13 +73,17 @@ func (s *State) set(w *clientop.GuardedWrite, version uint64) {
 	default:
 		s.Began = 0
 	}
-	s.Value.Version, s.Value.Left, s.Value.Stamp = version, 0, 0
+	s.Value.Version, s.Value.Left, s.Value.Stamp, s.Value.Removed = version, 0, 0, 0
 	s.Value.Time = max(s.Value.Time, before.Time)
 	s.Stamp = version
 }
 
 // Remove removes the value, and gives the key a new stamp.
-func (s *State) Remove(stamp uint64) { s.Value, s.Began, s.Stamp = clientop.GuardedValue{}, 0, stamp }
+func (s *State) Remove(stamp uint64) {
+	s.Value = clientop.GuardedValue{Removed: s.Value.LatestWrite()}
+	s.Began = 0
+	s.Stamp = stamp
+}
 
 // find returns the entry of a process, or nil.
 func (s *State) find(start uint64) *sender {

@@ -138,7 +138,7 @@ func encodeGuardedWrite(w *clientop.GuardedWrite) *dynamov1.ProposedWrite {
 func encodeGuardedValue(v *clientop.GuardedValue) *dynamov1.ProposedValue {
 	return &dynamov1.ProposedValue{
 		Type: uint32(v.Type), Data: v.Data, Expires: v.Expires, Version: v.Version, Ttl: uint64(v.TTL), Left: uint64(v.Left),
-		Stamp: v.Stamp, Time: v.Time, Omitted: uint32(v.Omitted),
+		Stamp: v.Stamp, Time: v.Time, Omitted: uint32(v.Omitted), Removed: v.Removed,
 	}
 }
 
@@ -264,9 +264,9 @@ func guardedValue(in *dynamov1.ProposedValue) (clientop.GuardedValue, error) {
 	typ, err := enum(int32(in.GetType()), types.MaxType)
 	out := clientop.GuardedValue{
 		Type: typ, Data: bytesOrNil(in.GetData()), Expires: in.GetExpires(), Version: in.GetVersion(),
-		TTL: nanoseconds(in.GetTtl()), Left: nanoseconds(in.GetLeft()), Stamp: in.GetStamp(), Time: max(0, in.GetTime()),
+		TTL: nanoseconds(in.GetTtl()), Left: nanoseconds(in.GetLeft()), Stamp: in.GetStamp(), Time: max(0, in.GetTime()), Removed: in.GetRemoved(),
 	}
-	return out, cmp.Or(err, checkBallots(out.Version, out.Stamp))
+	return out, cmp.Or(err, checkBallots(out.Version, out.Stamp, out.Removed))
 }
 
 func proposed(in *dynamov1.Proposed) (core.Message, error) {

@@ -15,6 +15,9 @@ import (
 type Env struct {
 	Now      int64 // Unix nanoseconds
 	MaxBytes int   // largest string
+	// Mono is a time after the read of the guarded values. Until the Mono RemembersUntil, their owners keep the record of each write that
+	// has followed the command's arrival. Only a Watch needs them.
+	Mono, RemembersUntil time.Duration
 	// Agreed is the format that all members read, on which some limits depend. It is 0 for ordinary keys.
 	Agreed core.Format
 	Random *rand.Rand
@@ -71,6 +74,8 @@ type Command struct {
 	If clientop.Condition
 	// Versioned says that the command shows the version. So it must get a value that is stored.
 	Versioned bool
+	// WatchesMissing says that the command is a transaction with the WATCH of a missing key.
+	WatchesMissing bool
 	// Branches says that the value decides which commands run, as in a script.
 	Branches bool
 	// Names has the only members or fields on which the reply depends, beside those that the command changes. nil: it may depend on all.
@@ -95,7 +100,7 @@ func (c *Command) Record(env Env) Reply {
 
 // Same reports whether v still is the stored value, which has a version unless it is missing.
 func Same(stored, v clientop.GuardedValue) bool {
-	return stored.Exists() == v.Exists() && stored.Version == v.Version
+	return stored.Exists() == v.Exists() && stored.Version == v.Version && stored.Removed == v.Removed
 }
 
 // Visible returns what a key has after a command has written v. That is nothing if the command has set an expiry in the past.
@@ -106,21 +111,12 @@ func Visible(v clientop.GuardedValue) clientop.GuardedValue {
 	return v
 }
 
-// Watch returns the command WATCH, which sets watched to what Transaction needs to know about the value.
-func Watch(key []byte, watched *clientop.GuardedValue) Command {
-	read := func(v clientop.GuardedValue, _ Env) (clientop.GuardedValue, Reply) {
-		*watched = clientop.GuardedValue{Type: v.Type, Version: v.Version}
-		return v, ok()
-	}
-	return Command{Key: key, Apply: read, ReadOnly: true, HeadOnly: true, If: clientop.IfVersion, Versioned: true}
-}
-
-// Transaction returns a command that applies several commands in one step. If a watched key has another value, or if a reply
+// Transaction returns a command that applies several commands in one step. If a watched key was written, or if a reply
 // aborts, it applies none.
-func Transaction(commands []Command, watched Values) Command {
+func Transaction(commands []Command, watches []*Watch) Command {
 	var keys [][]byte
-	for i := range watched {
-		keys = append(keys, watched[i].Key)
+	for _, w := range watches {
+		keys = append(keys, w.Key)
 	}
 	readOnly, branches, names := true, false, types.NoNames()
 	for _, c := range commands {
@@ -132,8 +128,8 @@ func Transaction(commands []Command, watched Values) Command {
 		}
 	}
 	t := Across(keys, func(vs Values, env Env) Reply {
-		for _, w := range watched {
-			if !Same(w.GuardedValue, vs.use(w.Key).GuardedValue) {
+		for _, w := range watches {
+			if !w.holds(&vs.use(w.Key).GuardedValue, env.Mono) {
 				return Reply{Kind: KindNullArray}
 			}
 		}
@@ -142,6 +138,7 @@ func Transaction(commands []Command, watched Values) Command {
 	t.ReadOnly, t.Branches, t.Names = readOnly, branches, names
 	t.HeadOnly = !slices.ContainsFunc(commands, func(c Command) bool { return !c.HeadOnly })
 	t.ShowsTTL = slices.ContainsFunc(commands, func(c Command) bool { return c.ShowsTTL })
+	t.WatchesMissing = slices.ContainsFunc(watches, (*Watch).IsMissing)
 	return t
 }
 

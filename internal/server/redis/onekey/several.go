@@ -140,7 +140,7 @@ func rename(from, to *Value, onlyIfMissing bool) Reply {
 	case onlyIfMissing && to.isVisible():
 		return truth(false)
 	case from != to:
-		to.GuardedValue, from.GuardedValue = from.forOtherKey(), clientop.GuardedValue{}
+		to.GuardedValue, from.GuardedValue = from.forOtherKey(), clientop.GuardedValue{Removed: removedNow}
 	}
 	if onlyIfMissing {
 		return truth(true)

@@ -42,6 +42,7 @@ func (c Command) WithKeys(keys [][]byte) Command {
 	wider := Across(keys, func(vs Values, env Env) Reply { return vs.Run(&c, env) })
 	wider.ReadOnly = c.ReadOnly
 	wider.Branches = c.Branches
+	wider.WatchesMissing = c.WatchesMissing
 	return wider
 }
 

@@ -97,6 +97,7 @@ func (vs Values) Run(c *Command, env Env) Reply {
 		return tooManyCopies()
 	}
 	before := v.GuardedValue
+	NoteRemoval(&before, &after)
 	v.GuardedValue = after
 	if env.Recording == nil && len(after.Data) > len(before.Data) && !env.Allows(vs.Tally()) {
 		v.GuardedValue = before

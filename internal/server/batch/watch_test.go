@@ -1,0 +1,62 @@
+package batch
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+)
+
+func TestKeepWatching(t *testing.T) {
+	const database, lasts = core.FirstCacheDatabase, time.Minute
+	failures := func(n int) func(*register) {
+		return func(r *register) {
+			r.failures = slices.Repeat([]clientop.Result{clientop.NotExecuted(contract.CodeNoMajority)}, n)
+		}
+	}
+	for _, tt := range []struct {
+		name      string
+		meanwhile func(*register)
+		holds     bool
+		maxReads  int
+	}{
+		{"the key stays missing", func(*register) {}, true, 24},
+		{"some reads fail", failures(3), true, 27},
+		{"all reads fail", failures(100), false, 8},
+		{"the key is created", func(r *register) { r.replace("1") }, false, 8},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			r := &register{}
+			limits := Limits{Timeout: timeout, Agreed: func() core.Format { return core.FormatNewest }}
+			r.runner = New(Options{Backend: coretest.Backend(r.do), Limits: limits})
+			w := &onekey.Watch{Key: []byte("k")}
+			r.runner.Go(r.runner.Add(&Job{Command: w.Begin(), Database: database, Done: func(Result) {}}))
+			r.runner.Wait()
+			tt.meanwhile(r)
+
+			stop := r.runner.KeepWatching(database, 0, []*onekey.Watch{w})
+			time.Sleep(lasts)
+			synctest.Wait()
+			stop()
+			r.runner.Wait()
+			if holds := w.Until() > lasts; holds != tt.holds || len(r.events) > tt.maxReads {
+				t.Errorf("%s: the WATCH lasts until %v, after %d reads", tt.name, w.Until(), len(r.events))
+			}
+		})
+	}
+}
+
+func TestWatchOfMissingKeyKeepsItsPlaceInAPipeline(t *testing.T) {
+	set := &Job{Command: parse("set k 1")}
+	exec := &Job{Command: onekey.Transaction([]onekey.Command{parse("set k 2")}, []*onekey.Watch{{Key: []byte("k")}})}
+	if !exec.NeedsAttempt() || sharesRequest(exec, set) || sharesRequest(set, exec) {
+		t.Error("the transaction starts together with a command that runs in the queue of its key")
+	}
+}
