@@ -15,13 +15,13 @@ import (
 // clockScenarios are the scenarios about clock entries of a key in use. Without its rule, each brings a
 // replaced version back.
 func clockScenarios() []coretest.Scenario {
-	return []coretest.Scenario{
+	return append(counterScenarios(), []coretest.Scenario{
 		{Name: "clock-entry-fallback", Bug: "reap-without-others", Run: clockEntryFallback},
 		{Name: "clock-entry-late-hint", Bug: "changes-untracked", Run: clockEntryLateHint},
 		{Name: "clock-entry-one-round", Bug: "reap-early", Run: clockEntryOneRound},
 		{Name: "clock-entry-volatile", Bug: "reap-volatile", Run: clockEntryVolatile},
 		{Name: "clock-entry-lost-share", Bug: "prune-beside-lost-share", Run: clockEntryLostShare},
-	}
+	}...)
 }
 
 func TestClockScenarios(t *testing.T) { coretest.RunScenarios(t, clockScenarios()) }

@@ -48,7 +48,8 @@
 // processes have ended. These mint no new versions, whatever is written. So for such a key the
 // participants confirm something else: that they have no version of an ended actor, other than those
 // that the leader has too. The entries of these versions remain. The key counts as changed only
-// when a set is stored that has a version of another ended actor.
+// when a set is stored that has an unknown version of an ended actor. In counters and maps the
+// participants also confirm which counts of ended actors were removed; see holders.endedDigest.
 //
 // Sets and contexts with the removed entries are still in flight, because the key is in use. So
 // the owners ignore these entries for a minute. An owner that missed the removal still has them.

@@ -1,10 +1,13 @@
 package removal
 
 import (
+	"encoding/binary"
+
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -16,23 +19,24 @@ func (activeClocks) limit() int { return maxClocks }
 func (activeClocks) dueSpans(_ core.Now, p ring.Partition) []span { return longClocks(p) }
 
 func (activeClocks) digest(k *track, set version.Siblings) (uint64, bool) {
-	return k.holders.comparedDigest(set), !set.Replaced(k.holders.hasEnded).IsEmpty()
+	return k.holders.endedDigest(set), !set.Replaced(k.holders.hasEnded).IsEmpty()
 }
 
 // confirm requires that this node's replica and hint have no version of an ended actor that the leader lacks.
 func (rm activeClocks) confirm(_ core.Now, k *track, c candidate, out *core.Out) bool {
 	h := k.holders
 	hint, _ := rm.local.ReadHint(c.Key, out)
-	if digest := h.comparedDigest(hint); digest != 0 && digest != c.Digest {
+	ofHint := h.endedDigest(hint)
+	if ofHint != 0 && ofHint != c.Digest {
 		return false
 	}
 	if c.owner {
-		return h.comparedDigest(c.set) == c.Digest && k.addDigest(c.Key, h.endedDigest(c.set))
+		return h.endedDigest(c.set) == c.Digest && k.addDigest(c.Key, c.Digest)
 	}
-	return c.set.IsEmpty() && k.addDigest(c.Key, h.endedDigest(hint))
+	return c.set.IsEmpty() && k.addDigest(c.Key, ofHint)
 }
 
-// invalidates allows a set with versions of exactly the confirmed ended actors, or of none.
+// invalidates allows a set with the confirmed digest, or with none.
 func (activeClocks) invalidates(k *track, at ring.Position, set version.Siblings) bool {
 	confirmed, tracked := k.digests[at]
 	if !tracked && !k.empty {
@@ -62,29 +66,31 @@ func (h *holders) hasEnded(a version.Actor) bool {
 	return !holds || start != a.Epoch.Start
 }
 
-// endedDigest returns a digest of the ended actors that have a version in a set, or 0 if there are none.
+// endedDigest returns a digest of what must not differ between the holders, nor change during a round, or 0 if a set has nothing of the
+// kind. That is which ended actors have a version, what is known of their writes, and what was removed of the other ended actors' counts.
 func (h *holders) endedDigest(set version.Siblings) uint64 {
 	var b []byte
 	for _, a := range set.Minters(h.hasEnded) {
-		b = append(append(b, a.String()...), '\n')
+		b = append(b, a.String()...)
+
+		// A node may have lost a share of this actor in a crash, which changes the entry wherever it arrives. Until the node has it
+		// back, it must not absorb the amounts that this share carries too, or they would count twice.
+		b = appendEntry(b, set.Clock, a)
 	}
+	b = types.AppendRemovedAmounts(b, set, set.Replaced(h.hasEnded))
 	if b == nil {
 		return 0
 	}
 	return xxhash.Sum64(b) | 1
 }
 
-// comparedDigest is endedDigest, and also covers which shares of counters the ended actors have.
-func (h *holders) comparedDigest(set version.Siblings) uint64 {
-	digest := h.endedDigest(set)
-	for i := range set.Versions {
-		v := &set.Versions[i]
-		isEndedShare := v.Kind == version.Count && h.hasEnded(v.Dot.Actor)
-		if isEndedShare {
-			// Clock entries must stay until a node that has lost a share in a crash has it back. Otherwise that node would
-			// absorb amounts that the share still carries, and they would count twice (scenario clock-entry-lost-share).
-			digest += uint64(version.ValueLife(v.Dot)) // a hash of the dot
+// appendEntry appends which versions of an actor a clock covers.
+func appendEntry(b []byte, clock version.Clock, a version.Actor) []byte {
+	b = binary.BigEndian.AppendUint64(b, clock.Counter(a))
+	for _, d := range clock.Dots() {
+		if d.Actor == a {
+			b = binary.BigEndian.AppendUint64(b, d.Counter)
 		}
 	}
-	return digest
+	return b
 }

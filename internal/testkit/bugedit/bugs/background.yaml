@@ -133,8 +133,14 @@
 - name: prune-beside-lost-share
   mistake: Clock entries are removed although the owners have different shares of ended actors.
   edits:
-    - in: machine/removal.holders.comparedDigest
-      skip: if isEndedShare
+    - in: machine/removal.appendEntry
+      start: return b
+
+- name: prune-beside-removal
+  mistake: Clock entries are removed although an owner has not heard that their counts were removed.
+  edits:
+    - in: model/types.AppendRemovedAmounts
+      start: return b
 
 - name: no-removal-credit
   mistake: Writes do not pay for the removal of keys.
