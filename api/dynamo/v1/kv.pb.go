@@ -3745,7 +3745,10 @@ type Request struct {
 	Attempt uint32 `protobuf:"varint,40,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	// Earlier is for the Go client. It is a clock with the client's earlier writes of the key, which this delete or overwrite
 	// replaces even if its quorum does not find them.
-	Earlier       []byte `protobuf:"bytes,41,opt,name=earlier,proto3" json:"earlier,omitempty"`
+	Earlier []byte `protobuf:"bytes,41,opt,name=earlier,proto3" json:"earlier,omitempty"`
+	// Counts asks for contexts that say how much of each counter was read, so that a put or delete removes exactly that.
+	// Set it in each request. Unary calls always get such contexts; the Go client of release 0.9 cannot read them.
+	Counts        bool `protobuf:"varint,42,opt,name=counts,proto3" json:"counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4030,6 +4033,13 @@ func (x *Request) GetEarlier() []byte {
 		return x.Earlier
 	}
 	return nil
+}
+
+func (x *Request) GetCounts() bool {
+	if x != nil {
+		return x.Counts
+	}
+	return false
 }
 
 type isRequest_Op interface {
@@ -5172,7 +5182,7 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\bRequests\x12.\n" +
 	"\brequests\x18\x01 \x03(\v2\x12.dynamo.v1.RequestR\brequests\x12$\n" +
 	"\rauthorization\x18\x02 \x01(\tR\rauthorization\x12\x16\n" +
-	"\x06cancel\x18\x03 \x03(\x04R\x06cancel\"\x8f\v\n" +
+	"\x06cancel\x18\x03 \x03(\x04R\x06cancel\"\xa7\v\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\atimeout\x18\x02 \x01(\x04R\atimeout\x12)\n" +
@@ -5210,7 +5220,8 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\bbegin_by\x18\f \x01(\x03R\abeginBy\x12-\n" +
 	"\x06repeat\x18\r \x01(\x0e2\x15.dynamo.v1.RepeatKindR\x06repeat\x12\x18\n" +
 	"\aattempt\x18( \x01(\rR\aattempt\x12\x18\n" +
-	"\aearlier\x18) \x01(\fR\aearlierB\x04\n" +
+	"\aearlier\x18) \x01(\fR\aearlier\x12\x16\n" +
+	"\x06counts\x18* \x01(\bR\x06countsB\x04\n" +
 	"\x02op\"e\n" +
 	"\aReplies\x12*\n" +
 	"\areplies\x18\x01 \x03(\v2\x10.dynamo.v1.ReplyR\areplies\x12\x18\n" +

@@ -7623,7 +7623,9 @@ type Member struct {
 	// Redis_database0 is the database that the member gives Redis clients for database 0.
 	RedisDatabase0 uint32 `protobuf:"varint,39,opt,name=redis_database0,json=redisDatabase0,proto3" json:"redis_database0,omitempty"`
 	// Undelivered says for which owners and partitions the member has hints. It is empty if that is not known.
-	Undelivered   []byte `protobuf:"bytes,40,opt,name=undelivered,proto3" json:"undelivered,omitempty"`
+	Undelivered []byte `protobuf:"bytes,40,opt,name=undelivered,proto3" json:"undelivered,omitempty"`
+	// Lost_hints is a random number that changes whenever damage costs the member's disk hints.
+	LostHints     uint64 `protobuf:"fixed64,41,opt,name=lost_hints,json=lostHints,proto3" json:"lost_hints,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7922,6 +7924,13 @@ func (x *Member) GetUndelivered() []byte {
 		return x.Undelivered
 	}
 	return nil
+}
+
+func (x *Member) GetLostHints() uint64 {
+	if x != nil {
+		return x.LostHints
+	}
+	return 0
 }
 
 // Fill is the progress of a new disk that copies the partitions of its node.
@@ -8830,7 +8839,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\x04R\achanged\x12\x1c\n" +
-	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\x9c\t\n" +
+	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xbb\t\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x12\n" +
@@ -8874,7 +8883,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\fcache_limits\x18% \x01(\tR\vcacheLimits\x12\x0e\n" +
 	"\x02ip\x18& \x01(\tR\x02ip\x12'\n" +
 	"\x0fredis_database0\x18' \x01(\rR\x0eredisDatabase0\x12 \n" +
-	"\vundelivered\x18( \x01(\fR\vundelivered\"\xd4\x01\n" +
+	"\vundelivered\x18( \x01(\fR\vundelivered\x12\x1d\n" +
+	"\n" +
+	"lost_hints\x18) \x01(\x06R\tlostHints\"\xd4\x01\n" +
 	"\x04Fill\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x01(\rR\n" +

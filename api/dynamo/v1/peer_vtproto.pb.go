@@ -6803,6 +6803,14 @@ func (m *Member) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.LostHints != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.LostHints))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xc9
+	}
 	if len(m.Undelivered) > 0 {
 		i -= len(m.Undelivered)
 		copy(dAtA[i:], m.Undelivered)
@@ -10383,6 +10391,9 @@ func (m *Member) SizeVT() (n int) {
 	l = len(m.Undelivered)
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.LostHints != 0 {
+		n += 10
 	}
 	n += len(m.unknownFields)
 	return n
@@ -26883,6 +26894,16 @@ func (m *Member) UnmarshalVT(dAtA []byte) error {
 				m.Undelivered = []byte{}
 			}
 			iNdEx = postIndex
+		case 41:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LostHints", wireType)
+			}
+			m.LostHints = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.LostHints = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

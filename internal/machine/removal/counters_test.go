@@ -69,7 +69,7 @@ func (m *countedMap) mustCount(want string) string {
 	if n := m.longestClock(); n > 3 {
 		m.t.Errorf("%d clock entries are left when the owners are equal; want at most 3", n)
 	}
-	if _, fields := types.ReadOnly(m.read(m.owners[0]), 1, [][]byte{[]byte("f")}); len(fields) != 1 || string(fields[0].Value) != want {
+	if _, fields := types.ReadOnly(m.read(m.owners[0]), 1, types.None, [][]byte{[]byte("f")}); len(fields) != 1 || string(fields[0].Value) != want {
 		return fmt.Sprintf("the map has %q, want f=%s", fields, want)
 	}
 	return ""

@@ -32,11 +32,11 @@ type call struct {
 	result  clientop.Result
 	page    *dynamov1.Reply // has the result of a request for keys or rows
 	wait    *dynamov1.Wait  // of a get; nil: it does not wait
-	fields fieldsWanted
-	present bool            // the failure of a guarded write may have the value of the key
-	counts  bool            // the client has asked for contexts with counts
-	failure *failure        // set instead of result if the request failed
-	begun   top.Begun       // of a request that was passed to Enqueue
+	fields  fieldsWanted
+	present bool      // the failure of a guarded write may have the value of the key
+	counts  bool      // the client has asked for contexts with counts
+	failure *failure  // set instead of result if the request failed
+	begun   top.Begun // of a request that was passed to Enqueue
 
 	// Only watches and gets that wait have these fields.
 	waiter      *rules.Waiter // has their memory, in place of held

@@ -18,9 +18,9 @@ import (
 func rename(c *call, args [][]byte) {
 	from, to := args[1], args[2]
 	var (
-		found    version.Siblings
-		old      *types.Snapshot
-		siblings []version.Version
+		found         version.Siblings
+		old           *types.Snapshot
+		siblings      []version.Version
 		hasOtherTypes bool
 	)
 	read := func(r *request) {
