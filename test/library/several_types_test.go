@@ -34,7 +34,7 @@ func startWithThreeTypes(t *testing.T) *dynamo.Node {
 	n := startNode(t, "n1", config)
 	nodes, _ := nodesOf(t, n)
 	line := strings.NewReader(`{"key":"user",` + threeTypes + `}`)
-	if r, err := jsonl.Import(t.Context(), &jsonl.ImportOptions{Nodes: nodes, Progress: func(uint64, int64) {}}, line); err != nil || r.Written != 1 {
+	if r, err := jsonl.Import(t.Context(), &jsonl.ImportOptions{Nodes: nodes, Database0: "guarded", Progress: func(uint64, int64) {}}, line); err != nil || r.Written != 1 {
 		t.Fatalf("the import: %+v, %v", r, err)
 	}
 	return n
