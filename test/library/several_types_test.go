@@ -89,9 +89,9 @@ func TestEachInterfaceSeesItsType(t *testing.T) {
 	}{
 		{[]any{"TYPE", "user"}, "hash"},
 		{[]any{"GET", "user"}, "7"},
-		{[]any{"SMEMBERS", "user"}, "admin"},
-		{[]any{"EVAL", "return redis.call('SMEMBERS', KEYS[1])", "1", "user"}, "admin"},
-		{[]any{"EVAL", "redis.call('SADD', KEYS[1], 'guest') return redis.call('SMEMBERS', KEYS[1])", "1", "user"}, "guest"},
+		{[]any{"SCARD", "user"}, "1"},
+		{[]any{"EVAL", "return redis.call('SMEMBERS', KEYS[1])[1]", "1", "user"}, "admin"},
+		{[]any{"EVAL", "redis.call('SADD', KEYS[1], 'guest') return redis.call('SCARD', KEYS[1])", "1", "user"}, "2"},
 		{[]any{"HSETNX", "user", "name", "Eve"}, "0"},
 		{[]any{"HGET", "user", "name"}, "Ada"},
 		{[]any{"INCR", "user"}, "8"},
