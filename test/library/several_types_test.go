@@ -34,7 +34,7 @@ func startWithThreeTypes(t *testing.T) *dynamo.Node {
 	n := startNode(t, "n1", config)
 	nodes, _ := nodesOf(t, n)
 	line := strings.NewReader(`{"key":"user",` + threeTypes + `}`)
-	if r, err := jsonl.Import(t.Context(), &jsonl.ImportOptions{Nodes: nodes, Progress: func(uint64, int64) {}}, line); err != nil || r.Written != 1 {
+	if r, err := jsonl.Import(t.Context(), &jsonl.ImportOptions{Nodes: nodes, Database0: "guarded", Progress: func(uint64, int64) {}}, line); err != nil || r.Written != 1 {
 		t.Fatalf("the import: %+v, %v", r, err)
 	}
 	return n
@@ -89,9 +89,9 @@ func TestEachInterfaceSeesItsType(t *testing.T) {
 	}{
 		{[]any{"TYPE", "user"}, "hash"},
 		{[]any{"GET", "user"}, "7"},
-		{[]any{"SMEMBERS", "user"}, "admin"},
-		{[]any{"EVAL", "return redis.call('SMEMBERS', KEYS[1])", "1", "user"}, "admin"},
-		{[]any{"EVAL", "redis.call('SADD', KEYS[1], 'guest') return redis.call('SMEMBERS', KEYS[1])", "1", "user"}, "guest"},
+		{[]any{"SCARD", "user"}, "1"},
+		{[]any{"EVAL", "return redis.call('SMEMBERS', KEYS[1])[1]", "1", "user"}, "admin"},
+		{[]any{"EVAL", "redis.call('SADD', KEYS[1], 'guest') return redis.call('SCARD', KEYS[1])", "1", "user"}, "2"},
 		{[]any{"HSETNX", "user", "name", "Eve"}, "0"},
 		{[]any{"HGET", "user", "name"}, "Ada"},
 		{[]any{"INCR", "user"}, "8"},
