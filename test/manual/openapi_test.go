@@ -112,7 +112,7 @@ func parameters(lists ...any) []any {
 
 func expandResponse(response *object) {
 	headers := newObject()
-	for _, name := range flatten([]any{response.take("headers"), requestID}) {
+	for _, name := range flatten([]any{response.take("headers"), requestID, "Dynamo-Clock"}) {
 		headers.set(name.(string), ref("headers", name.(string)))
 	}
 	response.set("headers", headers)

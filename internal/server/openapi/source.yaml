@@ -10,7 +10,7 @@
 #                        With additionalProperties: false it is a request, whose optional fields may be null.
 #   head: false          says that the path of a GET has no HEAD. Otherwise that is added.
 #
-# All paths get the parameter Dynamo-Request-Id, all answers that header, and paths that end in {key} the parameter key.
+# All paths get the parameter Dynamo-Request-Id, all answers that header and Dynamo-Clock, and paths that end in {key} the parameter key.
 
 shared: # only for the aliases below
   - &read [r, quorum, repair, timeout, Dynamo-Seen, traceparent]
@@ -19,7 +19,7 @@ shared: # only for the aliases below
   - &lifetime [ttl, expires]
   - &page [prefix, limit, cursor, values]
   - &guarded [db, timeout, If-Match, If-None-Match, traceparent]
-  - &result [Dynamo-Context, Dynamo-Acknowledged, Dynamo-Required, Dynamo-Quorum, Dynamo-Receipt, Dynamo-Clock]
+  - &result [Dynamo-Context, Dynamo-Acknowledged, Dynamo-Required, Dynamo-Quorum, Dynamo-Receipt]
   - &bytes {application/octet-stream: {schema: {type: string, format: binary}}}
   - &nodeId {type: string, pattern: '^[-._0-9A-Za-z]{1,64}$', examples: [n4]}
   - &errors {400: BadRequest, 401: Unauthenticated, 403: Forbidden, 503: Unavailable}
@@ -973,7 +973,7 @@ components:
     Dynamo-Context: {description: 'Covers what the request has read or written, even for a deleted key.', schema: {$ref: '#/components/schemas/Context'}}
     Dynamo-Acknowledged: {description: How many replicas have answered., schema: {type: integer}}
     Dynamo-Receipt: {description: 'After a write with `Dynamo-Attempt`: the receipt that takes the place of those in the request.', schema: {type: string}}
-    Dynamo-Clock: {description: 'After a request with `Dynamo-Attempt` or `Dynamo-Begin-By`: the time of the node, in milliseconds since 1970.', schema: {type: integer, format: int64}}
+    Dynamo-Clock: {description: 'After a request with `Dynamo-Attempt`, `Dynamo-Begin-By` or an allowed `Origin`: the time of the node, in milliseconds since 1970.', schema: {type: integer, format: int64}}
     Dynamo-Required: {description: How many replicas had to answer. It is above `Dynamo-Acknowledged` with a reduced quorum., schema: {type: integer}}
     Dynamo-Quorum:
       description: How many replicas have answered, how many of them are fallbacks (`hinted` in a write), and how many had to.

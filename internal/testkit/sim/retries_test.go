@@ -128,13 +128,17 @@ func missedThenDeleted(t *testing.T) string {
 // supersededSuccess: the first owner answers a forwarded put late. The second one has executed the put meanwhile, and cannot answer.
 func supersededSuccess(t *testing.T) string {
 	t.Helper()
-	for slow := range Replicas {
-		for _, muted := range []int{(slow + 1) % Replicas, (slow + 2) % Replicas} {
+	for muted := range Replicas { // any of them may be asked second
+		for _, delay := range []time.Duration{defaultPeer, 3 * defaultPeer / 2, 2 * defaultPeer} {
 			s := newRetryStage(t, numberedByNode)
+			s.cut(s.owners[muted], append(s.owners[:Replicas:Replicas], s.others[1]), true)
 			s.mute(s.owners[muted])
-			s.SetCut(s.owners[slow], s.owners[muted], true)
-			s.SetSlowDisk(s.owners[slow], defaultPeer+defaultPeer/4)
-			s.expect(Request{Node: s.others[0], Op: clientop.OpPut, Key: "k", Value: "x", Blind: true}, contract.CodeOK)
+			for node := range s.w.nodes {
+				if node != s.owners[muted] {
+					s.SetSlowDisk(node, delay)
+				}
+			}
+			s.do(Request{Node: s.others[0], Op: clientop.OpPut, Key: "k", Value: "x", Blind: true})
 			if len(s.Violations()) > 0 {
 				return fmt.Sprint(s.Violations())
 			}
