@@ -385,8 +385,9 @@ func TestIncorrectRemoval(t *testing.T) {
 	o, set, dot := s.put(version.Siblings{}, nil)
 	s.acked(o, dot)
 	s.remove(set, 0, 1)
+	s.w.nodes[2].durable[0] = version.Siblings{Clock: set.Clock}
 	s.removeRecord(0)
-	s.expect("forgetting") // n3 does not have the tombstone
+	s.expect("forgetting") // n3 has heard of the key, and does not have the tombstone
 
 	s = newStory(t)
 	_, set, _ = s.put(version.Siblings{}, nil)
