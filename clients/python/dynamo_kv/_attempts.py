@@ -76,10 +76,12 @@ class Memory:
         """Replaces some receipts of a key. Those that concurrent writes have added stay."""
         with self._mutex.get():
             old = self.get(name)
-            receipts = [other for other in old.receipts if other not in replaced]
+            receipts: tuple[str, ...] = ()
+            if old.receipts != replaced:
+                receipts = tuple(other for other in old.receipts if other not in replaced)
             if receipt and receipt not in receipts:
-                receipts.append(receipt)
-            new = Earlier(tuple(receipts[-MAX_RECEIPTS:]), max(old.not_before, not_before))
+                receipts = (*receipts, receipt)[-MAX_RECEIPTS:]
+            new = Earlier(receipts, max(old.not_before, not_before))
             if name in self._recent:
                 self._bytes -= sum(map(len, old.receipts))
             else:

@@ -32,6 +32,8 @@ class Seen:
         return self._contexts.get(name)
 
     def wrote(self, name: Name, context: str | None) -> None:
+        if self._size == 0:  # not a session
+            return
         with self._mutex.get():
             self._store(name, context)
 

@@ -73,7 +73,15 @@ def parameter(name: str, value: Any) -> Data:
         return f"{math.ceil(seconds(value) * 1000)}ms"
     if isinstance(value, datetime):
         return value.astimezone(UTC).isoformat()
+    if isinstance(value, bool):
+        return "true" if value else "false"
     return json.dumps(value) if isinstance(value, int) else to_bytes(value).decode("utf-8", "surrogateescape")
+
+
+def _escape(value: Data) -> str:
+    if isinstance(value, str) and value.isascii() and value.isalnum():  # as most are, and quote is slow
+        return value
+    return quote(to_bytes(value), safe="")
 
 
 @dataclass
@@ -136,7 +144,7 @@ class Request:
     def head(self, query: Mapping[str, Any], headers: Mapping[str, str | None]) -> bytes:
         """Returns the request line and the headers, with those of one attempt."""
         given = {**self.query, **query}.items()
-        pairs = [f"{k}={quote(to_bytes(parameter(k, v)), safe='')}" for k, v in given if v is not None]
+        pairs = [f"{k}={_escape(parameter(k, v))}" for k, v in given if v is not None]
         lines = [f"{self.method} {self.path}?{'&'.join(pairs)} HTTP/1.1", f"Content-Length: {len(self.body)}"]
         for name, value in {**self.headers, **headers}.items():
             if value and not (value.isascii() and value.isprintable()):
