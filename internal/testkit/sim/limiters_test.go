@@ -23,9 +23,12 @@ type rateLimiter struct {
 	window time.Duration
 	hits   bool // it uses Hit, and otherwise INCR with EXPIRE
 
-	node, requests, windows, refused int
-	setsTTL                          bool // the request in flight is an EXPIRE
-	lives, mostLives                 int  // in any replica or hint, when it was last written
+	diedAt   time.Duration // when a node has lost power, or 0
+	failures []string
+
+	node, requests, windows int
+	setsTTL                 bool // the request in flight is an EXPIRE
+	lives, mostLives        int  // in any replica or hint, when it was last written
 }
 
 func (l *rateLimiter) send(u *types.Update, options clientop.Options) {
@@ -53,8 +56,11 @@ func (l *rateLimiter) count() {
 // Take handles a result, and plans the next request.
 func (l *rateLimiter) Take(r *clientop.Reply) clientop.Flusher {
 	isFirst := !l.setsTTL && (r.Result.Number == 1 && !l.hits || r.Result.Found != nil && r.Result.Found.Type == types.None)
-	if r.Result.Code != contract.CodeOK {
-		l.refused++
+
+	// A hit that was forwarded to the dead node before anyone has noticed its death may have been counted, and is not repeated.
+	wasForwarded := l.diedAt != 0 && l.w.now < l.diedAt+15*time.Second && r.Result.Outcome == clientop.Unknown
+	if r.Result.Code != contract.CodeOK && !wasForwarded {
+		l.failures = append(l.failures, fmt.Sprint(r.Result.Code, " ", r.Result.Outcome, " after ", l.w.now-l.diedAt))
 	} else if isFirst {
 		l.windows++
 	}
@@ -94,6 +100,7 @@ func runLimiter(t *testing.T, l *rateLimiter, dead int, length time.Duration) {
 		victim := peerIndex(s.Layout().AppendPreference(nil, s.Layout().At(l.key.Position()), -1)[dead])
 		s.await("a request to another node", func() bool { return l.node != victim })
 		s.cutPower(s.w.nodes[victim])
+		l.diedAt = s.w.now
 	}
 	s.run(length)
 	if len(s.Violations()) > 0 {
@@ -122,8 +129,8 @@ func TestRateLimitersStayBounded(t *testing.T) {
 			if test.dead >= 0 {
 				limit += int(30 * time.Second / window) // the time to notice the death, and twice the clock error
 			}
-			if l.refused > 0 || l.mostLives > limit || l.windows < int(time.Hour/window/2) {
-				t.Errorf("%d requests were refused, and the key had %d lives; want none, and at most %d lives", l.refused, l.mostLives, limit)
+			if len(l.failures) > 0 || l.mostLives > limit || l.windows < int(time.Hour/window/2) {
+				t.Errorf("the failures are %q, and the key had %d lives; want none, and at most %d lives", l.failures, l.mostLives, limit)
 			}
 		})
 	}
