@@ -36,20 +36,19 @@ type View struct {
 }
 
 // At returns the view of a set at a time.
-func At(set version.Siblings, at int64) View { return viewOf(Of(set), set, at) }
+func At(set version.Siblings, at int64) View { return viewOf(collect(set, false, nil), set, at) }
 
 // ForChange is At for a change of members, fields or shares. In this view the data of old releases hides too, so the change
 // leaves its expired content alone.
 func ForChange(set version.Siblings, at int64) View {
-	return viewOf(collect(set, true, make([]Life, 0, UsualLives)), set, at)
+	return viewOf(collect(set, true, nil), set, at)
 }
 
 func viewOf(k Key, set version.Siblings, at int64) View {
 	if k.Hides {
 		at = max(at, k.latestBirth(at))
 	}
-	onHeap := Key{Lives: append([]Life(nil), k.Lives...), Hides: k.Hides, byName: k.byName, late: k.late}
-	return View{Key: onHeap, At: at, lapsed: k.lapsedBefore(set, at)}
+	return View{Key: k, At: at, lapsed: k.lapsedBefore(set, at)}
 }
 
 // latestBirth returns the latest birth or link that a right clock can have written until a time.
