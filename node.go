@@ -279,7 +279,8 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 	n.RecordCacheBytes, n.PackedCacheBytes = divideRecordCache(int(c.RecordCacheBytes))
 	n.ReadBytes = o.RequestMemory / readShare
 	n.LargeVersions, n.IndexBytes = largeVersions, int(c.RecordCacheBytes)/indexShare
-	if c.StorageEngine != memory.Name {
+	n.InMemory = c.StorageEngine == memory.Name
+	if !n.InMemory {
 		n.JournalBytes = share.Of(journalBytes, n.Shards)
 	}
 	if engines.Ingests(o.Storage.Engine) {

@@ -98,6 +98,8 @@ type Config struct {
 	SliceBytes int
 	// ChunkKeys, if not 0, replaces chunkKeys in the chunks that this node sends. The simulator lowers it, because it has few keys.
 	ChunkKeys int
+	// InMemory says that the store does not survive a restart.
+	InMemory bool
 }
 
 // job is a part of a Handoff that sends requests, and has its own timers.

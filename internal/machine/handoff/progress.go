@@ -126,6 +126,10 @@ func (p *pull) saveFilled(out *core.Out) {
 func (p *pull) saveProgress(stored progress, out *core.Out) {
 	stored.Cluster, stored.From, stored.Gain = p.view.Cluster, p.from.Name(), p.gain
 	p.puller.progress[p.partition] = stored
+	if p.puller.config.InMemory {
+		// No later start reads the record. In a full cluster, the records would take the space of data that the node had before.
+		return
+	}
 	out.Writes = append(out.Writes, kvstore.Write{Key: kvstore.PullKey(p.partition), Value: stored.encode()})
 }
 

@@ -278,6 +278,23 @@ func TestEqualSourceIsNotRead(t *testing.T) {
 	}
 }
 
+// The records would take the space that a node in a full cluster needs for its data.
+func TestRefillInMemoryStoresNoProgress(t *testing.T) {
+	l := onePartition(t, 3, "a", "b", "c")
+	for _, inMemory := range []bool{false, true} {
+		c := newCluster(t, "a", "b", "c")
+		a := c.nodes["a"]
+		a.Handoff = New(Config{Self: "a", Shards: 1, R: 2, W: 2, Seed: 1, InMemory: inMemory}, a.replica, new(admission.SlotPool))
+		c.withNewDisks("a")
+		c.view(core.PhaseDone, "", l)
+		c.run()
+		record, _ := a.store.Get(kvstore.PullKey(0))
+		if !a.replica.IsFilled(0) || (record == nil) != inMemory {
+			t.Errorf("in memory: %t; filled: %t; the record is %q", inMemory, a.replica.IsFilled(0), record)
+		}
+	}
+}
+
 // TestRecordsOfPulls checks when a stored record makes a partition filled.
 func TestRecordsOfPulls(t *testing.T) {
 	l := onePartition(t, 3, "a", "b", "c")

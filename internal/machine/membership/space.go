@@ -2,14 +2,11 @@ package membership
 
 import "github.com/dynamo-kv/dynamo/internal/model/core"
 
-// IsRefilling reports whether this node has partitions that are not filled.
-func (m *Machine) IsRefilling() bool { return m.roster.Self.Fill.IsFilling() }
-
 // RefillsAmongFullNodes reports whether this node is refilling its disk, and cannot get a write acknowledged because all other
 // reachable members of its datacentre are full.
 func (m *Machine) RefillsAmongFullNodes() bool {
 	self, layout := &m.roster.Self, m.topology.Published.Newest()
-	if !m.IsRefilling() || layout == nil || layout.WriteQuorum(m.cfg.W) == 1 {
+	if !self.Fill.IsFilling() || layout == nil || layout.WriteQuorum(m.cfg.W) == 1 {
 		return false
 	}
 	hasFullPeer := false

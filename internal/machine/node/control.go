@@ -139,7 +139,7 @@ func (c *Control) Next() (mono time.Duration, ok bool) {
 func (c *Control) View() *core.View {
 	// Full nodes forward their writes to this one. No write would get its quorum, but each would stay here, and take the space
 	// that the refill needs.
-	c.space.setRefill(c.IsRefilling(), c.RefillsAmongFullNodes())
+	c.space.setOnlyRefill(c.RefillsAmongFullNodes())
 	if v := c.Machine.View(); v != nil {
 		c.view = v
 		c.revision++

@@ -12,9 +12,6 @@ import (
 // between two measurements.
 const ampleSpace = 1 << 30
 
-// refillUntouchedShare is the part of the engine's free space that a refill in memory leaves for the node's own records: 1/4.
-const refillUntouchedShare = 4
-
 // gauge tracks the free space of the storage, and divides it among the shards.
 type gauge struct {
 	space        *space.Gauge
@@ -24,7 +21,6 @@ type gauge struct {
 	changed      bool // current has changed since the latest view
 
 	keepsHeadroom bool // of the latest measurement
-	refilling     bool // the node has partitions that are not filled
 	onlyRefill    bool // the shards act as if the node were full, which leaves all of its space to its refill
 }
 
@@ -43,29 +39,17 @@ func (g *gauge) measure(m kvstore.SpaceReport) {
 	g.publish()
 }
 
-// setRefill sets whether the node is refilling, and whether the shards must leave all space to that.
-func (g *gauge) setRefill(refilling, only bool) {
-	if g.current != nil && (refilling != g.refilling || only != g.onlyRefill) {
-		g.refilling, g.onlyRefill = refilling, only
+// setOnlyRefill sets whether the shards must leave all space to the refill.
+func (g *gauge) setOnlyRefill(only bool) {
+	if g.current != nil && only != g.onlyRefill {
+		g.onlyRefill = only
 		g.publish()
 	}
 }
 
-// allowance returns how many bytes all shards together may store.
-func (g *gauge) allowance() uint64 {
-	if !g.refilling || !g.keepsHeadroom {
-		return g.space.Allowance()
-	}
-	// A refill stores a progress record for each partition, which the earlier disk may not have had. In a small memory they exceed
-	// the reserve. The memory engine needs no space for itself, so the refill gets most of what is left to other engines.
-	_, full := g.space.Thresholds()
-	left, untouched := g.space.Last().Left, (full-g.space.Reserve())/refillUntouchedShare
-	return left - min(left, untouched)
-}
-
 // publish gives the shards their share of the latest measurement, unless their space stays unlimited.
 func (g *gauge) publish() {
-	next := core.Space{State: stateOf(g.space.State()), Allowance: g.allowance() / g.shards, KeepsHeadroom: g.keepsHeadroom}
+	next := core.Space{State: stateOf(g.space.State()), Allowance: g.space.Allowance() / g.shards, KeepsHeadroom: g.keepsHeadroom}
 	next.ForDeletes = g.space.Reserve() / 2 / g.shards
 	_, full := g.space.Thresholds()
 	next.NearlyFull = next.State == core.SpaceFull || next.State == core.SpaceLow && g.space.Last().Left/2 <= full
