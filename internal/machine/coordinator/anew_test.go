@@ -212,6 +212,7 @@ func (b *bench) overwriteDelete() (r clientop.Request, replaced id.Node, next *r
 func TestForwardKeepsItsStartAfterAFallback(t *testing.T) {
 	b := newBench(t, "f", 6)
 	r, _, next := b.overwriteDelete()
+	r.Op, r.Value = clientop.OpPut, []byte("v") // a full owner executes deletes itself
 	owners, fallbacks := b.preference(r.Key.Name())
 	b.believe(core.Dead, fallbacks...)
 	b.submit(r)

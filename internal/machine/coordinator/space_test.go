@@ -203,21 +203,21 @@ func TestDeleteGoesToFullNodes(t *testing.T) {
 	}
 }
 
-// A delete is forwarded to an owner that was asked for a read before. If it refuses the read
-// late, this does not count as a refusal of the delete.
+// An overwrite is forwarded to an owner that was asked for a read before. If it refuses the read
+// late, this does not count as a refusal of the overwrite.
 func TestLateRefusalOfAReadDoesNotRefuseTheForward(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.fill(true)
-	b.submit(clientop.Request{Op: clientop.OpDelete, Key: newKey(b.key(true)), Options: clientop.Options{Overwrite: true, WriteID: version.WriteID{1}}})
+	b.submit(b.overwrite())
 	b.pass(unknownP95)
 	slow, quick := b.read(), b.read()
 	b.answer(quick, &core.ReadReply{})
 	if _, ok := b.take(slow.To).Msg.(*core.Forward); !ok {
-		t.Fatal("the delete is not forwarded")
+		t.Fatal("the overwrite is not forwarded")
 	}
 	b.answer(slow, &core.Refused{Why: core.RefusedOverloaded})
 	if len(b.sent) > 0 {
-		t.Errorf("the delete is forwarded to %v as well", b.targets())
+		t.Errorf("the overwrite is forwarded to %v as well", b.targets())
 	}
 }
 

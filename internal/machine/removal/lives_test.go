@@ -51,7 +51,7 @@ func livesScenarios() []coretest.Scenario {
 		{Name: "hint-moves-in-round", Bug: "poll-once", Run: hintMovesInRound},
 		{Name: "life-at-slow-clock", Bug: "poll-ignores-clocks", Run: lifeAtSlowClock},
 		{Name: "missed-shorter-ttl", Bug: "trust-merged-lives", Run: missedShorterTTL},
-		{Name: "borrowed-ttl", Bug: "remove-lender", Run: borrowedTTL},
+		{Name: "borrowed-ttl", Bug: "remove-one-of-equals", Run: borrowedTTL},
 		{Name: "half-a-life", Bug: "trim-unseen-life", Run: halfALife},
 		{Name: "life-with-delete", Bug: "remove-delete-records", Run: lifeWithDelete},
 		{Name: "extended-before-crash", Bug: "poll-after-restart", Run: extendedBeforeCrash},

@@ -20,7 +20,7 @@ func silentScenarios() []coretest.Scenario {
 		{Name: "life-from-silent", Bug: "ignore-receipts", Run: lifeFromSilent},
 		{Name: "birth-by-fast-clock", Bug: "trust-births", Run: birthByFastClock},
 		{Name: "silent-slow-clock", Bug: "trust-silent-clock", Run: silentSlowClock},
-		{Name: "key-before-death", Bug: "no-fence", Run: keyBeforeDeath},
+		{Name: "key-before-death", Bug: "ignore-fence", Run: keyBeforeDeath},
 		{Name: "key-sent-to-silent", Bug: "keep-broken-fence", Run: keySentToSilent},
 		{Name: "new-value-in-hint", Bug: "discard-any-hint", Run: newValueInHint},
 		{Name: "hint-of-missed-delete", Bug: "discard-unconfirmed", Run: hintOfMissedDelete},

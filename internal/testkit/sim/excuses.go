@@ -13,7 +13,6 @@ type excuse int
 const (
 	executedTwice excuse = iota
 	lateWrite
-	evicted
 	allDisksLost
 	outdatedLayout
 	recentCopy
@@ -49,16 +48,12 @@ type excuseTerms struct {
 func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 	return [...]excuseTerms{
 		executedTwice: {
-			"executed-twice", "a write that two nodes have executed", "until a write has seen both copies",
+			"executed-twice", "a write that two nodes have executed", "if its attempts are not numbered, until a write has seen both copies",
 			"If a write and its retry were executed on two sides of a network partition, the copy from the other side can arrive later as a sibling, even after a delete.",
 		},
 		lateWrite: {
-			"late-write", "a retried write", "if its client has named no time limit, or has lost its connection",
-			"If an HTTP, Redis or unary gRPC client stops waiting for a write, or if any client loses its connection, the write can still be executed after a later write.",
-		},
-		evicted: {
-			"evicted", "expired content", "once a write or a nearly full node has evicted it",
-			"Evicted content does not come back when the extension arrives.",
+			"late-write", "a retried write", "if its client does not number its attempts",
+			"If a client that names no deadline stops waiting for a write, or loses its connection, the write can still be executed after a later write.",
 		},
 		allDisksLost: {
 			"all-disks-lost", "a write", "once no disk has it",

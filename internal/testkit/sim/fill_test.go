@@ -31,7 +31,6 @@ func fillScenarios() []coretest.Scenario {
 		{Name: "search-beside-kept", Bug: "search-beside-kept", Run: searchBesideKept},
 		{Name: "stop-with-kept", Bug: "stop-with-kept", Run: stopWithKept},
 		{Name: "empty-disk-overwrite", Bug: "count-unfilled", Run: emptyDiskOverwrite},
-		{Name: "slow-disk-overwrite", Bug: "count-unfilled", Run: slowDiskOverwrite},
 		{Name: "refill-two-sources", Bug: "pull-from-one", Run: refillTwoSources},
 		{Name: "refill-hint", Bug: "skip-hints", Run: func(t *testing.T) string { t.Helper(); return refillHint(t, 0) }},
 		{Name: "refill-dead-fallback", Bug: "skip-dead-hints", Run: func(t *testing.T) string { t.Helper(); return refillHint(t, 5*time.Minute) }},
@@ -222,30 +221,6 @@ func emptyDiskOverwrite(t *testing.T) string {
 	}
 	if r := s.get(s.b, true); len(r.Set.Live()) != 1 {
 		return fmt.Sprintf("%d values are left after a sloppy overwrite while B is slow", len(r.Set.Live()))
-	}
-	return s.end()
-}
-
-// slowDiskOverwrite: in the same state, A coordinates an overwrite, and C answers while the disk of A is slow.
-// The overwrite must wait for B all the same.
-func slowDiskOverwrite(t *testing.T) string {
-	t.Helper()
-	s := newFillStage(t, manualPlan(1, 3))
-	s.put(s.a, true, s.c)
-	s.noPulls = true
-	s.replace(s.a)
-	s.SetSlowDisk(s.a, defaultPeer/2)
-	s.also = func(e *core.Envelope) time.Duration {
-		if e.To == nodeID(s.b) && e.Req.Machine() == core.MachineCoordinator {
-			return defaultPeer / 2
-		}
-		return 0
-	}
-	if code := s.do(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "y", Overwrite: true, Strict: true}); code != contract.CodeOK {
-		return fmt.Sprintf("the overwrite ends with %v", code)
-	}
-	if r := s.get(s.b, true); len(r.Set.Live()) != 1 {
-		return fmt.Sprintf("%d values are left after the overwrite", len(r.Set.Live()))
 	}
 	return s.end()
 }

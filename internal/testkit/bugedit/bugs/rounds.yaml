@@ -31,7 +31,7 @@
       after: 'lasts :='
       code: 'lasts = lasts && set.Equal(merged)'
 
-- name: remove-lender
+- name: remove-one-of-equals
   mistake: A round removes a life although another life with the same expiry stays.
   edits:
     - in: model/expiry.Removable
@@ -93,7 +93,7 @@
     - in: machine/removal.Remover.trim
       skip: 'if len(r.silent)'
 
-- name: no-fence
+- name: ignore-fence
   mistake: A round without a silent member removes keys that are older than its death.
   edits:
     - in: machine/removal.fence.isOlderThan
