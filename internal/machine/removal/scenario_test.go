@@ -370,10 +370,10 @@ func TestServeRefuses(t *testing.T) {
 		change func(e *core.Envelope, m *core.Confirm)
 		want   core.Refusal
 	}{
-		"other members":       {func(_ *core.Envelope, m *core.Confirm) { m.Members++ }, core.RefusedBehind},
-		"newer layout":        {func(e *core.Envelope, _ *core.Confirm) { e.Stamp.Layout.Number++ }, core.RefusedBehind},
-		"not an owner": {func(e *core.Envelope, _ *core.Confirm) { e.From = c.other.id }, core.RefusedNotOwner},
-		"unknown partition":   {func(e *core.Envelope, _ *core.Confirm) { e.Partition = 8 }, core.RefusedInvalid},
+		"other members":     {func(_ *core.Envelope, m *core.Confirm) { m.Members++ }, core.RefusedBehind},
+		"newer layout":      {func(e *core.Envelope, _ *core.Confirm) { e.Stamp.Layout.Number++ }, core.RefusedBehind},
+		"not an owner":      {func(e *core.Envelope, _ *core.Confirm) { e.From = c.other.id }, core.RefusedNotOwner},
+		"unknown partition": {func(e *core.Envelope, _ *core.Confirm) { e.Partition = 8 }, core.RefusedInvalid},
 		"key of another partition": {func(_ *core.Envelope, m *core.Confirm) {
 			m.Keys = []core.KeyDigest{{Key: newKey("of another partition")}}
 		}, core.RefusedInvalid},
