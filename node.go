@@ -279,8 +279,7 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 	n.RecordCacheBytes, n.PackedCacheBytes = divideRecordCache(int(c.RecordCacheBytes))
 	n.ReadBytes = o.RequestMemory / readShare
 	n.LargeVersions, n.IndexBytes = largeVersions, int(c.RecordCacheBytes)/indexShare
-	n.InMemory = c.StorageEngine == memory.Name
-	if !n.InMemory {
+	if c.StorageEngine != memory.Name {
 		n.JournalBytes = share.Of(journalBytes, n.Shards)
 	}
 	if engines.Ingests(o.Storage.Engine) {

@@ -143,7 +143,7 @@ func TestCallersThatWaitAreServed(t *testing.T) {
 		began := time.Now()
 		for caller := range callers {
 			go func() {
-				n := caller % len(c.nodes) // each has its own keys, because overwrites that meet need a second version
+				n := caller % len(c.nodes) // each has its own keys, because overwrites that meet leave siblings
 				for i := range each {
 					results <- c.nodes[n].Do(t.Context(), &clientop.Request{
 						Op: clientop.OpPut, Key: kvstore.NewKey(fmt.Appendf(nil, "key-%d-%d", n, (caller*each+i*7)%5000)), Value: []byte("v"),

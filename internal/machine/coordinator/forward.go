@@ -107,7 +107,7 @@ func (f *forwarding) begin(_ core.Now, out *core.Out) outcome {
 		f.skipEarlierOwners()
 	}
 	if r.each {
-		// An overwrite may read and write in the other datacentres before it mints its second version. On a long link,
+		// An overwrite reads in the other datacentres before it mints its version. On a long link,
 		// one owner after the other would run out of time.
 		f.giveMoreTime(2 * r.c.longestForeignTrip())
 	}
@@ -131,7 +131,7 @@ func (f *forwarding) longestOwnerTrip() (trip time.Duration) {
 }
 
 // listOwners makes the other owners the peers, the fastest one first. An overwrite goes to the first one that is alive,
-// so that overwrites in sequence meet at one node and need no second version.
+// so that overwrites in sequence meet at one node and replace each other.
 func (f *forwarding) listOwners() {
 	r, c := f.r, f.r.c
 	r.calls.addOwners(r.partition, c.view.ReadLayout()) // if this node is an owner, it has no disk space

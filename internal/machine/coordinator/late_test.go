@@ -155,7 +155,7 @@ func TestLateForwardIsSentAgain(t *testing.T) {
 	}
 }
 
-// An overwrite may need two round trips before its second version. If they take longer than one owner has, the next owner gets
+// An overwrite reads before it mints its version. If that takes longer than one owner has, the next owner gets
 // more time, because it would fail in the same way.
 func TestNextOwnerGetsMoreTimeAfterATimeout(t *testing.T) {
 	b := newBench(t, "f", 6)

@@ -44,7 +44,6 @@ type Options struct {
 	RecordCacheBytes int    // size of the record cache, for all shards together; 0: no cache
 	PackedCacheBytes int    // the same for the records that it has evicted, which are kept encoded
 	JournalBytes     int    // see replica.Config
-	InMemory         bool   // see handoff.Config
 	SliceBytes       int    // see handoff.Config; 0 unless the engine has kvstore.Bulk
 	ChunkKeys        int    // see handoff.Config
 	IndexBytes       int    // memory for the indexes of large sets and maps, for all shards together
