@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
@@ -89,8 +90,24 @@ func (f *forwarding) skipEarlierOwners() {
 			idle++
 		}
 	}
-	for range earlier % (idle + 1) {
-		r.calls.inState(quorum.Idle).State = quorum.Skipped
+	if idle == 0 {
+		return
+	}
+	turns := idle
+	if r.rule.Sloppy {
+		turns++ // for the fallbacks
+	}
+	peers, passed := r.calls.peers, earlier%turns
+	for range passed {
+		i := slices.IndexFunc(peers, func(p peer) bool { return p.State == quorum.Idle })
+		if passed == idle {
+			peers[i].State = quorum.Skipped
+			continue
+		}
+		// The owner goes to the end. If it were skipped, it would not be asked while another owner is silent.
+		first := peers[i]
+		copy(peers[i:], peers[i+1:])
+		peers[len(peers)-1] = first
 	}
 }
 
