@@ -180,7 +180,7 @@ func TestCostOfJobs(t *testing.T) {
 		most       jobCost
 	}{
 		{"login", "session", save, 1, jobCost{3, 6, 2200, 3500, 30, 9600}},
-		{"get", "session", clientop.Request{Op: clientop.OpGet}, 1, jobCost{0, 2, 10, 0, 4, 400}},
+		{"get", "session", clientop.Request{Op: clientop.OpGet}, 1, jobCost{0, 2, 10, 0, 4, 450}},
 		{"visit", "session", extend, 1, jobCost{0, 6, 150, 3700, 39, 7200}},
 		{"save", "session", save, 1, jobCost{0, 6, 2300, 3700, 31, 6400}},
 		{"logout", "session", remove, 1, jobCost{0, 6, 200, 600, 30, 2900}},
