@@ -364,6 +364,8 @@ export interface components {
             /** @description For a get, as the `Dynamo-Seen` header. */
             seen?: string | null;
             latest?: boolean | null;
+            /** @description For a write, as the `Dynamo-Receipts` header. */
+            receipts?: string[] | null;
         };
         /**
          * @description The answer to a batch.
@@ -1130,6 +1132,8 @@ export interface components {
             values?: components["schemas"]["Value"][];
             /** @description for a later write; also the get of a deleted key has one. */
             context?: string;
+            /** @description of a write, if the batch has the Dynamo-Attempt header. */
+            receipt?: string;
             /** @description absent after a success. */
             error?: components["schemas"]["Error"];
         };
