@@ -69,6 +69,7 @@ type node struct {
 	freed          int // the sum of Frees, less what was written
 	full           bool
 	reserveUsed    bool // a full node has no reserve left
+	erasuresUsed   bool // and it has no space for records that are erased next
 	rewritesUsed   bool // and it has written as many records again as it may
 	onlyForDeletes bool // the rest of its reserve is for deletes
 	keepsHeadroom  bool
@@ -80,6 +81,7 @@ func (n *node) Reserve(_ kvstore.GuardedKey, _ int, needed func() bool) bool {
 func (n *node) HasSpace() bool             { return !n.full }
 func (n *node) IsFull() bool               { return n.full }
 func (n *node) FitsReserve(bytes int) bool { return bytes <= 0 || !n.reserveUsed }
+func (n *node) FitsErasure(int) bool       { return !n.erasuresUsed }
 func (n *node) CanRefill(int) bool         { return !n.reserveUsed }
 func (n *node) MayRewrite(int, bool) bool  { return !n.rewritesUsed }
 func (n *node) KeepsHeadroom() bool        { return n.keepsHeadroom }

@@ -62,6 +62,8 @@ type Space interface {
 	FitsReserve(bytes int) bool
 	// CanSpare is like FitsReserve, but also leaves enough for deletes.
 	CanSpare(bytes int) bool
+	// FitsErasure is like FitsReserve, for a new record that is erased next. It allows a little more.
+	FitsErasure(bytes int) bool
 	// CanRefill is like FitsReserve, for data that the node's earlier disk has had.
 	CanRefill(bytes int) bool
 	// MayRewrite reports whether a full disk can write a record of so many bytes again, for a promise or after one.

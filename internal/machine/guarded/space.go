@@ -62,8 +62,8 @@ func (m *Machine) fullDiskAccepts(q *core.Accept, own *keystate.Record, next *ke
 	switch {
 	case next.IsEmpty():
 		// The owners erase it next, which is the only way in which the delete of a small value frees space. An owner that has
-		// missed the key gets a record until then, so the rounds that run at one time limit the space.
-		return true
+		// missed the key gets a record until then. Without a limit, the rounds of all other owners together would stop the node.
+		return own.Promised != 0 || m.space.FitsErasure(m.growth(q, own))
 	case addsNoData(own.State, next):
 		// Even a delete or a new TTL adds an outcome and a due entry. Without this limit, enough of them would stop the node.
 		growth := m.growth(q, own) - numberGrowth

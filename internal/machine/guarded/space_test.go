@@ -169,6 +169,22 @@ func TestFullOwnerStoresNoTombstoneForKeyThatItHasMissed(t *testing.T) {
 	}
 }
 
+// Until its erasure, each key that the owner has missed needs a record. Many of them at once would stop the node.
+func TestErasureWaitsForSpaceAtAnOwnerThatHasMissedTheKey(t *testing.T) {
+	c := newCluster(t, "abc")
+	b := c.nodes["b"]
+	b.full, b.reserveUsed, b.erasuresUsed = true, true, true
+	c.set("abc", value("x"))
+	c.set("abc", clientop.GuardedValue{})
+	if c.run("abc", keystate.KeepOutcomes+2*duePause); c.countRecords("a", kvstore.IsGuardedKey) == 0 || b.counters.Erased > 0 {
+		t.Fatal("the full disk has stored a record, although it had no space")
+	}
+	b.erasuresUsed = false
+	if c.run("abc", keystate.KeepOutcomes+2*duePause); c.countRecords("a", kvstore.IsGuardedKey) != 0 {
+		t.Error("the key is not erased when there is space")
+	}
+}
+
 // Each change writes the whole record again. Enough changes of large values would stop a node whose disk is full.
 func TestFullOwnersPaceRewrites(t *testing.T) {
 	c := newCluster(t, "abc")

@@ -51,6 +51,7 @@ func (g *gauge) setOnlyRefill(only bool) {
 func (g *gauge) publish() {
 	next := core.Space{State: stateOf(g.space.State()), Allowance: g.space.Allowance() / g.shards, KeepsHeadroom: g.keepsHeadroom}
 	next.ForDeletes = g.space.Reserve() / 2 / g.shards
+	next.ForErasures = g.space.ErasureAllowance() / g.shards
 	_, full := g.space.Thresholds()
 	next.NearlyFull = next.State == core.SpaceFull || next.State == core.SpaceLow && g.space.Last().Left/2 <= full
 	if next.Allowance > uint64(share.Of(ampleSpace, int(g.shards))) {

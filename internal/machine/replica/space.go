@@ -73,6 +73,12 @@ func (r *Replica) CanSpare(bytes int) bool {
 	return bytes <= 0 || r.space.fits(uint64(bytes)+r.space.ForDeletes)
 }
 
+// FitsErasure reports whether a full node can store a new record of so many bytes until it is erased.
+func (r *Replica) FitsErasure(bytes int) bool {
+	s := &r.space
+	return s.fits(uint64(bytes)) || s.used+s.usedBefore+uint64(bytes) <= s.ForErasures
+}
+
 // CanRefill reports whether a full node can store so many bytes that its earlier disk has had.
 func (r *Replica) CanRefill(bytes int) bool { return r.space.fitsRefill(uint64(bytes)) }
 

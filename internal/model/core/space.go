@@ -36,6 +36,8 @@ type Space struct {
 	Allowance uint64
 	// ForDeletes is the last part of the Allowance, which only deletes may use. It is half of the whole reserve.
 	ForDeletes uint64
+	// ForErasures takes the place of the Allowance for records of guarded keys that are erased next. It is larger.
+	ForErasures uint64
 	// KeepsHeadroom is as in kvstore.SpaceReport.
 	KeepsHeadroom bool
 	// Measurement is the number of the measurement. A shard takes each Allowance once.

@@ -132,6 +132,10 @@ func (g *Gauge) Thresholds() (low, full uint64) {
 // ever becoming Full.
 func (g *Gauge) Allowance() uint64 { return g.last.Left - min(g.last.Left, g.untouched()) }
 
+// ErasureAllowance returns the Allowance for records that are erased right after they were written. They free other space, so they may
+// take half of what is kept for the engine.
+func (g *Gauge) ErasureAllowance() uint64 { return g.last.Left - min(g.last.Left, g.untouched()/2) }
+
 // Reserve returns the Allowance at the full threshold.
 func (g *Gauge) Reserve() uint64 {
 	_, full := g.Thresholds()
