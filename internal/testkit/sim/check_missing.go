@@ -160,7 +160,9 @@ func (c *missingChecker) knowsHintsUntil(p *process, a *attempt) (until time.Dur
 func (c availabilityChecker) mayLackOwner(a *attempt, at reach, r *clientop.Result) bool {
 	o := a.operation
 	reportsMissing := o.op == clientop.OpGet || o.write != nil && o.write.update != nil && o.write.update.IsExpire()
-	if !r.IsFallbacksOnly() || !reportsMissing {
+	refusal := *r
+	refusal.Outcome = clientop.NotWritten // it is unknown if another node was asked to execute the write before
+	if !refusal.IsFallbacksOnly() || !reportsMissing {
 		return false
 	}
 	l := at.coordinator.view.ReadLayout()

@@ -84,7 +84,9 @@ func (c transactionChecker) checkFirstOwner(p *process, a *attempt) {
 	}
 	at, l := availabilityChecker(c).reachOf(p, a), p.view.ReadLayout()
 	healthy := at.owners&^at.working == 0 && p.isIn(at.working) && c.undisturbedSince(a.began)
-	waitsForLink := o.isEach() // then the first owner can be too slow in a healthy datacentre
+	// A search waits for all members, so one lost message can make a healthy first owner too slow.
+	maySearch := o.seen != nil || o.options.Previous && o.write.receipt != nil
+	waitsForLink := o.isEach() || maySearch && (c.plan.Datacentres != nil || c.plan.Noise.Share > 0)
 	if !healthy || waitsForLink || a.view.Stamp() != p.view.Stamp() {
 		return
 	}
