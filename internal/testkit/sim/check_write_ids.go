@@ -89,7 +89,7 @@ func (c writeIDChecker) checkRemembered(p *process) {
 	// What the crash has undone can be replaced again by a merge that never meets the version.
 	replaced = slices.DeleteFunc(replaced, func(v replacedVersion) bool {
 		stored := p.latest[v.key.index]
-		return c.now-v.at >= id.MaxMessageAge || !stored.Clock.Covers(v.dot) || hasDot(stored, v.dot)
+		return c.now-v.at >= id.MaxMessageAge || v.at <= p.lostDisk.replacedAt || !stored.Clock.Covers(v.dot) || hasDot(stored, v.dot)
 	})
 	if len(replaced) == 0 {
 		return

@@ -29,6 +29,7 @@ type lostDiskState struct {
 	newestStamp core.Stamp      // the newest one that the node had used before it got an old copy
 	lostStamp   core.Stamp      // the newest one of all its lost disks
 	planned     bool            // an operator has replaced the latest lost disk, when the node was allowed to stop
+	replacedAt  time.Duration   // when the node last got another disk
 	hasLostData bool            // a disk of the node has been replaced or damaged
 	notRestored bool            // some lost data is not restored
 	discard     discardState
@@ -308,6 +309,7 @@ func (w *world) replaceDisk(p *process, data table) {
 	own, kept := p.durable, p.hints.durable
 	oldCopy := slices.ContainsFunc(data, func(r row) bool { return kvstore.IsControlKey(r.key) })
 	p.disk.replace(data)
+	p.lostDisk.replacedAt = w.now
 	w.loadDisk(p)
 	w.loseKept(p)
 	p.loseVotes()
