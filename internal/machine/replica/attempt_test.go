@@ -20,6 +20,7 @@ func attemptScenarios() []coretest.Scenario {
 		{Name: "cancelled-attempt", Bug: "execute-cancelled", Run: cancelledAttempt},
 		{Name: "removed-before-retry", Bug: "retry-restores-member", Run: removedBeforeRetry},
 		{Name: "retry-beside-addition", Bug: "retry-replaces-additions", Run: retryBesideAddition},
+		{Name: "retry-as-sample", Bug: "sample-counts-as-replaced", Run: retryAsSample},
 		{Name: "cancelled-reset", Bug: "cut-seen-amounts", Run: cancelledReset},
 	}
 }
@@ -122,6 +123,23 @@ func removedBeforeRetry(t *testing.T) string {
 	a.apply(b.execute(changeAt(1, 2, types.Put, "ann", "eve")))
 	b.apply(a.read())
 	return a.differsFrom("ann") + b.differsFrom("ann")
+}
+
+// Retries add the members of a large set. Each is a sample in the excerpt before a later change, and not in the one after it.
+func retryAsSample(t *testing.T) string {
+	t.Helper()
+	a := newHarness(t)
+	a.Replica = New(Config{Self: "a", Start: 1, Shards: 1, LargeVersions: 2, IndexBytes: 1 << 20, CacheBytes: 1 << 20}, a.store)
+	var members []string
+	for n := range uint64(16) {
+		members = append(members, fmt.Sprintf("m%02d", n))
+		w := changeAt(n+1, uint8(2-n%2), types.Put, members[n])
+		w.Large, w.Earlier = true, core.EarlierUnknown
+		a.execute(w)
+		a.commit()
+	}
+	a.apply(a.read())
+	return a.differsFrom(members...)
 }
 
 // A adds a member, and another client adds it again there. B gets only the second addition, and executes the retry of the first one.

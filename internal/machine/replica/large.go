@@ -159,6 +159,10 @@ func (r *Replica) putChange(key kvstore.Key, k *largeKey, c *version.Change, clo
 		invariant.Check(after.hash == r.hash(key.Bytes(), whole.set), "the hash of an index is that of its record")
 		invariant.Check(dueOf(key.Data(), &after) == dueOf(key.Data(), &whole), "an excerpt is due when its key is")
 	}
+	// The two excerpts may have different samples of a life. If the earlier sample counted as replaced, this node would remove that member.
+	stays := func(v version.Version) bool { return v.Kind != version.Part || k.index.Set().Find(v.Dot) != nil }
+	replaced := version.Siblings{Clock: before.set.Clock, Versions: slices.DeleteFunc(slices.Clone(before.set.Versions), stays)}
+	r.replacedMembers.add(key.Data(), replaced, after.set)
 	r.putEncoded(key.Data(), before, after, value, out)
 	out.Writes[len(out.Writes)-1].Kept = kept
 	return k.whole

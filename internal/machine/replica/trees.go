@@ -65,7 +65,9 @@ func (r *Replica) putEncoded(dataKey []byte, before, after record, value []byte,
 	r.updateDue(dataKey, &before, &after, out)
 	r.updateRows(dataKey, before, after, out)
 	r.noteReplaced(dataKey, before.set.Versions, after.set.Versions, out)
-	r.replacedMembers.add(dataKey, before.set, after.set)
+	if !before.isExcerpt { // putChange does it for these
+		r.replacedMembers.add(dataKey, before.set, after.set)
+	}
 	r.store.putEncoded(dataKey, after, value, out)
 	r.store.replaces(before.set.Clock)
 	written := &out.Writes[len(out.Writes)-1]

@@ -69,3 +69,10 @@
   edits:
     - in: machine/removal.oldCuts.confirm
       start: return true
+
+- name: sample-counts-as-replaced
+  mistake: A member of a large set counts as replaced when it is no longer a sample of the excerpt.
+  edits:
+    - in: machine/replica.Replica.putChange
+      after: replaced :=
+      code: replaced = before.set
