@@ -35,7 +35,7 @@ func sendAndClose(t *testing.T, addr string, send func(net.Conn) error) func() s
 		t.Fatal(err)
 	}
 	return func() string {
-		defer conn.Close()
+		defer func() { _ = conn.Close() }()
 		replies, _ := io.ReadAll(conn) // the node may reset the connection
 		return string(replies)
 	}
@@ -75,7 +75,7 @@ func TestAbandonedWritesAfterShortPause(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	kv := dynamov1.NewKVClient(conn)
 	if _, err := kv.Get(t.Context(), &dynamov1.GetRequest{Key: []byte("nc")}); err != nil {
 		t.Fatal(err)

@@ -27,9 +27,12 @@ func orPanic[T any](value T, err error) T {
 
 // contextOverHTTP returns the context in the answer to a request.
 func contextOverHTTP(t *testing.T, method, url string) *dynamo.Context {
-	response := orPanic(http.DefaultClient.Do(orPanic(http.NewRequestWithContext(t.Context(), method, url, nil))))
+	response, err := http.DefaultClient.Do(orPanic(http.NewRequestWithContext(t.Context(), method, url, nil)))
+	if err != nil {
+		t.Fatal(err)
+	}
 	defer http.DefaultClient.CloseIdleConnections()
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 	orPanic(io.Copy(io.Discard, response.Body))
 	return orPanic(dynamo.ParseContext(response.Header.Get("Dynamo-Context")))
 }
@@ -92,7 +95,7 @@ func TestStreamsGetCountsOnlyOnRequest(t *testing.T) {
 	n, ctx := startNode(t, "n1", memoryConfig(1)), t.Context()
 	orPanic(n.Counter("k").Add(ctx, 1))
 	conn := orPanic(grpc.NewClient(n.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials())))
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	stream := orPanic(dynamov1.NewKVClient(conn).Stream(ctx))
 	for _, asks := range []bool{false, true} {
 		for _, r := range []*dynamov1.Request{

@@ -91,19 +91,19 @@ func (x *transaction) mustCommit(how string) string {
 	return ""
 }
 
-func (c *cluster) createAndDelete(key string) {
-	c.at(key).set("abc", value("1"))
-	c.at(key).set("abc", clientop.GuardedValue{})
+func (c *cluster) createAndDelete() {
+	c.at("x").set("abc", value("1"))
+	c.at("x").set("abc", clientop.GuardedValue{})
 }
 
 func watchMissesRemoval(t *testing.T) string {
 	c := newCluster(t, "abc")
 	w := c.watch("x")
-	c.createAndDelete("x")
+	c.createAndDelete()
 	early := c.exec(w, "set x 2").mustAbort("a create and a delete")
 
 	x := c.exec(c.watch("x"), "set x 2").before(clientop.CommitStep)
-	c.createAndDelete("x")
+	c.createAndDelete()
 	return cmp.Or(early, x.mustAbort("a create and a delete that follow its read"))
 }
 
@@ -137,7 +137,7 @@ func watchOutlivesRecord(t *testing.T) string {
 	c := newCache(t)
 	c.sweepOften()
 	w := c.watch("x")
-	c.createAndDelete("x")
+	c.createAndDelete()
 	c.run("abc", soonErased)
 	return c.exec(w, "set x 2").mustAbort("the record of a write was erased")
 }
@@ -146,7 +146,7 @@ func watchCommitsLate(t *testing.T) string {
 	c := newCache(t)
 	c.sweepOften()
 	x := c.exec(c.watch("x"), "set x 2").before(clientop.CommitStep)
-	c.createAndDelete("x")
+	c.createAndDelete()
 	c.run("abc", soonErased)
 	return x.mustAbort("the record of a write that followed its read was erased")
 }
@@ -170,7 +170,7 @@ func watchRenewsChanged(t *testing.T) string {
 	c := newCache(t)
 	c.sweepOften()
 	changed, unchanged := c.watch("x"), c.watch("y")
-	c.createAndDelete("x")
+	c.createAndDelete()
 	for began := c.Now; c.Now < began+soonErased; {
 		c.run("abc", batch.RemovalMemory(c.database)/2)
 		c.runBatch(changed.Renew())
@@ -191,7 +191,7 @@ func TestOnlyWritesBreakAWatch(t *testing.T) {
 			c := newCache(t)
 			c.sweepOften()
 			if wasDeleted {
-				c.createAndDelete("x")
+				c.createAndDelete()
 				c.run("abc", 7*time.Second)
 			}
 			w := c.watch("x")
@@ -205,7 +205,7 @@ func TestOnlyWritesBreakAWatch(t *testing.T) {
 
 func TestNoRemovalIsStoredBeforeTheAgreement(t *testing.T) {
 	c := newAgreedCluster(t, core.FormatOldest)
-	c.createAndDelete("x")
+	c.createAndDelete()
 	read := c.await(c.submit("a", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}}))
 	if read.Guarded.Removed != 0 {
 		t.Errorf("the owners have stored the removal %d, which release 0.9 takes for a version", read.Guarded.Removed)

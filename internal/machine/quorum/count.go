@@ -55,7 +55,7 @@ func (q *Quorum) Count(l *ring.Layout) Tally {
 	// an acknowledged write.
 	t := Tally{Need: q.Need(l), Total: len(owners)}
 	for _, n := range owners {
-		owner, _ := q.owner(n)
+		owner := q.owner(n)
 		switch q.voteOf(l, owner) {
 		case yes:
 			t.Yes++
@@ -163,7 +163,7 @@ func (q *Quorum) spareFallbacks(l *ring.Layout) (n int) {
 
 // mayAnswer reports whether an owner may still answer. One that looks dead, or has failed once, does not count.
 func (q *Quorum) mayAnswer(n id.Node) bool {
-	owner, _ := q.owner(n)
+	owner := q.owner(n)
 	open := owner.State == Idle || owner.State == Asked || owner.State == Stale
 	return open && !owner.Missed && q.Cluster.Status(n) != core.Dead
 }
@@ -171,7 +171,7 @@ func (q *Quorum) mayAnswer(n id.Node) bool {
 // lackFallback returns the owners in l that cannot be reached, and for which no peer votes.
 func (q *Quorum) lackFallback(l *ring.Layout) (owners []id.Node) {
 	for _, n := range l.Owners(q.Partition) {
-		if owner, _ := q.owner(n); q.isUnreachable(owner) && q.fallbackVote(l, n) == no {
+		if owner := q.owner(n); q.isUnreachable(owner) && q.fallbackVote(l, n) == no {
 			owners = append(owners, n)
 		}
 	}
@@ -208,6 +208,6 @@ func (q *Quorum) hasOwnerReturned(p *Voter) bool {
 	if p.For == "" {
 		return false
 	}
-	owner, _ := q.owner(p.For)
+	owner := q.owner(p.For)
 	return !q.isUnreachable(owner)
 }

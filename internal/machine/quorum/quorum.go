@@ -90,14 +90,14 @@ type Quorum struct {
 }
 
 // owner returns the part of a node as an owner.
-func (q *Quorum) owner(n id.Node) (v Voter, hasPart bool) {
+func (q *Quorum) owner(n id.Node) Voter {
 	if n == q.Self.Node {
-		return q.Self, true
+		return q.Self
 	}
 	for i := range q.Peers {
 		if p := &q.Peers[i]; p.Node == n && p.For == "" {
-			return *p, true
+			return *p
 		}
 	}
-	return Voter{Node: n}, false
+	return Voter{Node: n}
 }

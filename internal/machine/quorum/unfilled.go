@@ -15,7 +15,7 @@ import (
 func (q *Quorum) surplus(l *ring.Layout, need int) int {
 	unfilled := 0
 	for _, n := range l.Owners(q.Partition) {
-		if owner, _ := q.owner(n); owner.State == Done && owner.Unfilled {
+		if owner := q.owner(n); owner.State == Done && owner.Unfilled {
 			unfilled++
 		}
 	}
@@ -28,7 +28,7 @@ func (q *Quorum) surplus(l *ring.Layout, need int) int {
 // FilledAnswers returns how many filled owners in l have answered.
 func (q *Quorum) FilledAnswers(l *ring.Layout) (n int) {
 	for _, node := range l.Owners(q.Partition) {
-		if owner, _ := q.owner(node); owner.State == Done && !owner.Unfilled {
+		if owner := q.owner(node); owner.State == Done && !owner.Unfilled {
 			n++
 		}
 	}

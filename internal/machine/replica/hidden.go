@@ -75,16 +75,16 @@ func (r *Replica) RemoveVersions(key kvstore.Key, versions version.Clock, out *c
 }
 
 // withoutVersions returns the record without some versions, if it has seen all of them and keeps another one.
-func (rec record) withoutVersions(versions version.Clock) (after record, changed bool) {
-	if !rec.set.Clock.Dominates(versions) {
+func (r record) withoutVersions(versions version.Clock) (after record, changed bool) {
+	if !r.set.Clock.Dominates(versions) {
 		// This copy would lose the expiry version of a life, and could get a member later that then never expires. It
 		// loses the whole life in its next merge instead.
-		return rec, false
+		return r, false
 	}
-	after = rec
-	after.set = rec.set.WithoutVersions(versions)
+	after = r
+	after.set = r.set.WithoutVersions(versions)
 	left := len(after.set.Versions)
-	return after, 0 < left && left < len(rec.set.Versions)
+	return after, 0 < left && left < len(r.set.Versions)
 }
 
 // DiscardHint removes the hint and the markers of a key. The caller must know from a removal round that the key is deleted or has

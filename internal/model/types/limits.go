@@ -26,7 +26,7 @@ func FieldsOverLimit(set version.Siblings, at int64) int {
 		return 0
 	}
 	over := 0
-	for _, typ := range TypesIn(set) {
+	for _, typ := range AllOf(set) {
 		_, fields := ReadAs(set, at, typ)
 		over = max(over, len(fields)-MaxFields)
 	}

@@ -9,8 +9,8 @@ import (
 
 // Clients that cannot see each other's writes can create one key with several types. The key then keeps the content of each.
 
-// TypesIn returns the types of a key's live versions, in ascending order. Their content may have expired.
-func TypesIn(set version.Siblings) []Type {
+// AllOf returns the types of a key's live versions, in ascending order. Their content may have expired.
+func AllOf(set version.Siblings) []Type {
 	var found [MaxType + 1]bool
 	for i := range set.Versions {
 		if v := &set.Versions[i]; v.IsLive() {
@@ -32,7 +32,7 @@ func LatestWrite(set version.Siblings, typ Type) (timestamp int64) {
 
 // OtherSnapshots returns a snapshot for each type with content, except the given one. Most keys have none.
 func OtherSnapshots(set version.Siblings, at int64, except Type) (others []*Snapshot) {
-	for _, typ := range TypesIn(set) {
+	for _, typ := range AllOf(set) {
 		if typ == except {
 			continue
 		}

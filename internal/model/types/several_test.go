@@ -31,7 +31,7 @@ func TestEachRequestSeesItsType(t *testing.T) {
 	a.shows("map f=2")
 	a.srem(2, "x", "y")
 	a.apply(Set, 0, 0, contract.CodeWrongType, Change{Action: Put, Field: []byte("z")})
-	if got := TypesIn(a.set); !slices.Equal(got, []Type{Map}) {
+	if got := AllOf(a.set); !slices.Equal(got, []Type{Map}) {
 		t.Errorf("without members the key has the types %v", got)
 	}
 }

@@ -60,7 +60,7 @@ func RecordOf(key kvstore.Key, set version.Siblings, at int64) Record {
 		r.Values = valuesOf(set, at)
 		return r
 	}
-	for _, typ := range types.TypesIn(set) {
+	for _, typ := range types.AllOf(set) {
 		if typ == types.Value {
 			values, _ := types.AsValues(set, at) // a counter is a value with its number
 			r.Values = valuesOf(values, at)

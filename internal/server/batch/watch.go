@@ -45,8 +45,8 @@ func (r *Runner) KeepWatching(database uint8, connection clientop.Connection, wa
 			case <-r.stopped:
 				return
 			}
-			r.renew(database, connection, open)
-			least = memory / 8 // a watch is still due if its read has failed, or its key has changed
+			r.renew(database, connection, open) //nolint:contextcheck // jobs of other clients share its requests, so stop must not cancel them
+			least = memory / 8                  // a watch is still due if its read has failed, or its key has changed
 		}
 	})
 	return stop

@@ -111,9 +111,11 @@ func (c *keyRequest) setAttempt(a attempt, tokens []string) error {
 }
 
 // executeAttempt gives a request to the backend. After the success of a write whose client wants a receipt, it sets c.newReceipt.
+//
+//nolint:contextcheck // the context of the attempt is derived from ctx
 func (s *Server) executeAttempt(ctx context.Context, c *keyRequest, timeout time.Duration) clientop.Result {
 	if c.attempt.limited != nil {
-		ctx = c.attempt.limited //nolint:contextcheck // it is derived from ctx
+		ctx = c.attempt.limited
 	}
 	w := retry.Write{Acknowledged: true, Overwrites: c.Overwrites()} // the backend may change the request
 	if c.attempt.number > 1 {

@@ -117,8 +117,14 @@ func TestRateLimitersStayBounded(t *testing.T) {
 		hits   bool
 		dead   int
 	}{
-		{time.Second, true, healthy}, {time.Second, false, healthy}, {short, true, healthy}, {short, false, healthy},
-		{time.Second, true, fallback}, {time.Second, false, firstOwner}, {short, true, firstOwner}, {short, false, fallback},
+		{time.Second, true, healthy},
+		{time.Second, false, healthy},
+		{short, true, healthy},
+		{short, false, healthy},
+		{time.Second, true, fallback},
+		{time.Second, false, firstOwner},
+		{short, true, firstOwner},
+		{short, false, fallback},
 	} {
 		window := test.window
 		t.Run(fmt.Sprintf("window=%v/hits=%v/dead=%d", window, test.hits, test.dead), func(t *testing.T) {

@@ -41,7 +41,7 @@ func newRetryStage(t *testing.T, n numbering) retryStage {
 	for i := range s.owners {
 		s.cut(s.others[0], s.owners, true)
 		s.SetCut(s.others[0], s.owners[i], false)
-		s.expect(Request{Node: s.others[0], Op: clientop.OpDelete, Key: "k", Client: 7}, contract.CodeOK)
+		s.mustSucceed(Request{Node: s.others[0], Op: clientop.OpDelete, Key: "k", Client: 7})
 	}
 	s.cut(s.others[0], s.owners, false)
 	s.run(2 * time.Second) // the clocks are forgotten after 10 s
@@ -49,10 +49,10 @@ func newRetryStage(t *testing.T, n numbering) retryStage {
 	return s
 }
 
-func (s retryStage) expect(r Request, want contract.Code) {
+func (s retryStage) mustSucceed(r Request) {
 	s.t.Helper()
-	if code := s.do(r); code != want {
-		s.t.Fatalf("the %v ends with %v; want %v", r.Op, code, want)
+	if code := s.do(r); code != contract.CodeOK {
+		s.t.Fatalf("the %v ends with %v", r.Op, code)
 	}
 }
 
@@ -87,9 +87,9 @@ func forwardedThenDeleted(t *testing.T) string {
 	for i := range Replicas { // any of them may be asked first
 		s := newRetryStage(t, numberedByNode)
 		s.mute(s.owners[i])
-		s.expect(Request{Node: s.others[0], Op: clientop.OpPut, Key: "k", Value: "x", Blind: true}, contract.CodeOK)
+		s.mustSucceed(Request{Node: s.others[0], Op: clientop.OpPut, Key: "k", Value: "x", Blind: true})
 		s.cut(s.owners[i], append(s.owners[:Replicas:Replicas], s.others...), true)
-		s.expect(Request{Node: s.owners[(i+1)%Replicas], Op: clientop.OpDelete, Key: "k", Client: 1}, contract.CodeOK)
+		s.mustSucceed(Request{Node: s.owners[(i+1)%Replicas], Op: clientop.OpDelete, Key: "k", Client: 1})
 		if bad := s.outcome(); bad != "" {
 			return bad
 		}
@@ -109,7 +109,7 @@ func failedThenDeleted(t *testing.T) string {
 	if s.do(Request{Node: s.owners[0], Op: clientop.OpPut, Key: "k", Value: "x", Blind: true}) == contract.CodeOK {
 		t.Fatal("an isolated node has acknowledged a put")
 	}
-	s.expect(Request{Node: s.owners[1], Op: clientop.OpDelete, Key: "k", Overwrite: true}, contract.CodeOK)
+	s.mustSucceed(Request{Node: s.owners[1], Op: clientop.OpDelete, Key: "k", Overwrite: true})
 	return s.outcome()
 }
 
@@ -120,8 +120,8 @@ func missedThenDeleted(t *testing.T) string {
 	for _, near := range []int{s.owners[0], s.others[0]} {
 		s.cut(near, []int{s.owners[1], s.owners[2], s.others[1]}, true)
 	}
-	s.expect(Request{Node: s.owners[0], Op: clientop.OpPut, Key: "k", Value: "x", Blind: true}, contract.CodeOK)
-	s.expect(Request{Node: s.owners[1], Op: clientop.OpDelete, Key: "k", Overwrite: true}, contract.CodeOK)
+	s.mustSucceed(Request{Node: s.owners[0], Op: clientop.OpPut, Key: "k", Value: "x", Blind: true})
+	s.mustSucceed(Request{Node: s.owners[1], Op: clientop.OpDelete, Key: "k", Overwrite: true})
 	return s.outcome()
 }
 
@@ -168,13 +168,13 @@ func TestCutsAreRemovedFromHotKey(t *testing.T) {
 	for range id.ShortenCuts + 1 {
 		s.do(Request{Node: a, Op: clientop.OpPut, Key: "k", Value: "x", Blind: true})
 	}
-	s.expect(Request{Node: b, Op: clientop.OpPut, Key: "k", Value: "y", Overwrite: true}, contract.CodeOK)
+	s.mustSucceed(Request{Node: b, Op: clientop.OpPut, Key: "k", Value: "y", Overwrite: true})
 	if cuts() != id.ShortenCuts+1 {
 		t.Fatalf("the key has %d cuts after %d failed puts", cuts(), id.ShortenCuts+1)
 	}
 	s.heal()
 	for end := s.Now() + 10*time.Minute; s.Now() < end; s.run(10 * time.Second) {
-		s.expect(Request{Node: b, Op: clientop.OpPut, Key: "k", Value: "z", Overwrite: true, Client: 1}, contract.CodeOK)
+		s.mustSucceed(Request{Node: b, Op: clientop.OpPut, Key: "k", Value: "z", Overwrite: true, Client: 1})
 	}
 	if cuts() != 0 {
 		t.Errorf("the key still has %d cuts", cuts())

@@ -42,7 +42,7 @@
   mistake: A node removes those versions of a life that it has, although it has missed others.
   edits:
     - in: machine/replica.record.withoutVersions
-      skip: 'if !rec.set.Clock.Dominates'
+      skip: 'if !r.set.Clock.Dominates'
 
 - name: remove-delete-records
   mistake: A hidden share is removed together with the deletes that it records.
