@@ -378,8 +378,10 @@ func (w *watched) unreachable() {
 	})
 	w.grows(1, "dynamo_quorum_total{result=expired,type=write}", func() {
 		w.grows(1, "dynamo_requests_total{op=put,status=timeout}", func() {
+			blind := strict
+			blind.Overwrite = false // an overwrite would fail in its read
 			for i := range keys {
-				w.do(0, clientop.OpPut, key(i), strict, short)
+				w.do(0, clientop.OpPut, key(i), blind, short)
 			}
 		})
 	})

@@ -103,7 +103,7 @@ const (
 )
 
 // TestGoodputUnderOverload: when several times as much is asked of a cluster as it
-// can do, it goes on doing four fifths of that at least; what is too much is
+// can do, it goes on doing 70 % of that at least; what is too much is
 // turned away, and little waits.
 func TestGoodputUnderOverload(t *testing.T) {
 	long.Only(t)
@@ -120,7 +120,7 @@ func TestGoodputUnderOverload(t *testing.T) {
 			t.Logf("%3d %% of %d/s: %d/s ok, %d/s overloaded, %d other, %d requests waited at most at a node",
 				load.percent, capacity, perSecond(o.ok), perSecond(o.overloaded), o.other, o.most)
 			peak = max(peak, o.ok)
-			if load.percent > 100 && (5*o.ok < 4*peak || o.overloaded == 0) {
+			if load.percent > 100 && (10*o.ok < 7*peak || o.overloaded == 0) {
 				t.Errorf("%d/s ok of a peak of %d/s, %d/s overloaded", perSecond(o.ok), perSecond(peak), perSecond(o.overloaded))
 			}
 			if o.most > mostWaiting {

@@ -61,6 +61,7 @@ func TestSlowDiskDelaysNoQuorumWithoutIt(t *testing.T) {
 				if r := c.put(n, fmt.Sprint(i), "v"); r.Outcome != clientop.Written {
 					t.Fatalf("put %d through %s: %v", i, name(n), r.Code)
 				}
+				d, began = max(d, time.Since(began)), time.Now()
 				if r := c.get(n, fmt.Sprint(i)); r.Code != contract.CodeOK {
 					t.Fatalf("get %d through %s: %v", i, name(n), r.Code)
 				}
