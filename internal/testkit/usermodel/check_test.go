@@ -118,6 +118,10 @@ func TestCheck(t *testing.T) {
 		"a counter shows one sibling":       {sequence(blind(0), blind(1), add(2)), values(20), ""},
 		"a field shows one put":             {sequence(field("f", 0), field("f", 1).seeing()), Read{Type: Map, Fields: []Field{{"f", 4}}}, ""},
 
+		"a TTL outlasts a longer one that was shortened": {
+			sequence(a, expire(2*passed).seeing(0), expire(ahead).seeing(0), expire(passed).seeing(0, 2), b.seeing(0, 2, 3).at(passed+passed/2)), nothing, "",
+		},
+
 		"a removed member":               {sequence(a, b, remove("b")), members("a"), ""},
 		"a removed member is back":       {sequence(a, b, remove("a")), members("a", "b"), back},
 		"a member is added again":        {sequence(a, remove("a"), a), members("a"), ""},

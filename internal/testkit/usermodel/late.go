@@ -20,7 +20,16 @@ func (v verdicts) survives(i, n int, at time.Duration) bool {
 		return false
 	}
 	// "A late increment whose node knew no TTL lasts for the length of the TTL that it has missed."
-	return !w.counts() || at+3*v.ClockError < w.Began+e.Expiry-e.Ended
+	from := w.Began
+	if w.Seen.Has(n) { // its node knew the TTL, so it may have taken the expiry that an earlier late increment shows
+		v.Any(func(k int, late *Write) bool {
+			if late.counts() && v.mayBeLate(k) {
+				from = min(from, late.Began)
+			}
+			return false
+		})
+	}
+	return !w.counts() || at+3*v.ClockError < from+e.Expiry-e.Ended
 }
 
 // mayBeLate reports whether write i may have added something after a deadline that it had not heard of.

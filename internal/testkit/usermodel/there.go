@@ -125,5 +125,9 @@ func (v verdicts) winsOver(o *Write, n int) bool {
 		return true
 	}
 	e := &v.Writes[n]
-	return e.ChangesTTL() && e.precedes(o) && o.Expiry > e.Expiry
+	// A shorter TTL may have replaced that of o. It then loses against write n, which it has not seen.
+	shortens := func(_ int, c *Write) bool {
+		return c.ChangesTTL() && c.Expiry < e.Expiry && !c.precedes(o) && !c.Seen.Has(n)
+	}
+	return e.ChangesTTL() && e.precedes(o) && o.Expiry > e.Expiry && !v.Any(shortens)
 }
