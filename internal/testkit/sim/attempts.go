@@ -154,7 +154,8 @@ func (k *keyHistory) restoresMember(m *mint) bool {
 			continue
 		}
 		for later := earlier + 1; later < len(k.mints); later++ {
-			if k.mints[later].write != m.write && k.Replaced(later).Has(earlier) {
+			mayReplace := k.Replaced(later).Has(earlier) || k.mints[later].beside.Has(earlier) // only mixed keys have the second
+			if k.mints[later].write != m.write && mayReplace {
 				return true
 			}
 		}

@@ -114,6 +114,9 @@ func (c livesChecker) checkRound(p *process, k *keyHistory, old, set version.Sib
 		if !known || hasDot(set, v.Dot) || v.IsDelete() {
 			continue
 		}
+		if k.restoresMember(&k.mints[at]) {
+			continue // a replica removes such a retry without a round, and without changing the clock
+		}
 		if !v.Tombstone && !k.removedLives.Has(at) {
 			content = append(content, v)
 		}

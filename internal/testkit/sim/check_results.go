@@ -150,6 +150,7 @@ func (c resultChecker) writeAcknowledged(o *operation, r *clientop.Result) {
 	if wr.context != nil {
 		given.seen.AddAll(wr.context.seen)
 	}
+	given.seen.AddAll(k.cancelledIn(r.Context)) // a repeated overwrite gets the whole clock if nothing else is left
 	c.history.checkContext("a write", k, r.Context, given.seen)
 	reduced := c.plan.MinR > 0 && c.mayReduce(o) // the read before it, perhaps
 	if !reduced && !repeated {
