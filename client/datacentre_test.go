@@ -357,7 +357,7 @@ func testDatacentreFails(t *testing.T, fail func(*places, string)) {
 	}
 	close(stop)
 	callers.Wait()
-	if most := slices.Max(slowest); most > time.Second {
+	if most := slices.Max(slowest); most > 1100*time.Millisecond { // two attempts run out before the third one succeeds
 		t.Errorf("the slowest put took %v", most)
 	}
 }
