@@ -187,14 +187,14 @@ func excerptAfterMissedWrites(t *testing.T) string {
 	return ""
 }
 
-// Two owners each remove the field that is then the sample of the other one. The key still exists.
+// Two owners each remove the fields that are then the sample and the newest addition of the other one. The key still exists.
 func excerptsWithoutSample(t *testing.T) string {
 	m := newLargeMap(t, 100)
 	m.useUpRepair()
 	order := append(upTo(100), -1)
 	slices.SortFunc(order, func(a, b int) int { return slices.Compare(m.get(a).Names, m.get(b).Names) })
-	m.submit("n1", m.change(types.Remove, order[0]))
-	m.at("n2", m.change(types.Remove, order[1]), "n1", "n2", "n3")
+	m.submit("n1", m.change(types.Remove, order[0], 99))
+	m.at("n2", m.change(types.Remove, order[1], 98), "n1", "n2", "n3")
 	if typ, _ := m.shows(-2, time.Hour); typ != types.Map {
 		return fmt.Sprint("the key has the type ", typ)
 	}
