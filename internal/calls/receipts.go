@@ -68,9 +68,7 @@ func (r *receipts) note(key uint64, before receipt, w retry.Write, quietAt time.
 	if w.Context.IsEmpty() && w.Abandoned.IsZero() && quietAt.IsZero() {
 		return
 	}
-	if before.HasAbandoned() || !w.Abandoned.IsZero() {
-		w.At = time.Now().UnixNano()
-	}
+	w.At = time.Now().UnixNano()
 	after := receipt{Receipt: before.After(w), quietAt: quietAt}
 
 	s := &r.shards[key%receiptShards]

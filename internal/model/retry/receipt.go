@@ -1,7 +1,9 @@
 package retry
 
 import (
+	"cmp"
 	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
@@ -18,6 +20,10 @@ const (
 	// overwrite may need it. If it stayed for ever, each overwrite would bring it back after its removal.
 	keepCutsFor = 5 * time.Minute
 
+	// keepLongFor is how long a receipt keeps a context that is long enough for the cluster to remove entries from it. Owners ignore
+	// removed entries for a minute. A later overwrite would bring them back, and the key's clock would never get shorter.
+	keepLongFor = 50 * time.Second
+
 	// MaxToken is the most characters of a token. Proxies allow headers of 4 KiB.
 	MaxToken = 2048
 )
@@ -26,6 +32,7 @@ const (
 type Receipt struct {
 	written version.Clock // covers the acknowledged writes, and cancels those that had several attempts
 	failed  version.Clock // cancels the writes with the outcome unknown; it has no dots
+	since   int64         // when the oldest context in written was returned, in Unix nanoseconds; 0 if there is none
 }
 
 // Write says how a write has ended.
@@ -39,6 +46,14 @@ type Write struct {
 	Abandoned version.WriteID
 	// At is the present time, in Unix nanoseconds.
 	At int64
+}
+
+// At returns what the client still remembers at a time, in Unix nanoseconds.
+func (r Receipt) At(now int64) Receipt {
+	if r.written.Len() > id.ShortenClockEntries && now-r.since > int64(keepLongFor) {
+		r.written, r.since = r.written.OnlyCuts(), 0
+	}
+	return r
 }
 
 // ForOverwrite returns what an overwrite adds to its context: all earlier writes.
@@ -58,12 +73,13 @@ func (r Receipt) After(w Write) Receipt {
 	case !w.Acknowledged:
 		return r.Join(Receipt{failed: cut})
 	case !w.Overwrites || !w.Abandoned.IsZero(): // the context of a repeated overwrite may cover only its own version
-		return r.Join(Receipt{written: w.Context.WithoutCuts().Join(cut)})
+		return r.Join(Receipt{written: w.Context.WithoutCuts().Join(cut), since: w.At})
 	}
 
 	// The context covers all earlier writes. It lacks only clock entries that the cluster has removed, which must not come back.
 	isRecent := func(c version.Cut) bool { return w.At-c.At < int64(keepCutsFor) }
-	return Receipt{written: w.Context.WithoutCuts().Join(r.written.OnlyCuts().KeepCuts(isRecent)), failed: r.failed.KeepCuts(isRecent)}
+	written := w.Context.WithoutCuts().Join(r.written.OnlyCuts().KeepCuts(isRecent))
+	return Receipt{written: written, failed: r.failed.KeepCuts(isRecent), since: w.At}
 }
 
 // Join returns the receipt for the writes of r and of a later one.
@@ -73,7 +89,8 @@ func (r Receipt) Join(later Receipt) Receipt {
 		// The entries that the cluster removes would pile up in the receipt of a client that never overwrites the key.
 		written = later.written.Join(r.written.OnlyCuts())
 	}
-	return Receipt{written: written.WithLatestCuts(maxCuts), failed: r.failed.Join(later.failed).WithLatestCuts(maxCuts)}
+	since := min(cmp.Or(r.since, later.since), cmp.Or(later.since, r.since))
+	return Receipt{written: written.WithLatestCuts(maxCuts), failed: r.failed.Join(later.failed).WithLatestCuts(maxCuts), since: since}
 }
 
 // IsEmpty reports whether the receipt has no write.
@@ -88,9 +105,10 @@ func (r Receipt) Len() int { return r.written.Len() + len(r.written.Cuts()) + le
 // Token returns the receipt as base64url without padding. If that is longer than MaxToken, it has only the cuts.
 func (r Receipt) Token() string {
 	var usual [192]byte
-	b := r.failed.AppendBinary(r.written.AppendBinary(usual[:0]))
+	head := binary.BigEndian.AppendUint64(usual[:0], uint64(r.since))
+	b := r.failed.AppendBinary(r.written.AppendBinary(head))
 	if base64.RawURLEncoding.EncodedLen(len(b)) > MaxToken {
-		b = r.failed.AppendBinary(r.written.OnlyCuts().AppendBinary(b[:0]))
+		b = r.failed.AppendBinary(r.written.OnlyCuts().AppendBinary(head))
 	}
 	return base64.RawURLEncoding.EncodeToString(b)
 }
@@ -107,7 +125,12 @@ func ParseToken(token string, at int64) (r Receipt, err error) {
 	if err != nil {
 		return r, fmt.Errorf("not base64url without padding: %w", err)
 	}
-	if r.written, b, err = version.DecodeClock(b); err != nil {
+	const timeBytes = 8
+	if len(b) < timeBytes {
+		return r, errors.New("it is too short")
+	}
+	r.since = int64(binary.BigEndian.Uint64(b))
+	if r.written, b, err = version.DecodeClock(b[timeBytes:]); err != nil {
 		return Receipt{}, err
 	}
 	if r.failed, err = DecodeEarlier(b); err != nil {

@@ -94,12 +94,13 @@ func (c *keyRequest) setAttempt(a attempt, tokens []string) error {
 	case a.number > 1:
 		c.Options.Repeat = clientop.RepeatUnanswered
 	}
+	now := time.Now().UnixNano()
 	for _, token := range tokens {
-		receipt, err := retry.ParseToken(strings.TrimSpace(token), time.Now().UnixNano())
+		receipt, err := retry.ParseToken(strings.TrimSpace(token), now)
 		if err != nil {
 			return rules.Invalidf("a receipt is malformed: %v", err)
 		}
-		c.receipt = c.receipt.Join(receipt)
+		c.receipt = c.receipt.Join(receipt.At(now))
 	}
 	switch {
 	case c.Overwrites():
