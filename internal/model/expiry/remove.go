@@ -2,6 +2,7 @@ package expiry
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -26,9 +27,20 @@ func (k *Key) KeepsData(v *version.Version) bool {
 // Drop returns the set without the data of the values that have expired at a time. Counts and hidden content keep theirs. The
 // versions stay, so that an owner that knows a later expiry can give the data back.
 func Drop(set version.Siblings, at int64) version.Siblings {
-	k, out := Of(set), set
+	k := Of(set)
+	return drop(set, func(v *version.Version) bool { return !k.KeepsData(v) && k.HasExpired(v, at) })
+}
+
+// WithoutExpiring returns the set without the data of all values, members and fields that have a TTL. It must never be stored.
+func WithoutExpiring(set version.Siblings) version.Siblings {
+	k := Of(set)
+	return drop(Drop(set, math.MaxInt64), func(v *version.Version) bool { return v.Kind == version.Part && k.HasExpired(v, math.MaxInt64) })
+}
+
+func drop(set version.Siblings, drops func(*version.Version) bool) version.Siblings {
+	out := set
 	for i := range set.Versions {
-		if v := &set.Versions[i]; v.IsLive() && !k.KeepsData(v) && k.HasExpired(v, at) {
+		if v := &set.Versions[i]; v.IsLive() && drops(v) {
 			v = edit(&out, v, i)
 			v.Dropped = true
 			if v.Kind != version.Count {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -76,7 +75,7 @@ func setOf(set version.Siblings, now int64) Set {
 		out.Dots = append(out.Dots, dotOf(d))
 	}
 	if !set.IsEmpty() {
-		out.Digest = fmt.Sprintf("%016x", xxhash.Sum64(expiry.Drop(set, math.MaxInt64).AppendBinary(nil)))
+		out.Digest = fmt.Sprintf("%016x", xxhash.Sum64(expiry.WithoutExpiring(set).AppendBinary(nil)))
 	}
 	key := expiry.Of(set)
 	for i, at := range listed {
