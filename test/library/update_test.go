@@ -170,7 +170,7 @@ func TestVirtualSessionWithFailedNode(t *testing.T) {
 			wantError(t, err, store.ErrStale)
 			wantError(t, errorOf(s.Update(ctx, key, store.Union(","))), store.ErrStale)
 			s.Forget(key)
-			wantError(t, errorOf(s.Get(ctx, key)), store.ErrKeyNotFound)
+			wantError(t, errorOf(s.Get(ctx, key)), store.ErrQuorum) // the fallback cannot say that the key is missing
 		}
 		if stale == 0 || stale == keys {
 			t.Errorf("%d of %d reads are stale; each node should own some keys", stale, keys)
