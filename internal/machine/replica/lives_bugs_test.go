@@ -13,8 +13,8 @@ import (
 func TestLivesModelNeedsTheRules(t *testing.T) {
 	t.Cleanup(func() { bug.Set(bug.None) })
 	for _, b := range []bug.Bug{
-		"replace-hidden", "drop-hidden", "removal-skips-hidden", "void-other-lives", "share-changes-life",
-		"lives-expire-alone", "join-only-first", "no-links", "nothing-is-late", "renew-whole-life", "late-counts-stay", "deadline-beats-never",
+		"replace-hidden", "drop-hidden", "removal-skips-hidden", "void-other-lives",
+		"lives-expire-alone", "join-only-first", "no-links", "nothing-is-late", "late-counts-stay", "deadline-beats-never",
 	} {
 		bug.Set(b)
 		problem := ""

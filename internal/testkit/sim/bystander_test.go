@@ -205,6 +205,9 @@ func deadOwnerNewQuorums(t *testing.T) string {
 	s.run(2 * changeTime)
 	s.w.start(s.w.nodes[s.b])
 	s.run(changeTime)
+	if s.w.nodes[s.b].durable[s.w.history.byKey["k"].index].IsEmpty() { // a read would still get x from the node with its marker
+		return "B has not copied x"
+	}
 	if r := s.get(s.b, true); r.Code != contract.CodeOK {
 		return fmt.Sprintf("a strict read ends with %v", r.Code)
 	}

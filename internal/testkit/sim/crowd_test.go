@@ -10,7 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
-// crowd lets many callers overwrite keys at the first node, each a few times in sequence. The cluster has five nodes, so some writes
+// crowd lets many callers put values without a read at the first node, each a few times in sequence. The cluster has five nodes, so some writes
 // are forwarded. Its disks are so slow that the node answers about 500 requests a second. It returns how often each code was the result, and the longest time of a request.
 func crowd(t *testing.T, callers, each int) (results map[contract.Code]int, slowest time.Duration) {
 	t.Helper()
@@ -24,7 +24,7 @@ func crowd(t *testing.T, callers, each int) (results map[contract.Code]int, slow
 	var put func(k *keyHistory, left int)
 	put = func(k *keyHistory, left int) {
 		began := c.Now()
-		err := c.Submit(Request{Op: clientop.OpPut, Key: string(k.key), Value: fmt.Sprint(k.index, "/", left), Overwrite: true}, func(r *clientop.Result) {
+		err := c.Submit(Request{Op: clientop.OpPut, Key: string(k.key), Value: fmt.Sprint(k.index, "/", left), Blind: true}, func(r *clientop.Result) {
 			results[r.Code]++
 			if slowest = max(slowest, c.Now()-began); r.Code != contract.CodeOK && r.Outcome != clientop.NotWritten {
 				t.Errorf("a put ends with %v and the outcome %v", r.Code, r.Outcome)

@@ -9,6 +9,8 @@
   edits:
     - in: machine/handoff.Handoff.hasFirstHint
       start: return false
+    - in: machine/handoff.Handoff.hintReportDue
+      skip: if h.local.HintTargets()
 
 - name: stop-beside-silent-fallback
   mistake: An owner may stop although a fallback with undelivered hints does not answer.
