@@ -444,7 +444,7 @@ func TestThreeProcessesSurviveAKill(t *testing.T) {
 		t.Fatalf("%d %q: %v", code, body, err)
 	}
 	e := answer.Error
-	if code != http.StatusServiceUnavailable && code != http.StatusGatewayTimeout || e.Required != 2 || e.Acknowledged > 1 || e.Outcome != "unknown" {
+	if code != http.StatusServiceUnavailable && code != http.StatusGatewayTimeout || e.Required != 2 || e.Acknowledged > 1 || e.Outcome != "not_written" {
 		t.Errorf("%d %s", code, body)
 	}
 }

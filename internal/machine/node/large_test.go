@@ -193,8 +193,12 @@ func excerptsWithoutSample(t *testing.T) string {
 	m.useUpRepair()
 	order := append(upTo(100), -1)
 	slices.SortFunc(order, func(a, b int) int { return slices.Compare(m.get(a).Names, m.get(b).Names) })
-	m.submit("n1", m.change(types.Remove, order[0], -1))
-	m.at("n2", m.change(types.Remove, order[1], 99), "n1", "n2", "n3")
+	var halves [2][]int
+	for i, field := range slices.Delete(order, 50, 51) {
+		halves[i%2] = append(halves[i%2], field)
+	}
+	m.submit("n1", m.change(types.Remove, halves[0]...))
+	m.at("n2", m.change(types.Remove, halves[1]...), "n1", "n2", "n3")
 	if typ, _ := m.shows(-2, time.Hour); typ != types.Map {
 		return fmt.Sprint("the key has the type ", typ)
 	}
