@@ -298,6 +298,8 @@
     - in: machine/coordinator.request.mustReadWhole
       condition: r.found.hasDifferentExcerpts()
       code: 'false'
+    - in: machine/coordinator.request.mustCompleteDelete
+      start: if r.found.partial.excerpts { return false }
 
 - name: skip-by-own-copy
   mistake: A write with IfExists is skipped if the coordinator's own replica lacks the key.
