@@ -3611,6 +3611,8 @@ type ReadReply struct {
 	ReplacedDots []byte `protobuf:"bytes,3,opt,name=replaced_dots,json=replacedDots,proto3" json:"replaced_dots,omitempty"`
 	// Unfilled says that the sender's disk has not copied the partition yet.
 	Unfilled bool `protobuf:"varint,4,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
+	// Comparing is set only by release 0.9, and is ignored.
+	Comparing bool `protobuf:"varint,5,opt,name=comparing,proto3" json:"comparing,omitempty"`
 	// Same is the known digest of the Read, if the set has it too. The set is then left out.
 	Same uint64 `protobuf:"fixed64,6,opt,name=same,proto3" json:"same,omitempty"`
 	// Rate is the same as in Applied.
@@ -3681,6 +3683,13 @@ func (x *ReadReply) GetReplacedDots() []byte {
 func (x *ReadReply) GetUnfilled() bool {
 	if x != nil {
 		return x.Unfilled
+	}
+	return false
+}
+
+func (x *ReadReply) GetComparing() bool {
+	if x != nil {
+		return x.Comparing
 	}
 	return false
 }
@@ -8509,19 +8518,20 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05names\x18\x05 \x03(\x06R\x05names\x12\x14\n" +
 	"\x05since\x18\x06 \x01(\fR\x05since\x12\x1c\n" +
 	"\tallowance\x18\a \x01(\rR\tallowance\x12\x12\n" +
-	"\x04head\x18\b \x01(\bR\x04head\"\x8a\x02\n" +
+	"\x04head\x18\b \x01(\bR\x04head\"\xa2\x02\n" +
 	"\tReadReply\x12\x10\n" +
 	"\x03set\x18\x01 \x01(\fR\x03set\x12\x1a\n" +
 	"\breplaced\x18\x02 \x01(\bR\breplaced\x12#\n" +
 	"\rreplaced_dots\x18\x03 \x01(\fR\freplacedDots\x12\x1a\n" +
-	"\bunfilled\x18\x04 \x01(\bR\bunfilled\x12\x12\n" +
+	"\bunfilled\x18\x04 \x01(\bR\bunfilled\x12\x1c\n" +
+	"\tcomparing\x18\x05 \x01(\bR\tcomparing\x12\x12\n" +
 	"\x04same\x18\x06 \x01(\x06R\x04same\x12\x12\n" +
 	"\x04rate\x18\a \x01(\x03R\x04rate\x12\x12\n" +
 	"\x04kept\x18\b \x01(\bR\x04kept\x12\x18\n" +
 	"\aexcerpt\x18\t \x01(\bR\aexcerpt\x12\x18\n" +
 	"\asummary\x18\n" +
 	" \x01(\fR\asummary\x12\x18\n" +
-	"\aomitted\x18\v \x01(\rR\aomittedJ\x04\b\x05\x10\x06\"\xd8\x02\n" +
+	"\aomitted\x18\v \x01(\rR\aomitted\"\xd8\x02\n" +
 	"\aForward\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x06R\x05start\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x18\n" +

@@ -3432,6 +3432,16 @@ func (m *ReadReply) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x31
 	}
+	if m.Comparing {
+		i--
+		if m.Comparing {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x28
+	}
 	if m.Unfilled {
 		i--
 		if m.Unfilled {
@@ -8912,6 +8922,9 @@ func (m *ReadReply) SizeVT() (n int) {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.Unfilled {
+		n += 2
+	}
+	if m.Comparing {
 		n += 2
 	}
 	if m.Same != 0 {
@@ -17617,6 +17630,26 @@ func (m *ReadReply) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Unfilled = bool(v != 0)
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Comparing", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Comparing = bool(v != 0)
 		case 6:
 			if wireType != 1 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Same", wireType)

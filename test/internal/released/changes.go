@@ -22,8 +22,6 @@ func IntendedChanges() map[string]string {
 
 		`dynamo_forgetting_paused{reason="upgrade"}`: "no upgrade pauses the removal any more, so the series would always be 0",
 
-		"message dynamo.v1.ReadReply: bool comparing = 5, JSON name comparing": "only nodes use it, and no overwrite has a second version any more",
-
 		"dynamo_expired_evicted_by_writes_total is a counter": "writes evict nothing any more",
 		"dynamo_expired_evicted_by_writes_total{}":            "writes evict nothing any more",
 		"dynamo_expired_evicted_for_space_total is a counter": "a nearly full node evicts nothing any more",
