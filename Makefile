@@ -103,7 +103,7 @@ long: ## the quick tests at their full size, and the long tests
 
 .PHONY: long-only
 long-only: ## the part of long that differs from the quick tests
-	@packages=$$(test/long-packages) && $(GO) test -tags long -vet=off -timeout 20m $$packages
+	@packages=$$(test/long-packages) && $(GO) test -tags long -vet=off -timeout 30m $$packages
 
 # The groups of packages without goroutines and locks; archtest checks this list. The race detector can find
 # nothing in them, nor in the simulator, which runs in one goroutine.

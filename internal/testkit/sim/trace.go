@@ -101,7 +101,7 @@ func (t *tracer) walk(v reflect.Value) {
 			t.number(v.Interface().(*ring.Layout).Name().Digest)
 		} else if v.Type() == reflect.TypeFor[*decision.Guard]() {
 			t.number(v.Interface().(*decision.Guard).NameOrZero().Digest)
-		} else if !v.IsNil() && v.Type() != reflect.TypeFor[clientop.ResultReceiver]() {
+		} else if !v.IsNil() && v.Type() != reflect.TypeFor[clientop.ResultReceiver]() && v.Type() != reflect.TypeFor[clientop.Origin]() {
 			t.walk(v.Elem())
 		}
 	case reflect.Func: // of a prefetch
