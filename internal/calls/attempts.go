@@ -44,7 +44,7 @@ func (s *Store) sendWrite(ctx context.Context, q *Request) (Result, error) {
 	if err := s.awaitQuiet(ctx, q, before.quietAt); err != nil {
 		return Result{}, err
 	}
-	before.Receipt = before.At(time.Now().UnixNano())
+	before.Receipt = before.RememberedAt(time.Now().UnixNano())
 	overwrites := q.Overwrite && (q.Op == clientop.OpPut || q.Op == clientop.OpDelete)
 	switch {
 	case overwrites:

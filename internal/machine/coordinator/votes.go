@@ -16,7 +16,7 @@ import (
 // countVotesAs sets the rule by which the votes of the present task are counted.
 func (r *request) countVotesAs(kind quorum.Kind) {
 	r.rule = r.ruleFor(kind)
-	if kind == quorum.Read && r.readsAsManyAsItWrites() {
+	if kind == quorum.Read && r.mayReduceRead() {
 		write := r.ruleFor(quorum.Write)
 		l := r.c.view.ReadLayout()
 		if least := cmp.Or(write.Least, write.Need(l)); least < cmp.Or(r.rule.Least, r.rule.Need(l)) {
@@ -25,9 +25,9 @@ func (r *request) countVotesAs(kind quorum.Kind) {
 	}
 }
 
-// readsAsManyAsItWrites reports whether the read before a write may end with as few nodes as the write needs, if R nodes cannot
+// mayReduceRead reports whether the read before a write may end with as few nodes as the write needs, if R nodes cannot
 // be reached. That keeps overwrites possible with any W nodes.
-func (r *request) readsAsManyAsItWrites() bool {
+func (r *request) mayReduceRead() bool {
 	o := &r.Options
 	if !o.Overwrite || o.Previous || o.IfExists || o.R != 0 { // the last three depend on what a whole quorum has
 		return false

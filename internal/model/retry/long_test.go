@@ -21,7 +21,7 @@ func TestLongContextIsForgottenSoon(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		soon, later := r.At(int64(time.Hour+keepLongFor)).ForOverwrite(), r.At(int64(time.Hour+time.Minute)).ForOverwrite()
+		soon, later := r.RememberedAt(int64(time.Hour+keepLongFor)).ForOverwrite(), r.RememberedAt(int64(time.Hour+time.Minute)).ForOverwrite()
 		if soon.Len() != entries || later.Len() != want {
 			t.Errorf("of %d entries, %d are left at first, and %d after a minute; want %d", entries, soon.Len(), later.Len(), want)
 		}

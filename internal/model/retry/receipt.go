@@ -48,8 +48,8 @@ type Write struct {
 	At int64
 }
 
-// At returns what the client still remembers at a time, in Unix nanoseconds.
-func (r Receipt) At(now int64) Receipt {
+// RememberedAt returns what the client still remembers at a time, in Unix nanoseconds.
+func (r Receipt) RememberedAt(now int64) Receipt {
 	if r.written.Len() > id.ShortenClockEntries && now-r.since > int64(keepLongFor) {
 		r.written, r.since = r.written.OnlyCuts(), 0
 	}

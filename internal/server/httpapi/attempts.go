@@ -100,7 +100,7 @@ func (c *keyRequest) setAttempt(a attempt, tokens []string) error {
 		if err != nil {
 			return rules.Invalidf("a receipt is malformed: %v", err)
 		}
-		c.receipt = c.receipt.Join(receipt.At(now))
+		c.receipt = c.receipt.Join(receipt.RememberedAt(now))
 	}
 	switch {
 	case c.Overwrites():

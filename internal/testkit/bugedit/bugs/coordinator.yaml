@@ -69,7 +69,7 @@
 - name: overwrite-needs-r
   mistake: An overwrite fails without a read quorum, although it reaches W nodes.
   edits:
-    - in: machine/coordinator.request.readsAsManyAsItWrites
+    - in: machine/coordinator.request.mayReduceRead
       start: return false
 
 - name: trust-wrong-clock
