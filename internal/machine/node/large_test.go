@@ -106,9 +106,9 @@ func TestCostOfLargeKeys(t *testing.T) {
 			request func(field int) clientop.Request
 			most    jobCost
 		}{
-			{"put", func(f int) clientop.Request { return m.change(types.Put, f) }, jobCost{0, 6, 650, 2500, 135, 35000}},
-			{"add", func(f int) clientop.Request { return m.change(types.Add, f) }, jobCost{0, 6, 650, 2700, 135, 47000}},
-			{"transaction", m.transaction, jobCost{0, 6, 1000, 3100, 230, 68000}},
+			{"put", func(f int) clientop.Request { return m.change(types.Put, f) }, jobCost{0, 6, 650, 2500, 135, 34000}},
+			{"add", func(f int) clientop.Request { return m.change(types.Add, f) }, jobCost{0, 6, 650, 2700, 135, 42000}},
+			{"transaction", m.transaction, jobCost{0, 6, 1000, 3100, 230, 62000}},
 			{"get", m.get, jobCost{0, 2, 10, 0, 12, 6000}},
 		} {
 			m.costOf(fields, job.request).mustBeWithin(t, fmt.Sprint(job.name, " with ", fields, " fields"), job.most)

@@ -160,8 +160,12 @@ func (r *Replica) putChange(key kvstore.Key, k *largeKey, c *version.Change, clo
 		invariant.Check(dueOf(key.Data(), &after) == dueOf(key.Data(), &whole), "an excerpt is due when its key is")
 	}
 	// The two excerpts may have different samples of a life. If the earlier sample counted as replaced, this node would remove that member.
-	stays := func(v version.Version) bool { return v.Kind != version.Part || k.index.Set().Find(v.Dot) != nil }
-	replaced := version.Siblings{Clock: before.set.Clock, Versions: slices.DeleteFunc(slices.Clone(before.set.Versions), stays)}
+	replaced := version.Siblings{Clock: before.set.Clock}
+	for i := range before.set.Versions {
+		if v := &before.set.Versions[i]; types.IsMember(v) && k.index.Set().Find(v.Dot) == nil {
+			replaced.Versions = append(replaced.Versions, *v)
+		}
+	}
 	r.replacedMembers.add(key.Data(), replaced, after.set)
 	r.putEncoded(key.Data(), before, after, value, out)
 	out.Writes[len(out.Writes)-1].Kept = kept
