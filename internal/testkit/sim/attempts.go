@@ -47,8 +47,15 @@ func (w *workload) beginAttempts(o *operation) {
 	case c.namesLimits():
 		wr.numbering = numberedByClient
 	}
+	forgets := false
+	if receipt := c.receipts[o.key.index]; receipt != nil {
+		remembered := receipt.RememberedAt(int64(epoch + w.now))
+		if forgets = remembered.Len() < receipt.Len(); forgets {
+			c.receipts[o.key.index] = &remembered
+		}
+	}
 	wr.receipt = c.receipts[o.key.index]
-	w.emit(writeBegan{o})
+	w.emit(writeBegan{operation: o, forgets: forgets})
 }
 
 // numberAttempt adds the number of an attempt and the client's earlier writes to its request.

@@ -20,6 +20,7 @@ const (
 type RetryStats struct {
 	Cancelled   uint64 // acknowledged writes that were executed more than once
 	Overwrites  uint64 // acknowledged deletes and overwrites after an abandoned attempt of their client
+	Forgotten   uint64 // long contexts that clients have dropped from their receipts
 	RemovedCuts uint64
 }
 
@@ -44,7 +45,10 @@ type execution struct {
 }
 
 // writeBegan: a client that follows the rules for retries has begun a write.
-type writeBegan struct{ operation *operation }
+type writeBegan struct {
+	operation *operation
+	forgets   bool // the client has just forgotten its acknowledged writes of the key, because their context is long and old
+}
 
 func newRetryChecker(w *facts) *retryChecker {
 	return &retryChecker{
@@ -55,9 +59,7 @@ func newRetryChecker(w *facts) *retryChecker {
 func (c *retryChecker) observe(e event) {
 	switch e := e.(type) {
 	case writeBegan:
-		if o := e.operation; o.write.remembers && (o.op == clientop.OpPut && o.write.overwrite || o.op == clientop.OpDelete) {
-			c.earlier[o.write] = c.ended[clientAndKey{o.client.index, o.key.index}]
-		}
+		c.noteBegin(e)
 	case minted:
 		c.noteMint(e)
 	case finished:
@@ -68,6 +70,18 @@ func (c *retryChecker) observe(e event) {
 		if m, ok := e.envelope.Msg.(*core.Forward); ok && m.Options.Attempt != 0 && e.by.view.Agreed < core.FormatCuts {
 			c.fail("format", "%v numbers an attempt before the members have agreed on the format %d", e.by.id, core.FormatCuts)
 		}
+	}
+}
+
+func (c *retryChecker) noteBegin(e writeBegan) {
+	o := e.operation
+	at := clientAndKey{o.client.index, o.key.index}
+	if e.forgets {
+		c.report.Stats.Attempts.Forgotten++
+		c.ended[at] = slices.DeleteFunc(slices.Clone(c.ended[at]), func(wr *write) bool { return wr.outcome == audit.Done })
+	}
+	if o.write.remembers && (o.op == clientop.OpPut && o.write.overwrite || o.op == clientop.OpDelete) {
+		c.earlier[o.write] = c.ended[at]
 	}
 }
 

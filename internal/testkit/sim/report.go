@@ -288,8 +288,8 @@ func (s *Stats) String() string {
 	line("availability", "%v", &s.Availability)
 	line("upgrades", "%d clusters; members took a newer format %d times, %d of them during faults", s.Upgrades.Clusters, s.Upgrades.Agreed, s.Upgrades.AmidFaults)
 	line("outcomes", "%s", counts(s.Results))
-	line("attempts", "%d retries have cancelled an execution, %d abandoned writes were overwritten by their clients, %d cuts removed",
-		s.Attempts.Cancelled, s.Attempts.Overwrites, s.Attempts.RemovedCuts)
+	line("attempts", "%d retries have cancelled an execution, %d abandoned writes were overwritten by their clients, %d contexts forgotten, %d cuts removed",
+		s.Attempts.Cancelled, s.Attempts.Overwrites, s.Attempts.Forgotten, s.Attempts.RemovedCuts)
 	line("versions", "%d minted, %d writes minted more than once, %d gets with siblings, %d replies lost", s.Minted, s.MintedTwice, s.Siblings, s.RepliesLost)
 	line("forgetting", "%d removals of deleted keys, %d of them during faults, %d tombstones stored again, %d keys written again, %d clock entries removed, %d of them in use, %d lives removed, %d rounds cancelled", s.RemovedKeys, s.RemovedKeysUnderFaults, s.TombstonesReturned, s.Recreated, s.RemovedEntries, s.RemovedEntriesInUse, s.RemovedLives, s.Cancelled)
 	line("expiry", "%d runs with ends; %d values were read after their end, %d records stored with dropped values", s.WithExpiries, s.Expired, s.Dropped)
