@@ -47,7 +47,7 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 		return r.applyUpdate(rec, known, actor, &w)
 	}
 	nameLives(&w, known, actor)
-	if types.HasOutgrown(known, context, w.Counts) {
+	if types.HasOutgrown(known, context, w.Counts) || types.HasAbsorbed(known, context, w.Counts) {
 		return rec, core.LocalResult{Code: contract.CodeRefused}
 	}
 	if known.HasCounts() || w.Counts != "" {

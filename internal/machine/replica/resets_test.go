@@ -16,6 +16,7 @@ func resetScenarios() []coretest.Scenario {
 		{Name: "reset-after-increment", Bug: "ignore-read-counts", Run: resetAfterIncrement},
 		{Name: "reset-at-stale-owner", Bug: "ignore-read-counts", Run: resetAtStaleOwner},
 		{Name: "reset-of-large-map", Bug: "reset-outgrown", Run: resetOfLargeMap},
+		{Name: "reset-after-absorption", Bug: "reset-absorbed", Run: resetAfterAbsorption},
 	}
 }
 
@@ -95,4 +96,31 @@ func resetOfLargeMap(t *testing.T) string {
 	h.update(types.Map, fieldIncrement("new", 1))
 	h.reset(again, "")
 	return h.shows("[{field-0 1} {new 1}]")
+}
+
+// A client reads 100. The node restarts, counts 1, and removes its first actor. Its next increment makes the 100 a part of the new share,
+// and may come before the reset or concurrently with it.
+func resetAfterAbsorption(t *testing.T) string {
+	for _, absorbsFirst := range []bool{false, true} {
+		h := newHarness(t)
+		found := h.countField(100)
+		h.restart(2)
+		h.countField(1)
+		if h.Drop(newKey("k"), found.Clock, &h.out) != 1 {
+			t.Fatal("the first actor is not removed")
+		}
+		if absorbsFirst {
+			h.countField(1)
+		}
+		if code := h.reset(found, "").Code; code != contract.CodeRefused {
+			return fmt.Sprintf("the delete answers %v, and %s", code, h.shows("[{f 2}]"))
+		}
+		again := h.read()
+		h.countField(5)
+		h.reset(again, "")
+		if bad := h.shows("[{f 5}]"); bad != "" {
+			return "after another read, " + bad
+		}
+	}
+	return ""
 }

@@ -64,3 +64,18 @@ func (t *tally) isOpen(c *amount, s *share, clock version.Clock) bool {
 		return o.actor.Node == s.actor.Node && o.compare(&s.amount) != 0 && o.carries(c)
 	})
 }
+
+// mayAbsorbAny reports whether s may have absorbed one of the amounts that a client has read, or may do so at its next increment.
+func (s *share) mayAbsorbAny(read []amount, clock version.Clock) bool {
+	wasRead := func(a amount) bool {
+		return slices.ContainsFunc(read, func(r amount) bool { return r.actor == a.actor && r.first >= a.first })
+	}
+	if wasRead(s.amount) { // whoever has seen any state of a share has seen all that it absorbs
+		return false
+	}
+	hasAbsorbed := slices.ContainsFunc(amounts([]share{*s}), func(a amount) bool { return a.before != 0 && !wasRead(a) })
+	return slices.ContainsFunc(read, func(r amount) bool {
+		isRemoved := r.actor.Node == s.actor.Node && clock.Max(r.actor) == 0
+		return isRemoved && (hasAbsorbed || s.carries(&r))
+	})
+}

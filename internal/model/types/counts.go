@@ -148,6 +148,29 @@ func HasOutgrown(set version.Siblings, context version.Clock, counts version.Cou
 	return false
 }
 
+// HasAbsorbed reports whether a share that a client has not read may include an amount that it has read, and no longer names that amount.
+// A write with the client's context would leave it.
+func HasAbsorbed(set version.Siblings, context version.Clock, counts version.Counts) bool {
+	read, _ := decodeCounts(counts)
+	if len(read) == 0 {
+		return false
+	}
+	seen := make(map[counterName][]amount, len(read))
+	for i := range read {
+		seen[read[i].name()] = read[i].seen
+	}
+	for i := range set.Versions {
+		v := &set.Versions[i]
+		if !headOf(v).counts || context.Covers(v.Dot) {
+			continue
+		}
+		if p := partOf(v); p.share.mayAbsorbAny(seen[p.name()], set.Clock) {
+			return true
+		}
+	}
+	return false
+}
+
 // counterName names a counter among those of its key.
 type counterName struct {
 	typ   Type

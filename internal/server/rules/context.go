@@ -33,10 +33,10 @@ func SetToken(q *clientop.Request, token string) error {
 	return SetContext(q, c)
 }
 
-// ClientCode returns the code that a client gets. A replica refuses a write whose context lacks the amount of a counter, but machines
-// cannot return contract.CodeInvalidContext.
+// ClientCode returns the code that a client gets. A replica refuses a write whose context cannot say how much of a counter was read, but
+// machines cannot return contract.CodeInvalidContext.
 func ClientCode(q *clientop.Request, code contract.Code) contract.Code {
-	if code == contract.CodeRefused && types.AreIncomplete(q.Counts) {
+	if code == contract.CodeRefused && q.Counts != "" {
 		return contract.CodeInvalidContext
 	}
 	return code

@@ -18,7 +18,7 @@ func (w *workload) askForCounts(r *clientop.Request, p *process) {
 }
 
 // maxResetAge limits the age of such a context. It is far below the time of a removal round, after which a share can absorb the
-// amounts that were read.
+// amounts that were read, and owners refuse the reset.
 const maxResetAge = 2 * time.Minute
 
 // reset returns a put or delete of a counter, set or map. It has the context of a recent read, or is an overwrite.

@@ -11,6 +11,12 @@
     - in: model/types.HasOutgrown
       start: return false
 
+- name: reset-absorbed
+  mistake: A put or delete is executed although a later share has absorbed an amount that its context has.
+  edits:
+    - in: model/types.HasAbsorbed
+      start: return false
+
 - name: write-ids-in-memory
   mistake: A node keeps the IDs of replaced writes only in memory.
   search: {seeds: 40, checkers: [write IDs]}
