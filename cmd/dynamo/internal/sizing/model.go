@@ -33,8 +33,9 @@ const (
 )
 
 // engine has the costs of a storage engine on one node. They were measured with single nodes that dynamo bench filled
-// with up to 200,000 keys, once with 100 and once with 2,048 random bytes. The memory of pebble is that of the
-// check in docs/size.md. The costs for each key in memory and the growth are derived from the design of each engine.
+// with up to 200,000 keys, once with 100 and once with 2,048 random bytes. The memory of pebble is that of a node
+// with 400,000 values of 1 KiB and GOMEMLIMIT=1GiB.
+// The costs for each key in memory and the growth are derived from the design of each engine.
 type engine struct {
 	memory, memoryPerKey float64 // bytes of the process, with the caches of a machine with 1 GiB
 	keysInMemory         bool    // its index has the keys themselves

@@ -115,7 +115,7 @@ func TestMeasurements(t *testing.T) {
 	}
 }
 
-// TestMeasuredCPU checks that the model is within a third of the CPU times in docs/performance.md and docs/size.md.
+// TestMeasuredCPU checks that the model is within a third of the CPU times that dynamo bench has measured.
 // The puts are overwrites. The model is fitted only to the first four figures.
 func TestMeasuredCPU(t *testing.T) {
 	// With this rate on three nodes, the cores of a node equal the microseconds of a request.
