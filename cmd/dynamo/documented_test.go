@@ -6,7 +6,6 @@ import (
 	"go/format"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -34,20 +33,35 @@ func TestDocumentedSettings(t *testing.T) {
 	generated.File(t, "../../deploy/kubernetes/settings.txt", func(string) string { return names.String() }, *update)
 }
 
-// docs/commands.md has the help of each command, and the exit codes.
+// docs/commands.md lists the commands, the exit codes, the common flags, and the fields of an export.
 func TestDocumentedCommands(t *testing.T) {
-	commands := commandsBelow(plainRoot(t))
-	common := commonFlags(commands)
+	const page = "../../docs/commands.md"
+	root := plainRoot(t)
+	commands := commandsBelow(root)
 	list := generated.NewTable("command", "what it does")
-	var sections strings.Builder
 	for _, cmd := range commands {
-		path := cmd.CommandPath()
-		list.Add(fmt.Sprintf("[`%s`](#%s)", path, strings.ReplaceAll(path, " ", "-")), generated.Text(cmd.Short))
-		sections.WriteString(commandSection(cmd, common))
+		list.Add(generated.Code(cmd.CommandPath()), generated.Text(cmd.Short))
 	}
-	text := fmt.Sprintf("%s\n## Exit codes\n\n```\n%s\n```\n\n## Common flags\n\n%s%s",
-		list, strings.TrimRight(cli.ExitCodes, "\n"), flagsTable(common), &sections)
-	generated.Part(t, "../../docs/commands.md", "commands", text, *update)
+	text := fmt.Sprintf("%s\n## Exit codes\n\n```\n%s\n```\n\n## Common flags\n\n%s",
+		list, strings.TrimRight(cli.ExitCodes, "\n"), flagsTable(commonFlags(commands)))
+	generated.Part(t, page, "commands", text, *update)
+	generated.Part(t, page, "lines", "```\n"+exportFields(t, root)+"\n```\n", *update)
+}
+
+// exportFields returns the paragraph of the help of dynamo import that lists the fields of a line.
+func exportFields(t *testing.T, root *cobra.Command) string {
+	t.Helper()
+	cmd, _, err := root.Find([]string{"import"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for paragraph := range strings.SplitSeq(cmd.Long, "\n\n") {
+		if strings.HasPrefix(paragraph, "  key ") {
+			return paragraph
+		}
+	}
+	t.Fatal("the help of dynamo import has no list of fields that begins with key")
+	return ""
 }
 
 // plainRoot returns the root command with defaults that do not depend on the environment of the test.
@@ -103,11 +117,6 @@ func shownFlags(cmd *cobra.Command) (flags []*pflag.Flag) {
 	return flags
 }
 
-// equalTo returns a function that reports whether a flag has the name and the description of f.
-func equalTo(f *pflag.Flag) func(*pflag.Flag) bool {
-	return func(other *pflag.Flag) bool { return other.Name == f.Name && description(other) == description(f) }
-}
-
 // commonFlags returns the flags that say how to reach a node. Most commands have them, so the page describes them once.
 func commonFlags(commands []*cobra.Command) (common []*pflag.Flag) {
 	const fewest = 10 // commands
@@ -123,59 +132,10 @@ func commonFlags(commands []*cobra.Command) (common []*pflag.Flag) {
 	return common
 }
 
-// commandSection returns the help of a command as a section of a page.
-func commandSection(cmd *cobra.Command, common []*pflag.Flag) string {
-	text := "\n## " + cmd.CommandPath() + "\n\n```\n" + cmd.UseLine() + "\n```\n\n"
-	if cmd.Long == "" {
-		text += generated.Text(cmd.Short) + ".\n"
-	} else {
-		text += paragraphs(cmd.Long)
-	}
-	if cmd.HasExample() {
-		text += "\n```sh\n" + regexp.MustCompile(`(?m)^  `).ReplaceAllString(cmd.Example, "") + "\n```\n"
-	}
-	if cmd.Name() == "serve" {
-		return text + "\nIts flags are the [settings](settings.md#all-settings).\n"
-	}
-	var own []*pflag.Flag
-	var shared []string
-	for _, f := range shownFlags(cmd) {
-		if slices.ContainsFunc(common, equalTo(f)) {
-			shared = append(shared, generated.Code("--"+f.Name))
-		} else {
-			own = append(own, f)
-		}
-	}
-	if len(own) > 0 {
-		text += "\n" + flagsTable(own)
-	}
-	if len(shared) > 0 {
-		text += "\n[Common flags](#common-flags): " + strings.Join(shared, ", ") + ".\n"
-	}
-	return text
-}
-
-// paragraphs returns a help text as Markdown. Paragraphs with indented lines keep their layout.
-func paragraphs(help string) string {
-	var out []string
-	for p := range strings.SplitSeq(strings.TrimSpace(help), "\n\n") {
-		if strings.Contains("\n"+p, "\n ") {
-			out = append(out, "```\n"+p+"\n```\n")
-		} else {
-			out = append(out, wrap(generated.Text(p), 110)+"\n")
-		}
-	}
-	return strings.Join(out, "\n")
-}
-
 func flagsTable(flags []*pflag.Flag) string {
 	table := generated.NewTable("flag", "meaning")
 	for _, f := range flags {
-		text := description(f)
-		if f.DefValue == os.TempDir() { // differs between machines
-			text = f.Usage + " (default: the directory for temporary files)"
-		}
-		table.Add(generated.Code(strings.TrimSpace(flagText(f))), generated.Text(text))
+		table.Add(generated.Code(strings.TrimSpace(flagText(f))), generated.Text(description(f)))
 	}
 	return table.String()
 }

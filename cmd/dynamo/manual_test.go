@@ -38,9 +38,6 @@ func TestManualCommands(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if filepath.Base(path) == "commands.md" { // comes from the program
-			continue
-		}
 		fenced := false
 		for i, line := range strings.Split(string(content), "\n") {
 			if strings.HasPrefix(strings.TrimSpace(line), "```") {
