@@ -1,5 +1,5 @@
 .PHONY: docs
-docs: ## generate the manual's tables of settings, commands, metrics, errors and JSON fields, the OpenAPI description, and the status types of Go and the console
+docs: ## generate the manual's tables of settings, commands, metrics and errors, the OpenAPI description, and the status types of Go and the console
 	@$(GO) test -vet=off ./test/statusgen -update # first, because the packages below import its result
 	@$(GO) test -vet=off ./cmd/dynamo ./cmd/dynamo/internal/sizing ./test/manual -run '^TestDocumented' -update
 	@if command -v npm >/dev/null; then $(MAKE) --no-print-directory web-types; \

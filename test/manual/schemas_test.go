@@ -1,7 +1,6 @@
 package manual
 
 import (
-	"go/ast"
 	"go/types"
 	"regexp"
 	"slices"
@@ -99,15 +98,6 @@ func (g goSchemas) addFields(schema *object, structName string) {
 			schema.set("required", append(schema.values["required"].([]any), name))
 		}
 	}
-}
-
-// meaning returns the comment of a field as docs/fields.md has it, or nothing.
-func (g goSchemas) meaning(structName string, field *ast.Field) string {
-	text := fieldsTable{structs: g.structs}.meaning(structName, field, field.Names[0].Name)
-	if text == "" {
-		return ""
-	}
-	return text + "."
 }
 
 // ofType returns the schema of a Go type, as a package writes it.

@@ -1,7 +1,7 @@
 // Package nodestatus has the status of a node as JSON. The server sends it at /v1/status,
 // and dynamo status prints it.
 //
-// To add a field, declare it here and run make docs. That copies it with its comment into docs/fields.md, the OpenAPI
+// To add a field, declare it here and run make docs. That copies it with its comment into the OpenAPI
 // description, the console's types and the public type dynamo.Status. A released public field must stay forever; the tag
 // public:"-" keeps a field out of the Go API. A method PublicX gives the public struct a field X with the method's result
 // and comment, in place of the field X if there is one.
