@@ -89,8 +89,7 @@ func (t *table) position() (line, nth uint64) { return t.rows.line, 1 }
 func (t *table) next() ([]byte, error) {
 	for {
 		cells, err := t.rows.next()
-		t.doubts.check(t.rows.line, cells, err)
-		if err != nil {
+		if err = t.doubts.check(t.rows.line, cells, err); err != nil {
 			return nil, err
 		}
 		if !slices.ContainsFunc(cells, t.isWritten) {
