@@ -14,9 +14,9 @@
 //	                  │                                ▲         │
 //	                  │                                │ no disk space, or a long clock
 //	                  ├─ a write ────────────────▶ writing       │
-//	                  │                              ▲ │         │
-//	                  │      a write has read, or    │ │ it finds a counter,
-//	                  │      has given up reading    │ ▼ set or map
+//	                  │                              ▲           │
+//	                  │      a write has read, or    │           │
+//	                  │      has given up reading    │           │
 //	                  └─ a get, or a write ──────▶ reading ──────┤
 //	                     that must read first        │ │         │
 //	                                           a get │ └─▶ searching (then as after reading)
@@ -87,14 +87,8 @@
 //
 // # Overwrites
 //
-//  1. The coordinator mints the version, with its stored clock as the context. If it stores a
-//     counter, set or map under the key, it reads a quorum first.
-//  2. An owner that had anything else answers with its earlier set.
-//  3. The coordinator waits for R owners, itself included, as long as they may answer. So a put
-//     stays possible with W nodes.
-//  4. If they had other values, it mints a second version with the time of the first, and counts W
-//     votes anew. It mints none if an owner had the first one beside a change of a counter,
-//     set or map that may have built on it.
+// An overwrite reads a quorum, and then mints one version that replaces all that it has found. If R nodes cannot be reached, the
+// read ends with as many as the write needs, so an overwrite stays possible with any W nodes.
 //
 // # Forwarded writes
 //
