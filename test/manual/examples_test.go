@@ -282,24 +282,6 @@ func embeddedTLS(m *machine) error {
 	return err
 }
 
-// embeddedLeave lets a node leave.
-func embeddedLeave(m *machine) error {
-	ctx, node, log := m.t.Context(), m.cluster(4)[0], &printer{}
-	err := func() error {
-		// begin
-		if _, err := node.Leave(ctx, "n4"); err != nil {
-			return err
-		}
-		return node.AwaitLayout(ctx, func(p dynamo.LayoutProgress) {
-			for _, w := range p.WaitsFor {
-				log.Printf("waiting for %s: %s", w.Node, w.Why)
-			}
-		})
-		// end
-	}()
-	return errors.Join(err, equal(node.Status().Members[3].State, "left"))
-}
-
 // embeddedMetrics registers the metrics of two nodes.
 func embeddedMetrics(m *machine) error {
 	nodes, registry := m.cluster(2), prometheus.NewPedanticRegistry()

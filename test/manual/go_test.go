@@ -24,7 +24,7 @@ func examples() map[string]func(*machine) error {
 		"clientPut": clientPut, "clientUpdate": clientUpdate, "clientTypes": clientTypes, "clientSession": clientSession,
 		"clientKeys": clientKeys, "clientLock": clientLock, "clientChange": clientChange, "clientOutcome": clientOutcome,
 		"embeddedAlone": embeddedAlone, "embeddedCluster": embeddedCluster, "embeddedTLS": embeddedTLS,
-		"embeddedLeave": embeddedLeave, "embeddedMetrics": embeddedMetrics, "embeddedRows": embeddedRows,
+		"embeddedMetrics": embeddedMetrics, "embeddedRows": embeddedRows,
 		"countExactly": countExactly, "applicationFixture": applicationFixture, "applicationExpiry": applicationExpiry,
 	}
 }

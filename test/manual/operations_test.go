@@ -11,7 +11,7 @@ import (
 // TestDocumentedOperations checks the manual's table of operations against that of the code.
 func TestDocumentedOperations(t *testing.T) {
 	const explainedAbove = clientop.OptionQuorum | clientop.OptionWriteID | clientop.OptionDatabase
-	table := generated.NewTable("operation", "name", "right", "further options", "after `unknown`, or without an answer")
+	table := generated.NewTable("operation", "name", "right", "further options")
 	for base := range clientop.Op(clientop.Ops) {
 		for op := range clientop.Op(clientop.OpsWithVariants) {
 			info := op.Info()
@@ -24,7 +24,7 @@ func TestDocumentedOperations(t *testing.T) {
 					options = append(options, generated.Code(name))
 				}
 			}
-			table.Add(info.Title, generated.Code(info.Name), generated.Code(info.Right.String()), strings.Join(options, ", "), info.Retry.Advice())
+			table.Add(info.Title, generated.Code(info.Name), generated.Code(info.Right.String()), strings.Join(options, ", "))
 		}
 	}
 	generated.Part(t, root+"/docs/errors.md", "operations", table.String(), *update)

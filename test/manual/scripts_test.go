@@ -23,13 +23,6 @@ type script struct {
 	want          string   // their output; a console block has its own
 }
 
-// loseOnce wraps curl, so that another client changes the stock after the example's first read.
-const loseOnce = `curl() {
-	command curl "$@"
-	[ -e lost ] || dynamo put stock 1 --guarded > lost
-}
-`
-
 func scripts() map[string]script {
 	return map[string]script{
 		"rows":       {page: "rows.md", heading: "# Rows and watches", needs: []string{"curl"}, run: "sh -e example"},
@@ -41,11 +34,6 @@ func scripts() map[string]script {
 		"lock": {
 			page: "guarded.md", heading: "## Locks",
 			run: "sh -e example >&2; dynamo get nightly-job --guarded || echo $?", want: "1",
-		},
-		"compare-and-set": {
-			page: "http-api.md", heading: "### Compare-and-set", needs: []string{"curl"},
-			run:  loseOnce + "dynamo put stock 10 --guarded >&2; (. ./example); sh example || dynamo get stock --guarded",
-			want: "sold sold out 0",
 		},
 		"erase a user": {
 			page: "cli.md", heading: "## Erase a user", needs: []string{"jq"},
