@@ -1,6 +1,6 @@
 // Failover and retries, by the table "What may be retried" in docs/errors.md.
 
-import { toBase64 } from "./bytes.js";
+import { toBase64, uniqueId } from "./bytes.js";
 import { aborted, DynamoError, isTemporary, UnavailableError } from "./errors.js";
 import { Node, type NodeOptions } from "./node.js";
 import { KeyOrder } from "./order.js";
@@ -184,6 +184,8 @@ export class Cluster {
     const share = Math.min(limit * NODE_SHARE, MAX_NODE_TIMEOUT_MS);
     const query: Query = { timeout: duration(Number(share.toPrecision(2))), ...request.query };
     const headers = request.attempts?.begin(node.clock, share, extraMsOf(request));
+    // A browser resends a request by itself if a reused connection breaks. By this ID, the node executes a guarded write only once.
+    if (request.once) request.headers = { ...request.headers, "Dynamo-Request-Id": `once-${uniqueId()}` };
     const reply = await node.exchange(request, limit, query, node.acceptsAttempts ? headers : undefined);
     request.accept?.(reply);
     return reply;

@@ -68,6 +68,15 @@ test("the number grows only after an unknown outcome", async () => {
   assert.deepEqual(sent("Dynamo-Attempt"), ["1", "1", "2", "2"]);
 });
 
+test("each attempt at a guarded write has its own ID, so that the node recognizes a browser's repeat", async () => {
+  const { db, sent } = serve(OK, [503, failure("no_majority")]);
+  await db.get("k");
+  await db.guarded("k").add();
+  const [read, ...writes] = sent("Dynamo-Request-Id");
+  assert.equal(read, null);
+  assert.equal(new Set(writes.filter((id) => id?.startsWith("once-"))).size, 2);
+});
+
 test("a write fails after the last number", async (t) => {
   const setTimer = setTimeout;
   t.mock.method(

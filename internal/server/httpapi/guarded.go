@@ -157,8 +157,9 @@ func (s *Server) acceptGuarded(w http.ResponseWriter, r *http.Request, op client
 	}
 	if err != nil {
 		s.fail(w, r, refusal(op, err))
+		return c, cond, false
 	}
-	return c, cond, err == nil
+	return c, cond, !op.IsWrite() || s.acceptOnce(w, r)
 }
 
 // parseGuarded parses everything except the condition and the body.

@@ -91,6 +91,27 @@ func TestLostGuardedWrite(t *testing.T) {
 	}
 }
 
+func TestResentGuardedWriteIsNotExecuted(t *testing.T) {
+	for _, method := range []string{http.MethodPost, http.MethodPut, http.MethodDelete} {
+		f := withGuardedValue(contract.CodeOK, types.Value)
+		s := newServer(f)
+		s.Origins = []string{shop}
+		executes := func(id string) (bool, nodehttp.Answer) {
+			f.asked = nil
+			w := fromPage(t, s, shop, method, "/v1/guarded/k", HeaderRequestID, id)
+			return f.asked != nil, nodehttp.Answer{Body: w.Body.Bytes()}
+		}
+		for _, id := range []string{"once-1", "once-2", "trace", "trace"} {
+			if ok, a := executes(id); !ok {
+				t.Errorf("%s with the ID %s is not executed: %s", method, id, a.Body)
+			}
+		}
+		if ok, a := executes("once-1"); ok || a.Failure().Outcome != "unknown" {
+			t.Errorf("%s is executed again (%v), or gets the answer %s", method, ok, a.Body)
+		}
+	}
+}
+
 func TestRefusedGuardedRequests(t *testing.T) {
 	for text, c := range map[string]struct {
 		request string

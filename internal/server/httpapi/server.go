@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"errors"
+	"hash/maphash"
 	"log/slog"
 	"maps"
 	"math"
@@ -107,6 +108,7 @@ type Server struct {
 	explains *semaphore.Weighted
 	http     *http.Server
 	stopping atomic.Bool // set by Announce
+	once     onceIDs
 
 	// Each running request of a client holds one unit of running. Stop sets stopped and takes all units.
 	running *semaphore.Weighted
@@ -139,8 +141,8 @@ func New(o Options) *Server {
 	s := &Server{
 		Options: o, bodies: newBudget(o.Budget), explains: semaphore.NewWeighted(maxExplains), progressAsks: semaphore.NewWeighted(maxProgressAsks),
 		codec: backup.NewPacedCodec(maxTransferBytes, o.Compressed), transfers: semaphore.NewWeighted(maxTransfers), restores: semaphore.NewWeighted(maxTransfers),
-		restoreTurns: restore.NewTurns(),
-		anything:     []string{"application/octet-stream"}, noSniff: []string{"nosniff"}, noStore: []string{"no-store"},
+		restoreTurns: restore.NewTurns(), once: onceIDs{seed: maphash.MakeSeed()},
+		anything: []string{"application/octet-stream"}, noSniff: []string{"nosniff"}, noStore: []string{"no-store"},
 		running: semaphore.NewWeighted(math.MaxInt64), overviews: semaphore.NewWeighted(maxOverviews), sizeReports: semaphore.NewWeighted(maxSizeReports),
 	}
 	s.routes = s.newRoutes()
