@@ -69,7 +69,7 @@ func (c livesChecker) recordChanged(p *process, k *keyHistory, old, set version.
 func (c livesChecker) checkMint(p *process, k *keyHistory, old, set version.Siblings, v *version.Version) {
 	// A node that has missed the TTL of a life shows it, even after its removal, and can give it another one in vain.
 	removed, wasRemoved := k.lives.removed[v.Life]
-	if wasRemoved && c.isExtension(v) && old.Clock.Dominates(removed) && hasContentOf(set, v.Life) {
+	if wasRemoved && c.isExtension(v) && old.Clock.Dominates(removed) && hasContentIn(set, removed) {
 		c.verify(func() {
 			if c.clockError() == 0 {
 				c.fail("expiry", "%v extends a life of %s that a round has removed: %v", p.id, k.key, v.Dot)
@@ -92,8 +92,9 @@ func onlyIncrements(u *types.Update) bool {
 	return u != nil && !u.IsTransaction() && u.Type == types.Value && u.Counts()
 }
 
-func hasContentOf(set version.Siblings, life version.Life) bool {
-	return slices.ContainsFunc(set.Live(), func(v version.Version) bool { return v.LifeOf() == life })
+// hasContentIn reports whether a set still has some of the removed versions. A late addition to their life is not among them, and may get a TTL.
+func hasContentIn(set version.Siblings, removed version.Clock) bool {
+	return slices.ContainsFunc(set.Live(), func(v version.Version) bool { return removed.Covers(v.Dot) })
 }
 
 // mayBeReplaced reports whether an earlier write may have replaced a version. An increment can learn that from its read.

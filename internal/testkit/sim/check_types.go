@@ -57,6 +57,7 @@ func (c typeChecker) checkContent(who string, k *keyHistory, set *version.Siblin
 		got := make(map[string]string)
 		for _, f := range fields {
 			got[string(f.Name)] = string(f.Value)
+			k.acceptKeptTotals(&e, string(f.Name), string(f.Value))
 		}
 		if a, b := describeFields(typ, got), describeFields(e.typ, e.fields); a != b {
 			c.fail("types", "%s of %s as %v shows %s, and its versions have %s", who, k.key, as, a, b)
@@ -100,6 +101,11 @@ func (c typeChecker) valueGetDone(o *operation, r *clientop.Result) {
 	covered, _ := k.CoveredBy(r.Context)
 	seen := k.Closure(covered)
 	e := k.expect(seen.Minus(k.ReplacedBy(seen)), seen, types.Value)
+	got := ""
+	if v := types.Newest(r.Set); v != nil {
+		got = string(v.Data)
+	}
+	k.acceptKeptTotals(&e, "", got)
 	code, want := contract.CodeOK, e.fields[""]
 	switch e.typ {
 	case types.None:
@@ -107,10 +113,6 @@ func (c typeChecker) valueGetDone(o *operation, r *clientop.Result) {
 	case types.Set, types.Map:
 		code = contract.CodeWrongType
 	case types.Value:
-	}
-	got := ""
-	if v := types.Newest(r.Set); v != nil {
-		got = string(v.Data)
 	}
 	// Concurrent puts are siblings until something is added.
 	if r.Code != code || got != want || len(r.Set.Live()) > 1 && !e.counted.IsEmpty() {

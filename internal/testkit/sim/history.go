@@ -58,6 +58,9 @@ type keyHistory struct {
 	// onOldCopy has the mints that nodes have made on old copies of their disks, and setAside those of them that were set aside.
 	onOldCopy, setAside audit.Set
 
+	// namedByReceipt has the mints that an overwrite has covered by its client's receipt, while its node lacked them.
+	namedByReceipt audit.Set
+
 	removedLives   audit.Set // the mints of expired lives that a removal round has taken from a key that stays
 	livesRemovedAt time.Duration
 	lives          livesHistory
@@ -233,6 +236,7 @@ func (h *history) recordWritten(p *process, l *loop, dataKey, value []byte) {
 	} else {
 		h.emit(replicaChanges{p, k, set})
 	}
+	stored := p.latest[k.index].Clock
 	p.noteRecord(k, hint, set)
 	for i := range set.Versions {
 		v := &set.Versions[i]
@@ -241,6 +245,7 @@ func (h *history) recordWritten(p *process, l *loop, dataKey, value []byte) {
 		}
 		if at, ok := k.At(v.Dot); !ok {
 			h.noteMint(p, k, &set, v)
+			k.noteNamedByReceipt(stored)
 			if hint {
 				h.report.Stats.Hints.Minted++
 			}

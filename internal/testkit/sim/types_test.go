@@ -1,12 +1,14 @@
 package sim
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/retry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -70,6 +72,47 @@ func TestCounterWithoutAnIncrement(t *testing.T) {
 	second := s.add(version.Siblings{Clock: first.Clock})
 	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, copies(second, second, second))
 	s.expect("types")
+}
+
+// A delete covers the first increment without finding it, and n1 adds to its total. Only a receipt can explain such a delete.
+func TestDeleteThatLacksAnAmount(t *testing.T) {
+	for _, hasReceipt := range []bool{true, false} {
+		s := newCounterStory(t)
+		first := s.add(version.Siblings{})
+		o := s.w.clients[0].overwrite(s.w, s.k, true)
+		if o.write.remembers = hasReceipt; hasReceipt {
+			o.write.receipt = new(retry.Receipt{}.After(retry.Write{Acknowledged: true, Context: first.Clock}))
+		}
+		fallback := version.Actor{Node: "n2", Epoch: version.Epoch{Start: 1, Seq: 1}}
+		deleted, _ := version.Siblings{}.Put(first.Clock, fallback, version.Write{ID: o.write.id, Tombstone: true})
+		s.w.history.noteMint(s.w.nodes[1], s.k, &deleted, &deleted.Versions[0])
+		s.k.noteNamedByReceipt(version.Clock{})
+
+		merged, _ := version.Merge(deleted, s.add(first))
+		replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, copies(merged, merged, merged))
+		if hasReceipt {
+			s.expect()
+		} else {
+			s.expect("types")
+		}
+	}
+}
+
+// A round has removed the expired content of a life. A late addition to that life stays, and only it may get a TTL.
+func TestExtensionOfRemovedLife(t *testing.T) {
+	actor := version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}}
+	part := func(counter uint64) version.Version {
+		return version.Version{Dot: version.Dot{Actor: actor, Counter: counter}, Kind: version.Part, Life: 7, Born: 1}
+	}
+	expired, late := part(1), part(2)
+	extension := version.Version{Dot: version.Dot{Actor: actor, Counter: 3}, Kind: version.Expiry, Tombstone: true, Life: 7}
+	for want, content := range map[string]version.Version{"expiry": expired, "": late} {
+		s := newCounterStory(t)
+		s.k.lives.removed = map[version.Life]version.Clock{7: version.DotClock(expired.Dot)}
+		old := version.Siblings{Clock: version.DotClock(expired.Dot).With(late.Dot), Versions: []version.Version{content}}
+		livesChecker{s.w.facts}.checkMint(s.w.nodes[0], s.k, old, old, &extension)
+		s.expect(strings.Fields(want)...)
+	}
 }
 
 func TestRemovedIncrement(t *testing.T) {
