@@ -425,7 +425,8 @@ func (w *workload) chooseNode(c *client) *process {
 		if away(p) {
 			continue
 		}
-		if p.joined || p.created && w.plan.Seeds[p.index] == joinBySeeds && rng.IntN(4) == 0 {
+		hasSeeds := w.plan.Seeds[p.index] == joinBySeeds && !p.lostDisk.lacksSeeds
+		if p.joined || p.created && hasSeeds && rng.IntN(4) == 0 {
 			known = append(known, p)
 		}
 	}

@@ -18,6 +18,7 @@ const (
 	recentCopy
 	oldDisk
 	smallQuorumMoved
+	smallWriteWiped
 	unfinishedRestore
 	clocksDiffer
 	readerClock
@@ -74,6 +75,10 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 		smallQuorumMoved: {
 			"small-quorum-moved", "strict requests below the configured R or W", "once reads have moved to another layout",
 			"Across a layout change, a read can miss a write if either request asked for a smaller R or W than the cluster is configured with.",
+		},
+		smallWriteWiped: {
+			"small-write-wiped", "a strict write below the configured W", "from the loss of a disk that had it, until all owners have it",
+			"After the loss of a disk, a read can miss a write whose W was below the configured W.",
 		},
 		unfinishedRestore: {
 			"unfinished-restore", "keys of an interrupted restore", "in runs without anti-entropy",
@@ -163,6 +168,7 @@ const Exclusions = `
     losing a majority of N disks before they are refilled        the history would owe almost nothing; TestRestarts covers it
     losing a disk while a node has not joined                    the node might have no seed left; TestRestarts covers it
     clients at a removed node                                    it may show deleted values, as the guarantees say; TestRestarts covers it
+    clients at a first node that has lost its disk and --join    it may form a second cluster, as the guarantees say
     --expect, and the memory engine                              each run has one cluster, which the first node forms; TestRestarts covers it
     accepting the loss of all voters while a member is missing   the runbook forbids it, because it creates a second cluster
     snapshots from before a forced removal or an accepted loss   the runbook forbids them, for the same reason

@@ -121,6 +121,26 @@ func TestSmallWIsExcusedUntilHandedOver(t *testing.T) {
 	}
 }
 
+// With N=2 and W=2, only one owner and a hint have a write with W=1. That owner loses its disk, and the hint is out of reach.
+func TestSmallWIsExcusedAfterDiskLoss(t *testing.T) {
+	plan := manualPlan(1, 5)
+	plan.N, plan.R, plan.W = 2, 2, 2
+	s := newFillStage(t, plan)
+	s.w.plan.Swaps, s.noRepairs = false, false
+	s.isolate(true, s.b)
+	s.mustDo(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: "x", Strict: true, Quorum: 1})
+	s.run(5 * time.Second)
+	s.noPulls, s.noRepairs = true, true
+	s.isolate(false, s.b)
+	s.replace(s.a)
+	s.isolate(true, s.c)
+	s.run(changeTime)
+	got := s.get(s.b, true)
+	if n := s.w.report.Stats.Excuses[smallWriteWiped]; n == 0 || len(s.Violations()) > 0 {
+		t.Errorf("a get ends with %v; the excuse was needed %d times, and the violations are %v", got.Code, n, s.Violations())
+	}
+}
+
 // A shard refuses a request without letting it wait, if its queue would take longer than the timeout.
 func TestLongQueueIsExcused(t *testing.T) {
 	plan := manualPlan(1, 3)

@@ -58,10 +58,13 @@ func (h *history) mustBeRead(k *keyHistory, dc, r int) (must owed) {
 	return must
 }
 
-// exceptLostDisks excuses the mints that all disks have lost, or that an old copy of a disk lacks.
+// exceptLostDisks excuses the mints that all disks have lost, that an old copy of a disk lacks, or that had too few copies for a lost disk.
 func (h *history) exceptLostDisks(must *owed, k *keyHistory) {
 	must.except(k.lost.Minus(h.mustSurvive(k)), allDisksLost)
 	must.except(k.reverted, recentCopy)
+	for n := 1; n < h.plan.W && !k.notRestored.IsEmpty(); n++ { // reads wait only for as many filled owners as the configured W needs
+		must.except(k.acked[n].And(k.notRestored), smallWriteWiped)
+	}
 }
 
 // mustSurvive returns the mints that more nodes have acknowledged than may lose their disks at a time.
