@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -18,6 +19,9 @@ func (c oldDiskChecker) observe(e event) {
 	case viewChanges:
 		if e.of.view == nil || e.of.view.Unverified {
 			e.of.lostDisk.unverifiedUntil = c.now
+		}
+		if c.now-e.of.lostDisk.unverifiedUntil > time.Minute {
+			e.of.lostDisk.showsCopy = false
 		}
 		c.checkOldDiskView(e.of)
 	case sent:

@@ -43,6 +43,8 @@ type lostDiskState struct {
 	revertedOld             bool // a Cluster has given the node an old copy, which others may not recognize
 	// unverifiedUntil is when the node's latest view ended in which its disk was not verified, or when it got its first view.
 	unverifiedUntil time.Duration
+	// showsCopy is set from the restore of a copy until a minute after its verification. The disk has the proof of its age for so long.
+	showsCopy bool
 	// onOldCopy is set while the disk is a copy that is older than id.MaxDiskAge.
 	onOldCopy   bool
 	pair        int        // Fault.Pair of the node's latest old copy
@@ -313,7 +315,7 @@ func (w *world) replaceDisk(p *process, data table) {
 	w.loadDisk(p)
 	w.loseKept(p)
 	p.loseVotes()
-	p.lostDisk.hasLostData = true
+	p.lostDisk.hasLostData, p.lostDisk.showsCopy = true, oldCopy
 	if p.lostDisk.covered == nil {
 		p.lostDisk.covered = make([]version.Clock, len(w.history.keys))
 	}

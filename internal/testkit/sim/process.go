@@ -206,6 +206,9 @@ func (w *world) start(p *process) {
 	w.loadDisk(p)
 	w.emit(starts{p})
 	p.lostDisk.wrongClock = p.skew != 0
+	if p.lostDisk.showsCopy { // each start finds the copy again, and cannot tell that an earlier one has given up its votes
+		p.loseVotes()
+	}
 	p.up, p.created, p.syncing = true, true, false
 	p.stopping, p.stoppedInOrder = false, false
 	p.gen++
