@@ -149,7 +149,7 @@ func (rm *Remover) confirm(now core.Now, p ring.Partition, k *track, m *core.Con
 	owner := rm.layout.Owns(rm.config.Self, p)
 	for i, key := range m.Keys {
 		set, setBatch := rm.local.Read(key.Key, out)
-		hinted, hintBatch := rm.blockingHint(k, key, m.DiscardHints, out)
+		hinted, hintBatch := rm.blockingHint(k, key, set.Clock, m.DiscardHints, out)
 
 		// If the answer did not wait, this node could confirm a tombstone, lose power, and have the deleted value again
 		// while the others remove the tombstone (scenario reap-volatile).

@@ -153,14 +153,18 @@ func (f *fence) isOlderThan(c version.Clock) bool {
 	return !slices.ContainsFunc(c.Vector(), mayBeKnown) && !slices.ContainsFunc(c.Dots(), mayBeKnown)
 }
 
-// blockingHint reports whether this node has a hint or marker that keeps it from confirming a key. batch makes the answer durable.
-func (rm *Remover) blockingHint(k *track, key core.KeyDigest, discard bool, out *core.Out) (hinted bool, batch uint64) {
+// blockingHint reports whether this node has a hint or marker that keeps it from confirming a key. stored is the clock of its replica.
+// batch makes the answer durable.
+func (rm *Remover) blockingHint(k *track, key core.KeyDigest, stored version.Clock, discard bool, out *core.Out) (hinted bool, batch uint64) {
 	hinted, batch = rm.local.HoldsHint(key.Key, out)
 	if !hinted || len(k.silent) == 0 {
 		return hinted, batch
 	}
 	if hint, _ := rm.local.ReadHint(key.Key, out); !key.Clock.Dominates(hint.Clock) {
 		return true, batch // it may have the only copy of a new value or of a later expiry
+	}
+	if !key.Clock.Dominates(stored) {
+		return true, batch // a marker stands for the replica, which has got a new write since the other owners confirmed the key
 	}
 	if !discard {
 		return false, batch

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
@@ -23,6 +24,7 @@ func silentScenarios() []coretest.Scenario {
 		{Name: "key-before-death", Bug: "ignore-fence", Run: keyBeforeDeath},
 		{Name: "key-sent-to-silent", Bug: "keep-broken-fence", Run: keySentToSilent},
 		{Name: "new-value-in-hint", Bug: "discard-any-hint", Run: newValueInHint},
+		{Name: "marker-of-new-value", Bug: "discard-newer-marker", Run: markerOfNewValue},
 		{Name: "hint-of-missed-delete", Bug: "discard-unconfirmed", Run: hintOfMissedDelete},
 	}
 }
@@ -182,6 +184,30 @@ func hintOfMissedDelete(t *testing.T) string {
 	c.run(removalTime)
 	if c.other.replica.Hints().Records != 1 {
 		return "only one node has the delete"
+	}
+	return ""
+}
+
+// The second owner has confirmed a tombstone. Before it is told to discard its hints, it stores a value that the leader misses.
+func markerOfNewValue(t *testing.T) string {
+	c, _ := newWithDeadOwner(t)
+	leader, second := c.owners[0], c.owners[1]
+	c.put()
+	deleted, written := c.delete(), false
+	c.failSend = func(e *core.Envelope) bool {
+		if m, ok := e.Msg.(*core.Confirm); ok && m.DiscardHints && e.To == second.id && !written {
+			written = true
+			second.replica.Mark(c.at(second), newKey(c.key), []id.Node{leader.id}, &second.out)
+			c.store(value(deleted, 1), second)
+		}
+		return false
+	}
+	c.run(removalTime)
+	if !written {
+		t.Fatal("no round has discarded hints")
+	}
+	if held, _ := second.replica.HoldsHint(newKey(c.key), &second.out); !held {
+		return "the marker is gone, and the leader lacks the value"
 	}
 	return ""
 }

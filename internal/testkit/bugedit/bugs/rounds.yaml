@@ -111,6 +111,12 @@
     - in: machine/removal.Remover.blockingHint
       skip: 'if hint, _ :='
 
+- name: discard-newer-marker
+  mistake: A round discards a marker although the replica has got a write since the owners confirmed the key.
+  edits:
+    - in: machine/removal.Remover.blockingHint
+      skip: 'if !key.Clock.Dominates(stored)'
+
 - name: discard-unconfirmed
   mistake: A round discards hints before all owners have confirmed the key.
   edits:
