@@ -120,7 +120,7 @@ func wasInterrupted(exit *exec.ExitError) bool {
 }
 
 // violationLine matches a line with a sim.Violation, and its checker.
-var violationLine = regexp.MustCompile(`(?m)^\s*(\[([a-z ]+)\] at .*)$`)
+var violationLine = regexp.MustCompile(`(?m)^\s*(\[([A-Za-z ]+)\] at .*)$`)
 
 // failureOf returns the result of a simulator that has failed. If it has printed no violation, the checker is named "crash".
 func failureOf(seed uint64, printed string, exit error) result {
