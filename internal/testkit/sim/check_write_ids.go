@@ -78,7 +78,7 @@ func (c writeIDChecker) noteReplaced(e replicaChanges) {
 
 // mayLackSpace reports whether a shard may store no IDs, because its disk is nearly full.
 func mayLackSpace(v *core.View) bool {
-	const ample = 1 << 20
+	const ample = 64 << 20 // large guarded values can use tens of megabytes between two measurements
 	return v.Space != nil && (v.Space.State == core.SpaceFull || v.Space.Allowance < ample)
 }
 

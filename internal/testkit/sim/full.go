@@ -51,6 +51,21 @@ func (p *Plan) drawFull(rng *rand.Rand) {
 	}
 }
 
+// measureAfterWrites measures a disk again when its node has written a part of it, as the runtime does. Otherwise the node would count
+// all that it has ever written against its first measurement.
+func (w *world) measureAfterWrites(p *process, batch []kvstore.Write) {
+	if !w.plan.measuresSpace {
+		return
+	}
+	for i := range batch {
+		p.unmeasured += len(batch[i].Value)
+	}
+	if p.unmeasured > diskBytes/measureShare {
+		p.unmeasured = 0
+		w.sendSpaceReport(p)
+	}
+}
+
 // sendSpaceReport tells a process how much space its disk has.
 func (w *world) sendSpaceReport(p *process) {
 	if withPlans && p.up && w.plan.SmallDisks != nil {

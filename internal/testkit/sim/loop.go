@@ -299,6 +299,7 @@ func (w *world) commit(p *process, l *loop, n uint64) {
 		if withPlans && w.plan.SmallDisks != nil {
 			w.noteSmallDiskWrites(p, out.Writes)
 		}
+		w.measureAfterWrites(p, out.Writes)
 		w.faults.fireTrigger(onCommit, p, 2*w.plan.Fsync+p.slowDisk) // before, in or after the fsync
 	}
 	if len(out.Writes)+len(out.SendsHeld)+len(out.RepliesHeld) == 0 {

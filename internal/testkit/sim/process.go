@@ -45,18 +45,19 @@ type process struct {
 	stopping       bool // its orderly stop has begun, so it refuses clients
 	stoppedInOrder bool // that stop has ended the latest process
 
-	smallDisk smallDisk
-	slowDisk  time.Duration // maximum additional time of an fsync
-	syncing   bool
-	unsynced  []unsynced         // oldest first
-	durable   []version.Siblings // durable replicas, by index of the key
-	latest    []version.Siblings // latest replicas that this process has written, by index of the key
-	hints     hintState
-	starts    int
-	start     uint64 // random number of the latest process
-	joined    bool   // it belongs to the cluster
-	home      int    // index of the node's datacentre
-	joinedAt  time.Duration
+	smallDisk  smallDisk
+	unmeasured int           // bytes that it has written since measureAfterWrites measured its disk
+	slowDisk   time.Duration // maximum additional time of an fsync
+	syncing    bool
+	unsynced   []unsynced         // oldest first
+	durable    []version.Siblings // durable replicas, by index of the key
+	latest     []version.Siblings // latest replicas that this process has written, by index of the key
+	hints      hintState
+	starts     int
+	start      uint64 // random number of the latest process
+	joined     bool   // it belongs to the cluster
+	home       int    // index of the node's datacentre
+	joinedAt   time.Duration
 	// outsider is set while the process runs on a disk that was removed from the cluster, and
 	// nextInstance is the instance of its next disk.
 	outsider     bool
