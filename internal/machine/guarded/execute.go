@@ -70,7 +70,7 @@ func (r *rounds) execute(now core.Now, out *core.Out) {
 // apply executes a proposal on the next state, and reports whether it has used up a version.
 func (r *rounds) apply(now core.Now, p *proposal, version uint64) bool {
 	// Even a failed write changes the stamp of a key without a record, so both attempts would lose.
-	p.givesWay = r.next.Stamp != 0 && r.m.breaksReservation(now, p)
+	givesWay := r.next.Stamp != 0 && r.m.breaksReservation(now, p)
 	switch {
 	case p.Step.CleansUp():
 		p.code, p.version = r.next.CleanUp(p.Step, version), version
@@ -80,7 +80,7 @@ func (r *rounds) apply(now core.Now, p *proposal, version uint64) bool {
 	case r.lacksSpaceFor(p):
 		p.code = contract.CodeStorageFull
 		return false
-	case p.givesWay:
+	case givesWay:
 		// The attempt whose turn it is would lose and begin again, while all older transactions wait behind it. The step fails like one
 		// with an old stamp, so a repeat still finds its outcome.
 		losing, step := *p.Propose, *p.Step
@@ -185,8 +185,10 @@ func (r *rounds) resultOf(p *proposal, value *clientop.GuardedValue) core.Propos
 	if p.Step != nil {
 		a.Value.Stamp = r.next.Stamp
 	}
-	if p.givesWay && p.code == contract.CodeConditionFailed {
-		a.Value.Stamp = noStamp // with an unchanged stamp, the attempt would conclude that its receipt does not fit
+	if p.code == contract.CodeConditionFailed && p.Write != nil && p.Step != nil && r.next.WouldAccept(p.Step) {
+		// The step has given way to a reservation, in this round or in an earlier one. With an unchanged stamp, the attempt would
+		// conclude that its receipt does not fit, and fail.
+		a.Value.Stamp = noStamp
 	}
 	return a
 }

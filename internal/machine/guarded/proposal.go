@@ -54,7 +54,6 @@ type proposal struct {
 	code     contract.Code // of its execution in the present round
 	version  uint64
 	admitted bool // it has come before the present reservation
-	givesWay bool // in the present round it fails, because another attempt has reserved the key
 	lastTry  bool // one of its rounds has failed for lack of space
 	// tentative says that it is a read of this node's client, and that another node is the key's proposer. It begins no whole round.
 	tentative bool

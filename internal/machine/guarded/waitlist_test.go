@@ -163,6 +163,24 @@ func commitBreaksReservation(t *testing.T) string {
 	return ""
 }
 
+// The commit fails as above, but its round gets no answers. The reservation is over when a later round finds that outcome.
+func TestRepeatedLossDoesNotLookLikeLackOfSpace(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.at("x").set("abc", value("1"))
+	c.at("y").set("abc", value("1"))
+	x := c.begin(incrementBoth).before(clientop.CommitStep)
+	c.at(x.pending[0].Key.String()).sendStep(clientop.WaitStep, 1, 10)
+	read := c.sendStep(clientop.ReadStep, 1, 10)
+	slow := x.send(0)
+	c.runWith("abc", time.Second, func(e *core.Envelope) bool {
+		_, accepted := e.Msg.(*core.Accepted)
+		return !accepted
+	})
+	if c.await(slow); slow.Code != contract.CodeConditionFailed || slow.Guarded.Stamp == read.Guarded.Stamp {
+		t.Errorf("the commit ends with %v and %+v; the key had the stamp %d", slow.Code, slow.Guarded, read.Guarded.Stamp)
+	}
+}
+
 // Two attempts could otherwise take the reservation from each other, and neither would commit.
 func TestAttemptCommitsAfterLosingItsReservation(t *testing.T) {
 	c := newCluster(t, "abc")

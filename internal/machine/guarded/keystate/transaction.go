@@ -53,35 +53,38 @@ func (s *State) DeriveStamp(accepted core.Ballot) {
 	}
 }
 
-// tryStep executes a hold or a commit if the key is as the transaction has read it, and reports whether it did.
+// WouldAccept reports whether a hold or a commit finds the key as its transaction has read it, and has space for its receipt.
+func (s *State) WouldAccept(step *clientop.GuardedStep) bool {
+	if s.Hold != nil || s.Stamp != step.Stamp {
+		return false
+	}
+	if step.Kind == clientop.HoldStep || len(step.Held) == 0 {
+		return true
+	}
+	size := Receipt{step.ID, step.Held}.size()
+	for _, other := range s.Receipts {
+		size += other.size()
+	}
+	return size <= clientop.MaxReceiptBytes
+}
+
+// tryStep executes a hold or a commit if the state accepts it, and reports whether it did.
 func (s *State) tryStep(step *clientop.GuardedStep, value *clientop.GuardedValue, version uint64) bool {
 	if !step.Writes {
 		value = nil
 	}
 	switch {
-	case s.Hold != nil || s.Stamp != step.Stamp:
+	case !s.WouldAccept(step):
 		return false
 	case step.Kind == clientop.HoldStep:
 		s.Hold = &Hold{ID: step.ID, Last: step.Last, LastStamp: step.LastStamp, value: value, Large: step.Large}
-	case len(step.Held) > 0 && !s.addReceipt(Receipt{step.ID, step.Held}):
-		return false
 	default:
+		if len(step.Held) > 0 {
+			s.Receipts = append(s.Receipts, Receipt{step.ID, step.Held})
+		}
 		s.install(value, version)
 	}
 	s.Stamp = version
-	return true
-}
-
-// addReceipt adds a receipt if it fits, and reports whether it does.
-func (s *State) addReceipt(r Receipt) bool {
-	size := r.size()
-	for _, other := range s.Receipts {
-		size += other.size()
-	}
-	if size > clientop.MaxReceiptBytes {
-		return false
-	}
-	s.Receipts = append(s.Receipts, r)
 	return true
 }
 
