@@ -263,6 +263,10 @@ func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.O
 			r.refusals.full, r.refusals.longClock = r.refusals.full || full, r.refusals.longClock || long
 			return then(settle)
 		}
+		if result.Code == contract.CodeOverloaded && p.For != "" { // the fallback has no space for the hint
+			r.refusals.overloaded = true
+			return then(settle)
+		}
 		if result.Code == contract.CodeNotFound && len(r.forwards.executors) > 0 { // a late answer: another node is executing the write
 			return then(settle)
 		}
@@ -368,7 +372,7 @@ func (f *forwarding) askNext(now core.Now, out *core.Out) outcome {
 func (f *forwarding) askFallback(now core.Now, out *core.Out) (o outcome, found bool) {
 	r, c := f.r, f.r.c
 	self, l := c.shard.Self, c.view.ReadLayout()
-	here := l.Has(self) && !l.Owns(self, r.partition) && c.holds(r.partition) && c.mayHint(r.Key, r.Size())
+	here := l.Has(self) && !l.Owns(self, r.partition) && c.holds(r.partition) && c.mayHint(r.Key, r.Size()) && !r.refusals.ownHint
 	if r.Options.Overwrite || !here {
 		for n, ok := r.takeFallback(l); ok; n, ok = r.takeFallback(l) {
 			if n == self && here {

@@ -83,6 +83,8 @@ type refusals struct {
 	full bool
 	// overloaded is set if a node had too many requests.
 	overloaded bool
+	// ownHint is set if this node has tried to stand in, and had no space for the hint.
+	ownHint bool
 	// longClock is set if the write would have made the clock of the key too long at a node.
 	longClock bool
 	// searching is set if a node has run out of time while it searched for what the client has seen.

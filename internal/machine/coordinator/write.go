@@ -74,6 +74,12 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 		r.refusals.full, r.own.State = true, quorum.Idle
 		r.Context = r.given // the next owner reads for itself what else it replaces
 		return then(forward)
+	case res.Code == contract.CodeOverloaded && r.from == nil && r.standsIn && len(r.forwards.executors) == 0:
+		// The hint has all that the read has found, so it can be larger than the write. Another fallback may have space, and an owner
+		// may only have been skipped for this attempt.
+		r.refusals.overloaded, r.refusals.ownHint, r.standsIn, r.own.State = true, true, false, quorum.Idle
+		r.Context = r.given
+		return then(forward)
 	case res.Code == contract.CodeStorageFull:
 		r.own.State = quorum.Failed
 	}

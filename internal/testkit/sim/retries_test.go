@@ -2,11 +2,13 @@ package sim
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
@@ -157,6 +159,29 @@ func nextAttemptNextOwner(t *testing.T) string {
 		return fmt.Sprintf("the put ends with %v", code)
 	}
 	return s.violations()
+}
+
+// The first attempt at a put has no answer from the only owner, so the next one goes to the fallbacks. They find a value
+// that is too large for their hints, and the owner has to take the write.
+func TestAttemptReturnsToOwnerIfHintsDoNotFit(t *testing.T) {
+	plan := manualPlan(1, 3)
+	plan.N, plan.R, plan.W, plan.HintBytes = 1, 1, 1, 4<<10
+	s := newFillStage(t, plan)
+	s.w.load.scenarioNumbering, s.w.plan.RetryShare = numberedByClient, 1
+	s.mustDo(Request{Node: s.a, Op: clientop.OpPut, Key: "k", Value: strings.Repeat("v", 8<<10), Blind: true})
+	for _, via := range []int{s.b, s.c} {
+		lost := false
+		s.also = func(e *core.Envelope) time.Duration {
+			if m, ok := e.Msg.(*core.Forwarded); ok && !lost && m.Result.Outcome == clientop.Written {
+				lost = true
+				return core.Never
+			}
+			return 0
+		}
+		if code := s.do(Request{Node: via, Op: clientop.OpPut, Key: "k", Value: "x", Blind: true}); code != contract.CodeOK || !lost {
+			t.Errorf("the put through node %d ends with %v; an answer was lost: %v", via, code, lost)
+		}
+	}
 }
 
 // A key that is written all the time loses its cuts too.
