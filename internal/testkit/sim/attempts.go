@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -132,10 +134,24 @@ func (k *keyHistory) noteCancelled(set *version.Siblings) {
 		}
 		// Only a write that has seen the last execution of an acknowledged write may remove it.
 		mayBeCut := m.write.outcome != audit.Done || !k.isLatestExecution(m) || !k.isAcknowledged(i)
-		if mayBeCut && set.Clock.Cancels(m.id, m.retry) || set.Clock.Covers(m.dot) && k.restoresMember(m) {
+		isCut := set.Clock.Cancels(m.id, m.retry) && (mayBeCut || k.isCutByOwnOverwrite(i))
+		if isCut || set.Clock.Covers(m.dot) && k.restoresMember(m) {
 			k.cancelled.Add(i)
 		}
 	}
+}
+
+// isCutByOwnOverwrite reports whether a client has overwritten its own mint after it had forgotten the context, and kept only the cut.
+func (k *keyHistory) isCutByOwnOverwrite(i int) bool {
+	m := &k.mints[i]
+	return slices.ContainsFunc(k.mints[i+1:], func(later mint) bool {
+		wr := later.write
+		if !wr.overwrite || !wr.remembers || wr.receipt == nil {
+			return false
+		}
+		earlier := wr.receipt.ForOverwrite()
+		return earlier.Cancels(m.id, m.retry) && !earlier.Covers(m.dot)
+	})
 }
 
 func (k *keyHistory) isLatestExecution(m *mint) bool {
