@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -16,6 +17,7 @@ func resetScenarios() []coretest.Scenario {
 		{Name: "reset-after-increment", Bug: "ignore-read-counts", Run: resetAfterIncrement},
 		{Name: "reset-at-stale-owner", Bug: "ignore-read-counts", Run: resetAtStaleOwner},
 		{Name: "reset-of-large-map", Bug: "reset-outgrown", Run: resetOfLargeMap},
+		{Name: "reset-of-removed-fields", Bug: "reset-outgrown", Run: resetOfRemovedFields},
 		{Name: "reset-after-absorption", Bug: "reset-absorbed", Run: resetAfterAbsorption},
 	}
 }
@@ -96,6 +98,22 @@ func resetOfLargeMap(t *testing.T) string {
 	h.update(types.Map, fieldIncrement("new", 1))
 	h.reset(again, "")
 	return h.shows("[{field-0 1} {new 1}]")
+}
+
+// A has deleted a map whose counted fields do not fit into a context. B has missed that, adds 1, and gets a delete with the context of a
+// read at A.
+func resetOfRemovedFields(t *testing.T) string {
+	a, b := newHarness(t), newNamedHarness(t, "b")
+	name := strings.Repeat("n", types.MaxContextCounts)
+	counted := b.update(types.Map, fieldIncrement(name, 100))
+	a.apply(counted)
+	a.Write(core.LocalWrite{Key: newKey("k"), Overwrite: true, Wall: 1, Write: version.Write{Tombstone: true}}, &a.out)
+	b.update(types.Map, fieldIncrement(name, 1))
+	if code := b.reset(a.read(), "").Code; code != contract.CodeRefused {
+		b.apply(a.read())
+		return fmt.Sprintf("the delete answers %v, and %s", code, b.shows("[{"+name+" 1}]"))
+	}
+	return ""
 }
 
 // A client reads 100. The node restarts, counts 1, and removes its first actor. Its next increment makes the 100 a part of the new share,

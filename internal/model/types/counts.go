@@ -51,8 +51,11 @@ func CountsOf(set version.Siblings, isExcerpt bool, maxBytes int) version.Counts
 		}
 	}
 	// Remnants matter only to a coordinator that has missed their removal, so they get the space that is left.
-	for i := 0; i < len(remnants) && e.add(&remnants[i], maxBytes); {
-		i++
+	for i := range remnants {
+		if !e.add(&remnants[i], maxBytes) {
+			completeness = someCounts // the write replaces the remnant, so the removed total could come back
+			break
+		}
 	}
 	head := binary.AppendUvarint([]byte{completeness}, uint64(len(e.actors)))
 	return version.Counts(slices.Concat(head, e.encodedActors, e.counters))
