@@ -65,7 +65,7 @@ func (c removalChecker) checkRemovedKey(p *process, v *core.View, k *keyHistory)
 			if q.lostDisk.notRestored { // it may have lost the key after its last answer in the round
 				confirmed = confirmed.Join(q.lostDisk.covered[k.index])
 			}
-			if !sharesActor(confirmed, set.Clock) {
+			if !sharesActor(confirmed, set.Clock) || mayKnowOnlyContext(v, q, q.durable[k.index], set.Clock) {
 				continue // a round may leave out an owner that is down, if it has never heard of the key
 			}
 			for i := range set.Versions {
@@ -78,6 +78,13 @@ func (c removalChecker) checkRemovedKey(p *process, v *core.View, k *keyHistory)
 	c.checkReplacedGone(p, k, set)
 	c.history.markRemoved(k, set)
 	k.tombstoneRemoved, k.everRemoved = true, true
+}
+
+// mayKnowOnlyContext reports whether an owner is down in a view, and stores no version of the actors of a clock. A client's context can have
+// given it their entries across a network partition, which no node can notice.
+func mayKnowOnlyContext(v *core.View, owner *process, stored version.Siblings, clock version.Clock) bool {
+	peer, isPeer := v.Peer(owner.id)
+	return isPeer && peer.Status != core.Alive && !sharesActor(version.DotsOf(stored.Versions), clock)
 }
 
 // checkRemovedEntries checks the removal of clock entries. The versions and the entries of their actors
