@@ -1,13 +1,13 @@
 module github.com/dynamo-kv/dynamo/release
 
-go 1.26.4
+go 1.27.0
 
 require (
 	github.com/google/go-containerregistry v0.22.1
 	github.com/goreleaser/nfpm/v2 v2.48.0
-	github.com/klauspost/compress v1.20.1
-	golang.org/x/mod v0.39.0
-	golang.org/x/sys v0.49.0
+	github.com/klauspost/compress v1.21.1
+	golang.org/x/mod v0.44.0
+	golang.org/x/sys v0.51.0
 )
 
 require (

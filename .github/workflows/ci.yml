@@ -17,7 +17,7 @@ jobs:
           fetch-depth: 0 # the upgrade tests build earlier releases
       - uses: actions/setup-go@v5
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
       - run: .ci/run
 
   # The README's test command, with the latest patch of the oldest supported Go and with the latest Go.
@@ -28,7 +28,7 @@ jobs:
       fail-fast: false
       matrix:
         runner: [ubuntu-latest, macos-latest]
-        go: [1.26.x, stable]
+        go: [1.27.x, stable]
     runs-on: ${{ github.server_url == 'https://github.com' && matrix.runner || 'ubuntu-latest' }}
     steps:
       - uses: actions/checkout@v4

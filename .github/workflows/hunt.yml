@@ -18,7 +18,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
       # If main has not changed since the previous night, its hunt continues with further seeds.
       - uses: actions/cache/restore@v4
         with:

@@ -104,7 +104,7 @@ func loadSource(t *testing.T, s source) *API {
 	t.Helper()
 	folder := t.TempDir()
 	for name, text := range map[string]string{
-		"go.mod":            "module " + modulePath + "\n\ngo 1.26\n",
+		"go.mod":            "module " + modulePath + "\n\ngo 1.27\n",
 		"dynamo.go":         s.root,
 		"internal/kv/kv.go": cmp.Or(s.kv, "package kv\n"),
 		"client/client.go":  cmp.Or(s.client, "package client\n"),

@@ -3,12 +3,12 @@
 // a module of their own, so that users of the library inherit nothing of theirs.
 module github.com/dynamo-kv/dynamo/test/install
 
-go 1.26.0
+go 1.27.0
 
 require (
-	golang.org/x/exp v0.0.0-20261014143641-f0251eb4aa3e
-	golang.org/x/mod v0.42.0
-	golang.org/x/tools v0.52.0
+	golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f
+	golang.org/x/mod v0.44.0
+	golang.org/x/tools v0.54.0
 )
 
-require golang.org/x/sync v0.24.0 // indirect
+require golang.org/x/sync v0.25.0 // indirect

@@ -21,8 +21,7 @@ func describe(err error) error {
 	return fmt.Errorf("%s is %s; it must be %s", fieldPath(bad.Field, bad.Type), given(bad), allowed(bad.Type))
 }
 
-// fieldPath returns the path of a field in the request. It omits what depends on the Go version: Go 1.26 adds
-// the names of embedded structs, and later versions add list indexes and map keys.
+// fieldPath returns the path of a field in the request. It omits list indexes and map keys.
 func fieldPath(path string, t reflect.Type) string {
 	var names []string
 	for name := range strings.SplitSeq(path, ".") {
@@ -34,7 +33,7 @@ func fieldPath(path string, t reflect.Type) string {
 		}
 	}
 	if len(names) == 0 {
-		switch t { // since Go 1.27, the errors of custom decoders have no path
+		switch t { // the errors of custom decoders have no path
 		case reflect.TypeFor[Data]():
 			return "data"
 		case reflect.TypeFor[Time]():

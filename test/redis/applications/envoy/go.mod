@@ -1,7 +1,7 @@
 // Envoy's rate limit service. It has a module of its own, so that the tests do not depend on the modules that it requires.
 module github.com/dynamo-kv/dynamo/test/redis/applications/envoy
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/envoyproxy/ratelimit/src/service_cmd
 
