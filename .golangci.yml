@@ -73,6 +73,9 @@ linters:
   exclusions:
     generated: strict
     rules:
+      # S2 is the format of stored records and of messages, which earlier releases must be able to read.
+      - linters: [staticcheck]
+        text: S2 is superseded
       - path: _test\.go
         linters: [funlen, gochecknoglobals]
       - path-except: ^internal/(model|calc|machine)/|^internal/testkit/(audit|coretest|lab|membertest|sim)/
