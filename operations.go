@@ -93,7 +93,7 @@ func (c *clusterChange) node(name string) id.Node {
 
 // changeOf returns a change that is about these nodes.
 func changeOf(kind clientop.ChangeKind, nodes ...string) *clusterChange {
-	c := &clusterChange{Change: clientop.Change{Kind: kind}}
+	c := &clusterChange{Kind: kind}
 	for _, name := range nodes {
 		c.Nodes = append(c.Nodes, c.node(name))
 	}
@@ -132,7 +132,7 @@ func (n *Node) Replace(ctx context.Context, old, replacement string, options ...
 // SetReplicas changes the number of copies of each key, N. R and W become majorities, unless
 // [Quorums] sets them. From then on these numbers apply to all nodes, whatever their Config says.
 func (n *Node) SetReplicas(ctx context.Context, replicas int, options ...ChangeOption) (*ChangeResult, error) {
-	return n.change(ctx, &clusterChange{Change: clientop.Change{Kind: clientop.SetReplicas, Replicas: replicas}}, options)
+	return n.change(ctx, &clusterChange{Kind: clientop.SetReplicas, Replicas: replicas}, options)
 }
 
 // SetDatacentreReplicas gives each datacentre its own copies of all keys, as many as replicas says for its name.
@@ -159,7 +159,7 @@ const AllFallbacks = ring.AllFallbacks
 //
 // If datacentres have their own copies, it applies to that of this node.
 func (n *Node) SetFallbacks(ctx context.Context, limit int, options ...ChangeOption) (*ChangeResult, error) {
-	return n.change(ctx, &clusterChange{Change: clientop.Change{Kind: clientop.SetFallbacks, Fallbacks: limit}}, options)
+	return n.change(ctx, &clusterChange{Kind: clientop.SetFallbacks, Fallbacks: limit}, options)
 }
 
 // SetRedisDatabase0 changes which keys Redis clients find in database 0, in the whole cluster: [RedisDatabase0Guarded],

@@ -18,7 +18,7 @@ func publicStatus(st telemetry.ClusterStatus) Status {
 
 func TestStatusShowsBreakers(t *testing.T) {
 	st := telemetry.ClusterStatus{Self: "n1", Members: []telemetry.MemberStatus{
-		{Member: core.Member{ID: "n1"}}, {Member: core.Member{ID: "n2"}, Circuit: core.Circuit{State: core.CircuitOpen}},
+		{ID: "n1"}, {ID: "n2", Circuit: core.Circuit{State: core.CircuitOpen}},
 	}}
 	if got := publicStatus(st).Members; got[0].Breaker != "" || got[1].Breaker != "open" {
 		t.Errorf("members %+v", got)
@@ -86,7 +86,7 @@ func TestStatusShowsRemoval(t *testing.T) {
 
 func TestStatusShowsRefills(t *testing.T) {
 	fill := core.Fill{Partitions: 8, Left: 2, Bytes: 60, BytesLeft: 20, Rate: 10, Incomplete: 1}
-	st := telemetry.ClusterStatus{Members: []telemetry.MemberStatus{{Member: core.Member{ID: "n1"}}, {Member: core.Member{ID: "n2", Fill: fill}}}}
+	st := telemetry.ClusterStatus{Members: []telemetry.MemberStatus{{ID: "n1"}, {ID: "n2", Fill: fill}}}
 	want := Refill{Partitions: 8, Left: 2, Bytes: 60, BytesLeft: 20, BytesPerSecond: 10, TimeLeft: 3 * time.Second}
 	if got := publicStatus(st).Members; got[0].Refill != (Refill{}) || got[1].Refill != want || got[1].Incomplete != 1 {
 		t.Errorf("the members are %+v", got)

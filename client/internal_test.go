@@ -514,7 +514,7 @@ func TestLargeWritesGetMoreTime(t *testing.T) {
 		{3 << 20, 0, 5 * time.Second, 3500 * time.Millisecond},
 		{3 << 20, time.Second, time.Second, 3500 * time.Millisecond},
 	} {
-		r := &request{Request: calls.Request{Op: clientop.OpPut, Value: make([]byte, test.size), Timeout: test.own}}
+		r := &request{Op: clientop.OpPut, Value: make([]byte, test.size), Timeout: test.own}
 		if whole, attempt := c.timeout(r), c.attemptTimeout(r); whole != test.whole || attempt != test.attempt {
 			t.Errorf("a write of %d bytes with the limit %v has %v, and %v for an attempt; want %v and %v",
 				test.size, test.own, whole, attempt, test.whole, test.attempt)
@@ -549,7 +549,7 @@ func TestQuorumOfFailures(t *testing.T) {
 	read, write := QuorumMet{Replicas: 1, Fallbacks: 1, Required: 2}, QuorumMet{Replicas: 1, Hinted: 1, Required: 2}
 	for o, want := range map[clientop.Op]QuorumMet{clientop.OpGet: read, clientop.OpGetFields: read, clientop.OpPut: write, clientop.OpDelete: write, clientop.OpUpdate: write} {
 		var got QuorumMet
-		_ = failed(&request{Request: calls.Request{Op: o, Report: &got}}, &dynamov1.Failure{Reason: dynamov1.Reason_REASON_QUORUM, Replicas: 1, Fallbacks: 1, Required: 2})
+		_ = failed(&request{Op: o, Report: &got}, &dynamov1.Failure{Reason: dynamov1.Reason_REASON_QUORUM, Replicas: 1, Fallbacks: 1, Required: 2})
 		if got != want {
 			t.Errorf("%v reports %+v, want %+v", o, got, want)
 		}

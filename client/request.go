@@ -63,7 +63,7 @@ type attempts struct {
 
 // newRequest returns a request for the pool.
 func newRequest() *request {
-	r := &request{attempts: attempts{answers: make(chan *attempt, maxOpen), timer: time.NewTimer(time.Hour)}}
+	r := &request{answers: make(chan *attempt, maxOpen), timer: time.NewTimer(time.Hour)}
 	r.timer.Stop()
 	return r
 }

@@ -212,7 +212,7 @@ func (c *Client) probe(n *node, r *request) {
 	if r.Op.IsList() || now-last < int64(probeEvery) || !n.probed.CompareAndSwap(last, now) {
 		return
 	}
-	p := &request{key: slices.Clone(r.routeKey()), deadline: r.deadline, attempts: attempts{answers: make(chan *attempt, 1)}}
+	p := &request{key: slices.Clone(r.routeKey()), deadline: r.deadline, answers: make(chan *attempt, 1)}
 	p.Op = clientop.OpGet
 	_ = n.put(p.attempt(n)) // whether it is sent and answered does not matter
 }

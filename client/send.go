@@ -80,6 +80,6 @@ func (c *Client) recycle(r *request) {
 		return
 	}
 	clear(r.tried)
-	*r = request{key: r.key[:0], context: r.context[:0], earlier: r.earlier[:0], attempts: attempts{answers: r.answers, timer: r.timer, tried: r.tried[:0]}}
+	*r = request{key: r.key[:0], context: r.context[:0], earlier: r.earlier[:0], answers: r.answers, timer: r.timer, tried: r.tried[:0]}
 	c.requests.Put(r)
 }

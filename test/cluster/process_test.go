@@ -149,7 +149,7 @@ func ownHost() string {
 var lastHost atomic.Int32
 
 var manyHosts = sync.OnceValue(func() bool {
-	l, err := net.Listen("tcp", "127.1.1.1:0")
+	l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", "127.1.1.1:0")
 	return err == nil && l.Close() == nil
 })
 

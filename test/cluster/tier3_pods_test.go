@@ -219,7 +219,7 @@ func (o *pods) end(p *pod, how func()) {
 func (o *pods) probe(p *pod) {
 	defer close(p.probed)
 	defer o.setReady(p, false)
-	monitor := &process{t: o.t, Node: procs.Node{Addr: hostAddr(p.host) + ":9090"}, http: o.http}
+	monitor := &process{t: o.t, Addr: hostAddr(p.host) + ":9090", http: o.http}
 	tick := time.NewTicker(probePeriod)
 	defer tick.Stop()
 	for refusals := 0; ; {

@@ -102,7 +102,7 @@ func (u *upgrade) startDefaultURLClients(keys *acknowledgedKeys) (awaitRounds, s
 	for _, p := range u.all {
 		at := new(process) // a restart writes the fields of p
 		at.Addr = p.Addr
-		c := &defaultURLClient{redisAPI: redisAPI{pick: func() *process { return at }}, keys: keys, stopped: stopped}
+		c := &defaultURLClient{pick: func() *process { return at }, keys: keys, stopped: stopped}
 		clients = append(clients, c)
 		running.Go(func() { c.run(u.t, p.ID+"-") })
 	}

@@ -73,7 +73,7 @@ func (r *rpcClient) get(n *dynamo.Node, key string) debugapi.GetReply {
 func (r *rpcClient) put(n *dynamo.Node, key string, v debugapi.Version) error {
 	r.t.Helper()
 	got, err := callRPC[debugapi.PutReply](r, n, debugapi.PutPath, &debugapi.PutRequest{
-		Key: debugapi.KeyOf([]byte(key)), Versions: debugapi.Versions{Value: &v},
+		Key: debugapi.KeyOf([]byte(key)), Value: &v,
 	})
 	if got.Success != (err == nil) || (got.Error == "") != (err == nil) {
 		r.t.Errorf("the put of %q is answered with %+v, %v", key, got, err)
@@ -84,7 +84,7 @@ func (r *rpcClient) put(n *dynamo.Node, key string, v debugapi.Version) error {
 func (r *rpcClient) hint(n *dynamo.Node, original, key string, v debugapi.Version) {
 	r.t.Helper()
 	got, err := callRPC[debugapi.PutReply](r, n, debugapi.HintPath, &debugapi.HintRequest{
-		OriginalNode: original, Key: debugapi.KeyOf([]byte(key)), Versions: debugapi.Versions{Value: &v},
+		OriginalNode: original, Key: debugapi.KeyOf([]byte(key)), Value: &v,
 	})
 	if err != nil || !got.Success {
 		r.t.Fatalf("the hint of %q for %s is answered with %+v, %v", key, original, got, err)

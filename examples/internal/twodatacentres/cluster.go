@@ -21,7 +21,7 @@ func (c *Cluster) LocalAddr(n *dynamo.Node) string { return c.routes[n.Addr()] }
 //
 //nolint:contextcheck // the nodes and the link end when use returns
 func Run(ctx context.Context, use func(*Cluster) error) (err error) {
-	c := &Cluster{link: link{routes: map[string]string{}}}
+	c := &Cluster{routes: map[string]string{}}
 	defer c.close()
 	if c.EU, err = startNode(&c.link, "eu"); err != nil {
 		return err

@@ -82,5 +82,5 @@ func (r reporting) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, 
 func (r reporting) Clone() credentials.TransportCredentials { return r }
 
 func infoOf(state *tls.ConnectionState) credentials.TLSInfo {
-	return credentials.TLSInfo{State: *state, CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}
+	return credentials.TLSInfo{State: *state, SecurityLevel: credentials.PrivacyAndIntegrity}
 }

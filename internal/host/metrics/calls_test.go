@@ -14,10 +14,10 @@ func TestMetricsByPeer(t *testing.T) {
 	r := metrics.Reading{Status: telemetry.ClusterStatus{
 		Self: "n1",
 		Members: []telemetry.MemberStatus{
-			{Member: core.Member{ID: "n1", State: core.Active}},
-			{Member: core.Member{ID: "n2", State: core.Active}},
+			{ID: "n1", State: core.Active},
+			{ID: "n2", State: core.Active},
 			{
-				Member: core.Member{ID: "n3", State: core.Active}, Circuit: core.Circuit{State: core.CircuitOpen},
+				ID: "n3", State: core.Active, Circuit: core.Circuit{State: core.CircuitOpen},
 				Changes: telemetry.CircuitChanges{Opened: 3, HalfOpened: 2, Closed: 1}, P95: time.Millisecond, P99: 2 * time.Millisecond,
 			},
 		},

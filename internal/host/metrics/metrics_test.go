@@ -31,7 +31,7 @@ import (
 
 func TestMembersByStatus(t *testing.T) {
 	member := func(state core.State, status core.Status) telemetry.MemberStatus {
-		return telemetry.MemberStatus{Member: core.Member{State: state}, Status: status}
+		return telemetry.MemberStatus{State: state, Status: status}
 	}
 	r := metrics.Reading{Status: telemetry.ClusterStatus{Members: []telemetry.MemberStatus{
 		member(core.Active, core.Alive), member(core.Joining, core.Alive), member(core.Active, core.Dead), member(core.Left, core.Dead),
@@ -64,11 +64,11 @@ func TestPendingHints(t *testing.T) {
 	r := metrics.Reading{Status: telemetry.ClusterStatus{
 		Self: "n1",
 		Members: []telemetry.MemberStatus{
-			{Member: core.Member{ID: "n1", State: core.Active}},
-			{Member: core.Member{ID: "n2", State: core.Active}},
-			{Member: core.Member{ID: "n3", State: core.Active}},
-			{Member: core.Member{ID: "n4", State: core.Left}},
-			{Member: core.Member{ID: "n5", State: core.Left}},
+			{ID: "n1", State: core.Active},
+			{ID: "n2", State: core.Active},
+			{ID: "n3", State: core.Active},
+			{ID: "n4", State: core.Left},
+			{ID: "n5", State: core.Left},
 		},
 		Hints: core.HintReport{Pending: []core.HintsPending{{Target: "n3", Keys: 3}, {Target: "n5", Keys: 5}}},
 	}}

@@ -249,7 +249,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	}
 	budget := rules.NewBudget(o.RequestMemory)
 	p.batches = batch.New(batch.Options{
-		Limits:  batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes, Agreed: p.Runtime.Agreed},
+		Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes, Agreed: p.Runtime.Agreed,
 		Backend: p.Runtime, Tracer: tracer, FirstOwner: o.LocalConditions, Budget: budget, SincePause: p.Runtime.SincePause,
 	})
 	p.backend = newBackend(p.Runtime, p.Top, p.batches)

@@ -126,7 +126,7 @@ func (m *Machine) reviewLinks() {
 		if !m.measures(source) {
 			return
 		}
-		l := *cmp.Or(m.findLink(source, target), &link{Link: core.Link{Source: source, Target: target}})
+		l := *cmp.Or(m.findLink(source, target), &link{Source: source, Target: target})
 		if l.Drained != 0 && !m.isCurrent(&l.drainedIn) {
 			// The drain needs another barrier, for example after a restart. The node may have started from a snapshot
 			// that lacks the drain, and acknowledged writes that the target does not have.

@@ -90,8 +90,8 @@ type peer struct {
 	spanName string
 }
 
-func newOwner(n id.Node) peer           { return peer{Voter: quorum.Voter{Node: n}} }
-func newFallback(n, owner id.Node) peer { return peer{Voter: quorum.Voter{Node: n, For: owner}} }
+func newOwner(n id.Node) peer           { return peer{Node: n} }
+func newFallback(n, owner id.Node) peer { return peer{Node: n, For: owner} }
 
 // due returns the Mono at which the call times out or is repeated, or core.Never.
 func (p *peer) due() time.Duration {

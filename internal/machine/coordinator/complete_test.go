@@ -27,7 +27,7 @@ func (b *bench) listWithout(dead int, o clientop.Options) clientop.Result {
 			if e := b.take(b.sent[0].To); slices.Contains(down, e.To) {
 				b.refuse(e)
 			} else {
-				b.answer(e, &core.Listed{Page: clientop.Page{Done: true}})
+				b.answer(e, &core.Listed{Done: true})
 			}
 		}
 		b.commit()

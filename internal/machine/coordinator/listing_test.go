@@ -140,7 +140,7 @@ func TestListNeedsFilledOwners(t *testing.T) {
 			p, k := b.keysOf(b.key(true), 2)
 			b.hold(k[0])
 			b.list(p, kvstore.Key{}, clientop.Options{Quorum: quorum}, clientop.ListOptions{})
-			b.answer(b.take(b.sent[0].To), &core.Listed{Unfilled: true, Page: clientop.Page{Done: true}})
+			b.answer(b.take(b.sent[0].To), &core.Listed{Unfilled: true, Done: true})
 			third := b.take(b.sent[0].To)
 			if answers {
 				b.answer(third, listed(true, k[1]))

@@ -48,7 +48,7 @@ func (t *restoring) begin(now core.Now, out *core.Out) outcome {
 		return r.endBulk(now, t.slot, clientop.NotExecuted(code), admission.MessageCost, out)
 	}
 	for _, n := range owners {
-		r.calls.peers = append(r.calls.peers, peer{Voter: quorum.Voter{Node: n}, slack: sliceSlack})
+		r.calls.peers = append(r.calls.peers, peer{Node: n, slack: sliceSlack})
 		r.ask(now, r.calls.owner(n), out)
 	}
 	return then(wait)

@@ -118,7 +118,7 @@ func (r *request) run(now core.Now, o outcome, out *core.Out) {
 		case repair:
 			o = r.start(now, newRepairing(r), out)
 		case complete:
-			o = r.start(now, &completing{writing: writing{r: r}, answer: o.result}, out)
+			o = r.start(now, &completing{r: r, answer: o.result}, out)
 		case write:
 			o = r.start(now, newWriting(r, o.read), out)
 		case forward:

@@ -77,7 +77,7 @@ func (m *Machine) tenure(p ring.Partition, out *core.Out) (t tenure, votes bool)
 	if becomesOwner && t.Since != g.Name.Number {
 		// A new tenure voids the records from an earlier time as owner. The other owners may have deleted and
 		// erased those keys since, and the old values would come back.
-		t = tenure{Tenure: keystate.Tenure{Since: g.Name.Number}}
+		t = tenure{Since: g.Name.Number}
 		m.records.putTenure(p, t, out)
 	}
 	return t, ok

@@ -63,7 +63,7 @@ func (c *copier) restart(now core.Now, out *core.Out) {
 			return
 		}
 		if t.Copied != g.Name.Digest {
-			c.left = append(c.left, copyPosition{position: position{partition: p}})
+			c.left = append(c.left, copyPosition{partition: p})
 		}
 	}
 	c.target = core.GuardedReport{Copied: g.Name.Digest, Disk: m.disk().Instance}

@@ -107,7 +107,7 @@ func (m *Machine) propose(now core.Now, p *proposal, out *core.Out) {
 		r.noteTransfer(now, p, out)
 		return
 	}
-	r = &rounds{m: m, key: p.Key, waiting: append(m.release(p), p), poll: poll{partition: m.view.Guard.At(p.Key.Position())}}
+	r = &rounds{m: m, key: p.Key, waiting: append(m.release(p), p), partition: m.view.Guard.At(p.Key.Position())}
 	m.rounds[string(p.Key.Data())] = r
 	r.begin(now, true, out)
 }

@@ -65,7 +65,7 @@ func (s *sweeper) deliver(now core.Now, item *clientop.HintItem, out *core.Out) 
 	}
 	known := s.route.countCopies(s.partition, item.HasMissed, s.route.accepts)
 	for _, o := range item.Owners {
-		hint := &delivery{Request: peercall.Request{Partition: s.partition}, key: item.Key, owner: o.Node, set: item.Set}
+		hint := &delivery{Partition: s.partition, key: item.Key, owner: o.Node, set: item.Set}
 		if !item.Set.IsEmpty() && !s.route.address(now, hint, o, &known) {
 			continue
 		}

@@ -238,7 +238,7 @@ func operatorScenarios() []coretest.Scenario {
 // which the node belongs with another disk.
 func TestReturnedNodeIsNotGone(t *testing.T) {
 	with, without := layout(t, 16, "n1", "n2"), layout(t, 16, "n1")
-	s := decision.State{Number: 1}.WithRemoved(decision.Removal{Disk: decision.Disk{Node: "n2", Instance: 1}})
+	s := decision.State{Number: 1}.WithRemoved(decision.Removal{Node: "n2", Instance: 1})
 	if s = s.WithTakenOver(with); !s.IsGone("n2", with.Name()) || s.IsGone("n1", with.Name()) {
 		t.Errorf("%+v: only n2 is gone", s)
 	}

@@ -121,7 +121,7 @@ func (l *cacheLimiter) tick(now core.Now, disk telemetry.SpaceStatus) {
 
 // sum adds up the reports about a cache. Its Obstacle is the highest one of the shards.
 func (l *cacheLimiter) sum(of *telemetry.CacheStatus, disk telemetry.SpaceStatus) cacheSum {
-	c := cacheSum{CacheStatus: telemetry.CacheStatus{Database: of.Database, Limit: of.Limit, Allowed: allowedSize(of.Limit, disk)}}
+	c := cacheSum{Database: of.Database, Limit: of.Limit, Allowed: allowedSize(of.Limit, disk)}
 	for shard := range l.reports {
 		r := &l.reports[shard]
 		part := &r.Caches[c.Database]

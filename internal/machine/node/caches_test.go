@@ -69,7 +69,7 @@ func TestShardsOfEqualAgeShrinkByEqualShares(t *testing.T) {
 
 func TestShardWithHotValueIsSpared(t *testing.T) {
 	n := newLimitedNode(3)
-	n.setAll(0, core.ShardCache{CacheUsage: core.CacheUsage{CacheSize: core.CacheSize{Bytes: 800, Keys: 1}}, Evictable: 800, Idle: time.Second})
+	n.setAll(0, core.ShardCache{Bytes: 800, Keys: 1, Evictable: 800, Idle: time.Second})
 	n.setAll(1, core.ShardCache{CacheUsage: tinyUsage(100), Evictable: 100}) // it has no sample yet
 	n.set(2, tinyValues(150), 0)
 	got := n.targets[0]

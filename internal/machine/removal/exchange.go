@@ -56,7 +56,7 @@ func (rm *Remover) ask(now core.Now, r *round, message core.Message, out *core.O
 	_, _, keys := fieldsOf(message)
 	answer, batch := rm.answer(now, r.partition.number, message, out)
 	r.exchange = exchange{
-		Request: peercall.Request{ID: rm.sender.NewID(0), Partition: r.partition.number},
+		ID: rm.sender.NewID(0), Partition: r.partition.number,
 		message: message, unconfirmed: make([]bool, len(keys)), batch: batch, contactAt: noContact,
 	}
 	if !rm.accept(now, r, rm.config.Self, answer) || out.Failed != nil {

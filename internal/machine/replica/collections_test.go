@@ -55,7 +55,7 @@ func readsOfList(t *testing.T, rows int) *readCounter {
 	counter.records, counter.pages = 0, 0
 	found := 0
 	for p := range ring.Partition(hintPartitions) {
-		m := &core.List{ListOptions: clientop.ListOptions{Collections: true, Prefix: []byte("1/"), Limit: kvstore.Limit{Keys: 2}}}
+		m := &core.List{Collections: true, Prefix: []byte("1/"), Limit: kvstore.Limit{Keys: 2}}
 		first, last := r.hints.span(p)
 		for page := (clientop.Page{}); !page.Done; m.After = page.Through {
 			page, _ = r.List(first, last, m, &h.out)
@@ -84,7 +84,7 @@ func TestCollectionsWaitUntilTheirRowsAreDurable(t *testing.T) {
 	first, last := h.hints.span(h.hints.partitionOf(row))
 	wantList := func(when string, want uint64) {
 		t.Helper()
-		page, batch := h.List(first, last, &core.List{ListOptions: clientop.ListOptions{Collections: true}}, &h.out)
+		page, batch := h.List(first, last, &core.List{Collections: true}, &h.out)
 		if len(page.Items) != 1 || batch != want {
 			t.Errorf("%s, the list has %d collections and waits for batch %d; want one collection and batch %d", when, len(page.Items), batch, want)
 		}

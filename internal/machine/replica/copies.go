@@ -21,7 +21,7 @@ func (*Replica) Prepare(item clientop.Item) core.Copy {
 		return core.Copy{Item: item}
 	}
 	value, rec := record{set: set}.encode()
-	return core.Copy{Item: clientop.Item{Key: item.Key, Set: rec.set}, Record: value}
+	return core.Copy{Key: item.Key, Set: rec.set, Record: value}
 }
 
 // StoreCopies is Apply for the first of some sorted copies of one partition. It returns how many it has stored: at least

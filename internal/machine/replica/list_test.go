@@ -74,8 +74,8 @@ func TestList(t *testing.T) {
 			data string
 		}{
 			{core.List{}, replicas, ""},
-			{core.List{ListOptions: clientop.ListOptions{Prefix: []byte("a")}}, some, ""},
-			{core.List{ListOptions: clientop.ListOptions{Data: true}}, replicas, "value"},
+			{core.List{Prefix: []byte("a")}, some, ""},
+			{core.List{Data: true}, replicas, "value"},
 			{core.List{Hints: true}, hints, ""},
 		} {
 			items, _ := h.listed(p, keys, c.m)

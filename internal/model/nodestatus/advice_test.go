@@ -30,9 +30,9 @@ func twoDatacentres(t *testing.T) *telemetry.ClusterStatus {
 		Self: "n1", Serving: true, Layouts: layoutOf(ring.Member{ID: "n1", Weight: 1}), Decisions: decision.State{Home: "eu"},
 		OtherDatacentres: []core.Datacentre{us}, Mono: time.Hour, Links: []core.Link{{Source: "us", Measured: true}, {Target: "us", Measured: true}},
 		Members: []telemetry.MemberStatus{
-			{Member: core.Member{ID: "n1", Datacentre: "eu", State: core.Active}, Status: core.Alive},
-			{Member: core.Member{ID: "n2", Datacentre: "us", HomeID: "us", State: core.Active}, Status: core.Dead},
-			{Member: core.Member{ID: "n3", Datacentre: "us", HomeID: "us", State: core.Active}, Status: core.Dead},
+			{ID: "n1", Datacentre: "eu", State: core.Active, Status: core.Alive},
+			{ID: "n2", Datacentre: "us", HomeID: "us", State: core.Active, Status: core.Dead},
+			{ID: "n3", Datacentre: "us", HomeID: "us", State: core.Active, Status: core.Dead},
 		},
 	}
 }

@@ -117,7 +117,7 @@ func (w *writer) add(f *field, delta int64) share {
 
 	// A share of an earlier start is carried, and never continued. A crash may have lost its last increments here
 	// while peers have them. If this node went on from the sum on its disk, the counter would be wrong after a merge.
-	return share{amount: amount{actor: actor, sum: delta, generation: nextGeneration(own)}, carried: latest(amounts(own))}
+	return share{actor: actor, sum: delta, generation: nextGeneration(own), carried: latest(amounts(own))}
 }
 
 // replacesShare reports whether the new share takes the place of another one.

@@ -51,7 +51,7 @@ func CheckStream(ctx context.Context, from io.Reader, progress func(done, total 
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", stdinName, noEOF(err))
 	}
-	return &Report{Files: []Info{info}, Damages: Damages{Damage: []Damage{}}}, nil
+	return &Report{Files: []Info{info}, Damage: []Damage{}}, nil
 }
 
 func (c *Codec) checkStream(ctx context.Context, in io.Reader, progress func(done, total int64)) (Info, error) {
@@ -118,7 +118,7 @@ func Check(ctx context.Context, paths []string, progress func(done, total int64)
 	if err != nil {
 		return nil, err
 	}
-	r := &Report{Damages: Damages{Damage: []Damage{}}}
+	r := &Report{Damage: []Damage{}}
 	var done, total int64
 	for _, f := range files {
 		r.Files = append(r.Files, f.Info)

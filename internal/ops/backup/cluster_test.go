@@ -76,7 +76,7 @@ func newCluster(t testing.TB, number uint64, partitions int) *cluster {
 		}))
 		t.Cleanup(h.Close)
 		addrs = append(addrs, h.Listener.Addr().String())
-		c.status.Members = append(c.status.Members, telemetry.MemberStatus{Member: core.Member{ID: id.Node(fmt.Sprint("n", i+1)), Addr: addrs[i]}})
+		c.status.Members = append(c.status.Members, telemetry.MemberStatus{ID: id.Node(fmt.Sprint("n", i+1)), Addr: addrs[i]})
 	}
 	st := c.nodestatus()
 	c.nodes = backup.NewNodes(&st, addrs[0], nodehttp.Options{}, func(line string) {

@@ -45,7 +45,7 @@ func openFile(c *Codec, path string) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &file{codec: c, from: f, close: f.Close, Info: Info{File: path}}
+	out := &file{codec: c, from: f, close: f.Close, File: path}
 	if err := out.readIndex(f); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
 	}

@@ -601,7 +601,7 @@ func TestTable(t *testing.T) {
 // unknown if that of a node is.
 func TestUsage(t *testing.T) {
 	reportOf := func(nodes ...NodeUsage) Report {
-		r := Report{Result: &Result{Figures: Figures{Operations: 100_000}}}
+		r := Report{Result: &Result{Operations: 100_000}}
 		r.AddUsage(nodes)
 		return r
 	}

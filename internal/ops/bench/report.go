@@ -127,8 +127,10 @@ func (r *run) segmentResults(tallies []*tally, end time.Time) []Segment {
 		}
 		if length := until.Sub(s.from).Seconds(); length > 0 {
 			addTo(&tallies[i], newTally())
-			result := Segment{Name: s.name, From: s.from.Sub(r.start).Seconds(), Seconds: length}
-			result.Figures = tallies[i].figures(r.plan.Rate > 0)
+			result := Segment{
+				Name: s.name, From: s.from.Sub(r.start).Seconds(), Seconds: length,
+				Figures: tallies[i].figures(r.plan.Rate > 0),
+			}
 			result.Rate = float64(result.Operations) / length
 			out = append(out, result)
 		}

@@ -14,9 +14,9 @@ const (
 	mayBeEscape = "a backslash or NULL may be text, or may stand for something else; " + chooseFormat
 	mayBeQuoted = "a quote may be CSV quoting, or a part of the text; " + chooseFormat + "; export JSON from other programs that do not quote"
 
-	doubtEmpty  = `"" is imported as null, like an empty cell; to keep empty strings, export JSON, or use COPY's text with --format postgres`
-	doubtCR     = "the row ends with CR LF, but the header with LF; if the CR belongs to the last cell, put that cell in quotes"
-	doubtNull   = "NULL is imported as null; mysql -B prints the text 'NULL' in the same way, so export JSON if the table has that text"
+	doubtEmpty = `"" is imported as null, like an empty cell; to keep empty strings, export JSON, or use COPY's text with --format postgres`
+	doubtCR    = "the row ends with CR LF, but the header with LF; if the CR belongs to the last cell, put that cell in quotes"
+	doubtNull  = "NULL is imported as null; mysql -B prints the text 'NULL' in the same way, so export JSON if the table has that text"
 )
 
 // dumped matches a cell that has a null or an escape of a dump.

@@ -74,7 +74,7 @@ func findHeader(head string, m *Mapping) (reading, error) {
 
 // linesOf returns the lines in which the header may be, without a separator.
 func linesOf(head string, m *Mapping) (lines []reading) {
-	next := reading{dialect: dialect{format: m.Format, lineEnd: lineEndOf(head)}, line: 1}
+	next := reading{format: m.Format, lineEnd: lineEndOf(head), line: 1}
 	for text := range strings.SplitAfterSeq(head, next.lineEnd[len(next.lineEnd)-1:]) {
 		if next.line > max(headLines, m.HeaderLine) {
 			break

@@ -56,7 +56,7 @@ type Ordinary struct {
 
 // NewOrdinary returns the queue of a key in database 100.
 func NewOrdinary(l Limits, key kvstore.Key, random *rand.Rand) *Ordinary {
-	return &Ordinary{backlog: backlog{limits: l, key: key, random: random}}
+	return &Ordinary{limits: l, key: key, random: random}
 }
 
 // readsFirst reports whether a job of database 100 needs the key before it can run.

@@ -13,7 +13,7 @@ import (
 func firstBlock(ps *Pipelines, now time.Duration, c clientop.Connection, n int) int {
 	p := ps.New(func() {}, func() bool { return false })
 	for i := range n {
-		p.Add(&Job{Command: onekey.Command{Key: fmt.Append(nil, i+1)}, Database: 1, Connection: c})
+		p.Add(&Job{Key: fmt.Append(nil, i+1), Database: 1, Connection: c})
 	}
 	if b := p.Next(now)[0].block; b != nil {
 		return len(b.members)
@@ -34,7 +34,7 @@ func TestSizeOfBlocks(t *testing.T) {
 func TestBlocksAvoidTheKeysOfOtherConnections(t *testing.T) {
 	queued := "21"
 	s := NewScheduler(Limits{}, newRandom())
-	s.Add(&Job{Command: onekey.Command{Key: []byte("31"), Others: [][]byte{[]byte("x")}}, Database: 1, Connection: 2})
+	s.Add(&Job{Key: []byte("31"), Others: [][]byte{[]byte("x")}, Database: 1, Connection: 2})
 	ps := NewPipelines(s, func(_ uint8, key string) (clientop.Connection, bool) { return 2, key == queued })
 	want := func(situation string, now time.Duration, c clientop.Connection, members int) {
 		t.Helper()

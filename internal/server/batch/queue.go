@@ -38,7 +38,7 @@ type request struct {
 
 // NewQueue returns the queue of a guarded key.
 func NewQueue(l Limits, database uint8, key kvstore.Key, random *rand.Rand) *Queue {
-	return &Queue{backlog: backlog{limits: l, key: key, random: random}, database: database}
+	return &Queue{limits: l, key: key, random: random, database: database}
 }
 
 // isQuick reports whether an event loop may call Next.

@@ -186,7 +186,7 @@ func testRequests(t *testing.T, quick bool) {
 	} {
 		bubble.Test(t, func(t *testing.T) {
 			r := &register{failures: slices.Clone(tt.failures), quick: quick}
-			r.runner = New(Options{Backend: coretest.Backend(r.do), Limits: Limits{Timeout: timeout, MaxBytes: 100}})
+			r.runner = New(Options{Backend: coretest.Backend(r.do), Timeout: timeout, MaxBytes: 100})
 			for step := range strings.SplitSeq(tt.steps, ", ") {
 				switch verb, arg, _ := strings.Cut(step, " "); verb {
 				case "other":
@@ -211,7 +211,7 @@ func testRequests(t *testing.T, quick bool) {
 func TestStopEndsThePauseBeforeARetry(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := &register{failures: []clientop.Result{clientop.NotExecuted(contract.CodeOverloaded), clientop.NotExecuted(contract.CodeStopped)}}
-		r.runner = New(Options{Backend: coretest.Backend(r.do), Limits: Limits{Timeout: timeout, MaxBytes: 100}})
+		r.runner = New(Options{Backend: coretest.Backend(r.do), Timeout: timeout, MaxBytes: 100})
 		began := time.Now()
 		r.add("patient get k")
 		time.Sleep(trip)

@@ -37,7 +37,7 @@ func withSteps(t *testing.T, test func(t *testing.T, l *stepLog)) {
 	bubble.Test(t, func(t *testing.T) {
 		l := &stepLog{steps: map[clientop.StepKind][]string{}, results: map[string]Result{}}
 		l.answer = func(string, *clientop.GuardedStep) clientop.Result { return clientop.Result{} }
-		l.runner = New(Options{Backend: coretest.Backend(l.do), Limits: Limits{Timeout: timeout, MaxBytes: 100}})
+		l.runner = New(Options{Backend: coretest.Backend(l.do), Timeout: timeout, MaxBytes: 100})
 		test(t, l)
 		if n := len(l.runner.scheduler.keys); n > 0 {
 			t.Errorf("the scheduler remembers %d keys", n)
@@ -241,7 +241,7 @@ func TestTimeoutOfATransactionNamesItsCause(t *testing.T) {
 
 func TestOlderJobsGetPriorityAfterALoss(t *testing.T) {
 	priority := func(losses uint32, age time.Duration) uint32 {
-		q := &Across{backlog: backlog{jobs: []*Job{{losses: losses}}}}
+		q := &Across{jobs: []*Job{{losses: losses}}}
 		return q.priority(core.Now{Mono: age})
 	}
 	if old, young := priority(1, timeout/2), priority(3, trip); old <= young {

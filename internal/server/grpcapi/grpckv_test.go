@@ -395,7 +395,7 @@ func TestTopology(t *testing.T) {
 		status core.Status
 	}{{"a", core.Active, core.NoStatus}, {"b", core.Active, core.Suspected}, {"gone", core.Left, core.NoStatus}, {"c", core.Active, core.Dead}} {
 		st.Members = append(st.Members, telemetry.MemberStatus{
-			Member: core.Member{ID: m.id, Addr: string(m.id) + ":1", Zone: "z", State: m.state}, Status: m.status,
+			ID: m.id, Addr: string(m.id) + ":1", Zone: "z", State: m.state, Status: m.status,
 		})
 	}
 	f.change(st)
@@ -491,7 +491,7 @@ func TestSameTopology(t *testing.T) {
 		st := telemetry.ClusterStatus{Self: "a", Cluster: 77, Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
 		for _, m := range members {
 			st.Members = append(st.Members, telemetry.MemberStatus{
-				Member: core.Member{ID: m.ID, Addr: string(m.ID) + ":1", Zone: "z", State: core.Active}, Status: core.Alive,
+				ID: m.ID, Addr: string(m.ID) + ":1", Zone: "z", State: core.Active, Status: core.Alive,
 			})
 		}
 		return st

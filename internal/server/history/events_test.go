@@ -28,7 +28,7 @@ func (g *growing) Changed() <-chan struct{} {
 }
 
 func (g *growing) Status() telemetry.ClusterStatus {
-	g.members = append(g.members, telemetry.MemberStatus{Member: core.Member{ID: id.Node(fmt.Sprintf("n%03d", len(g.members)+1))}})
+	g.members = append(g.members, telemetry.MemberStatus{ID: id.Node(fmt.Sprintf("n%03d", len(g.members)+1))})
 	return telemetry.ClusterStatus{Self: "n001", Serving: true, Members: g.members}
 }
 

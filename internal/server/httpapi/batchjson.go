@@ -78,7 +78,7 @@ func (b *batchRequests) UnmarshalJSON(list []byte) error {
 // parse returns the request, which has the options of its batch. After an error it has at least an operation.
 func (in *batchRequestJSON) parse(of params, keyOf func(*batchRequestJSON) (kvstore.Key, error)) (c *keyRequest, err error) {
 	ops := map[string]clientop.Op{"get": clientop.OpGet, "put": clientop.OpPut, "delete": clientop.OpDelete}
-	c = &keyRequest{Request: clientop.Request{Op: ops[in.Op], Options: of.options}, params: of}
+	c = &keyRequest{Op: ops[in.Op], Options: of.options, params: of}
 	c.Options.Overwrite, c.Options.Latest, c.Value = in.Overwrite, in.Latest, in.ValueBase64
 	if in.Value != nil {
 		c.Value = []byte(*in.Value)

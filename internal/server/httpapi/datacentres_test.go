@@ -32,9 +32,9 @@ func dividedStatus(t *testing.T) telemetry.ClusterStatus {
 	return telemetry.ClusterStatus{
 		Self: "n1", Layouts: layoutOf(ring.Member{ID: "n1", Weight: 1}), Decisions: decision.State{Home: "us"},
 		Members: []telemetry.MemberStatus{
-			{Member: core.Member{ID: "n1", Datacentre: "us", HomeID: "us", State: core.Active}, Status: core.Alive},
-			{Member: core.Member{ID: "n2", Datacentre: "eu", State: core.Active}, Status: core.Alive},
-			{Member: core.Member{ID: "n3", Datacentre: "ap", HomeID: "ap", State: core.Active}, Status: core.Alive},
+			{ID: "n1", Datacentre: "us", HomeID: "us", State: core.Active, Status: core.Alive},
+			{ID: "n2", Datacentre: "eu", State: core.Active, Status: core.Alive},
+			{ID: "n3", Datacentre: "ap", HomeID: "ap", State: core.Active, Status: core.Alive},
 		},
 		OtherDatacentres: []core.Datacentre{
 			datacentreOf("", "eu", layoutOf(ring.Member{ID: "n2", Weight: 1})), datacentreOf("ap", "ap", layoutOf(ring.Member{ID: "n3", Weight: 1})),

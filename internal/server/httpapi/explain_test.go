@@ -72,9 +72,9 @@ func explainCluster(t *testing.T, n1, n2, n4 *holder) *checkedServer {
 	status := telemetry.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}}
 	n1.status, n2.status, n4.status = status, status, status
 	n1.status.Members = []telemetry.MemberStatus{
-		{Member: core.Member{ID: "n2", Addr: serve(n2)}, Status: core.Alive},
-		{Member: core.Member{ID: "n3", Addr: silent.Addr().String()}, Status: core.Dead},
-		{Member: core.Member{ID: "n4", Addr: serve(n4)}, Status: core.Alive},
+		{ID: "n2", Addr: serve(n2), Status: core.Alive},
+		{ID: "n3", Addr: silent.Addr().String(), Status: core.Dead},
+		{ID: "n4", Addr: serve(n4), Status: core.Alive},
 	}
 	return explainServer(n1)
 }

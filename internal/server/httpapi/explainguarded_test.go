@@ -39,7 +39,7 @@ func TestExplainOfGuardedKeys(t *testing.T) {
 	} {
 		f := &fake{result: c.result}
 		f.status.Layouts.Live, f.status.Guard = live, c.guard
-		f.status.Members = []telemetry.MemberStatus{{Member: core.Member{ID: "n1", Instance: 10}, Status: core.Alive}}
+		f.status.Members = []telemetry.MemberStatus{{ID: "n1", Instance: 10, Status: core.Alive}}
 		if w := call(t, f, http.MethodGet, "/v1/explain/lock?"+c.query, ""); w.Code != c.status || !strings.Contains(w.Body.String(), c.want) {
 			t.Errorf("%s: %d %s; want %d and %s", c.query, w.Code, w.Body, c.status, c.want)
 		}

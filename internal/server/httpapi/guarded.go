@@ -128,7 +128,7 @@ func (s *Server) writeGuarded(w http.ResponseWriter, r *http.Request, c *keyRequ
 		if next == nil {
 			break
 		}
-		c = &keyRequest{Request: clientop.Request{Op: c.Op, Key: c.Key, Guarded: next}, params: c.params}
+		c = &keyRequest{Op: c.Op, Key: c.Key, Guarded: next, params: c.params}
 		result = s.do(w, r, c)
 	}
 	if result.Code == contract.CodeOK || result.Code == contract.CodeConditionFailed && result.Guarded.Exists() {
@@ -147,7 +147,7 @@ func setETag(w http.ResponseWriter, version uint64) {
 
 // acceptGuarded is accept for a guarded key. The condition of a write is also in its request.
 func (s *Server) acceptGuarded(w http.ResponseWriter, r *http.Request, op clientop.Op) (c *keyRequest, cond condition, ok bool) {
-	c = &keyRequest{Request: clientop.Request{Op: op, Guarded: &clientop.Guarded{Database: kvstore.DefaultDatabase}}}
+	c = &keyRequest{Op: op, Guarded: &clientop.Guarded{Database: kvstore.DefaultDatabase}}
 	err := s.parseGuarded(c, r)
 	if err == nil {
 		cond, err = parseCondition(r.Header)

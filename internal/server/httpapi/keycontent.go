@@ -84,7 +84,7 @@ func (s *Server) getContent(w http.ResponseWriter, r *http.Request) {
 
 // parseContentRead returns the read of the key, row or guarded key that a request names.
 func (s *Server) parseContentRead(r *http.Request) (c *keyRequest, err error) {
-	c = &keyRequest{Request: clientop.Request{Op: clientop.OpGet}}
+	c = &keyRequest{Op: clientop.OpGet}
 	if c.Key, err = s.parseKeyOrRow(r); err != nil {
 		return c, err
 	}

@@ -29,7 +29,7 @@ func (s *Server) changeEntry(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	guarded := &clientop.Guarded{Database: read.Guarded.Database}
-	write := &keyRequest{Request: clientop.Request{Op: clientop.OpGuardedWrite, Key: read.Key, Guarded: guarded}, params: read.params}
+	write := &keyRequest{Op: clientop.OpGuardedWrite, Key: read.Key, Guarded: guarded, params: read.params}
 	body, release, ok := s.readValue(w, r, write)
 	if !ok {
 		return

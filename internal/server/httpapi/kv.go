@@ -38,7 +38,7 @@ func (c *keyRequest) beginTTL() {
 // accept parses and checks everything except the body, so that a client that waits for 100 Continue need not send it.
 // adjust, which may be nil, changes or refuses the parsed request. If ok is false, accept has answered.
 func (s *Server) accept(w http.ResponseWriter, r *http.Request, op clientop.Op, adjust func(*keyRequest) error) (c *keyRequest, ok bool) {
-	c = &keyRequest{Request: clientop.Request{Op: op}}
+	c = &keyRequest{Op: op}
 	var err error
 	if c.params, err = s.parse(&c.Request, r); err == nil && adjust != nil {
 		err = adjust(c)

@@ -32,12 +32,12 @@ func changing(t *testing.T, self id.Node) telemetry.ClusterStatus {
 		Self: self, Replicas: 1, Quorums: ring.Quorums{R: 1, W: 1},
 		Layouts: core.LayoutState{Live: []*ring.Layout{first, second}, Phase: core.PhaseCopy},
 		Decisions: decision.State{
-			Leaving: []decision.Leaving{{Disk: decision.Disk{Node: "n2"}, Replacement: "n3"}},
+			Leaving: []decision.Leaving{{Node: "n2", Replacement: "n3"}},
 			Removed: []decision.Removal{{}, {}},
 		},
 	}
 	for _, n := range []id.Node{"n1", "n2", "n3"} {
-		st.Members = append(st.Members, telemetry.MemberStatus{Member: core.Member{ID: n, State: core.Active}, Status: core.Alive})
+		st.Members = append(st.Members, telemetry.MemberStatus{ID: n, State: core.Active, Status: core.Alive})
 	}
 	st.Members[0].Synced, st.Members[2].State = second.Name(), core.Joining
 	return st
@@ -106,7 +106,7 @@ func TestStableLayout(t *testing.T) {
 	st.Members = st.Members[:1:1]
 	st.FixedMembers = true
 	st.Decisions = decision.State{}
-	st.Members = append(st.Members, telemetry.MemberStatus{Member: core.Member{ID: "n3", State: core.Active}, Status: core.Alive})
+	st.Members = append(st.Members, telemetry.MemberStatus{ID: "n3", State: core.Active, Status: core.Alive})
 	got := askLayout(t, st, "/v1/layout")
 	if got.Phase != "stable" || got.Nodes[0].NextPartitions != nil || got.WaitsFor == nil || got.Removed != 0 || got.MayStop != (nodestatus.Stop{}) {
 		t.Errorf("%+v", got)

@@ -205,7 +205,7 @@ func TestVeryLargeAnswers(t *testing.T) {
 	if !ok {
 		t.Fatal("a response that is larger than the budget is refused")
 	}
-	w := &counter{sink: sink{header: make(http.Header)}}
+	w := &counter{header: make(http.Header)}
 	s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/kv/k", http.NoBody))
 	if w.status != http.StatusMultipleChoices || w.bytes != want-1 {
 		t.Errorf("status %d with %d bytes, want 300 with %d", w.status, w.bytes, want-1)

@@ -43,7 +43,7 @@ func TestOverview(t *testing.T) {
 		return peer.Listener.Addr().String()
 	}
 	member := func(node id.Node, status core.Status, addr string) telemetry.MemberStatus {
-		return telemetry.MemberStatus{Member: core.Member{ID: node, State: core.Active, Addr: addr}, Status: status}
+		return telemetry.MemberStatus{ID: node, State: core.Active, Addr: addr, Status: status}
 	}
 	n2 := listen(withConsole(serverOf("n2"), 20))
 	s := withConsole(newServer(&fake{status: telemetry.ClusterStatus{Self: "n1", Serving: true, Members: []telemetry.MemberStatus{

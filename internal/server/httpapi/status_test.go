@@ -48,8 +48,8 @@ func TestStatusOfACluster(t *testing.T) {
 		Trees:   core.TreeReport{Building: 2, Pairs: 10, Compared: 10, Since: 1_700_000_000 * time.Second, Repaired: 7},
 		Removal: core.Removal{Keys: 3, ClockEntries: 4, Waiting: 5, Cancelled: 6, Blocker: "n2", BlockedSince: 90 * time.Second},
 		Members: []telemetry.MemberStatus{
-			{Member: core.Member{ID: "n1", Addr: "127.0.0.1:1", Zone: "a", Datacentre: "zrh", State: core.Active}, Status: core.Alive},
-			{Member: core.Member{ID: "n2", Addr: "127.0.0.1:2", Zone: "b", State: core.Joining}, Status: core.Suspected, Circuit: core.Circuit{State: core.CircuitHalfOpen}},
+			{ID: "n1", Addr: "127.0.0.1:1", Zone: "a", Datacentre: "zrh", State: core.Active, Status: core.Alive},
+			{ID: "n2", Addr: "127.0.0.1:2", Zone: "b", State: core.Joining, Status: core.Suspected, Circuit: core.Circuit{State: core.CircuitHalfOpen}},
 		},
 		Background: telemetry.Background{
 			Limited: true, Slots: 5, MaxSlots: 10, Held: 4, Wanted: 6, BytesPerSecond: 100,

@@ -25,7 +25,7 @@ func (withoutDisk) StorageStats() storage.Stats { return storage.Stats{} }
 func TestTop(t *testing.T) {
 	failing := httptest.NewServer(http.NotFoundHandler())
 	defer failing.Close()
-	n2 := telemetry.MemberStatus{Member: core.Member{ID: "n2", State: core.Active, Addr: failing.Listener.Addr().String()}, Status: core.Alive}
+	n2 := telemetry.MemberStatus{ID: "n2", State: core.Active, Addr: failing.Listener.Addr().String(), Status: core.Alive}
 	o := newServer(&fake{status: telemetry.ClusterStatus{Self: "n1", Serving: true, Members: []telemetry.MemberStatus{n2}}}).Options
 	o.Top = top.NewRecorder("n1", withoutDisk{o.Backend})
 	o.Peers = nodehttp.New(nodehttp.Options{})
@@ -33,7 +33,7 @@ func TestTop(t *testing.T) {
 	s := newChecked(o)
 	from := top.NewSender(top.Client{Interface: top.HTTP})
 	for _, key := range []string{"rare", "busy", "busy"} {
-		q := &top.Request{Sender: from, Target: top.Target{Name: []byte(key)}, Code: contract.CodeOK, Measured: clientop.Measured{Took: time.Second}}
+		q := &top.Request{Sender: from, Target: top.Target{Name: []byte(key)}, Code: contract.CodeOK, Took: time.Second}
 		o.Top.Count(q)
 		o.Top.KeepIfSlow(q)
 	}

@@ -21,7 +21,7 @@ type ttlJSON struct {
 
 // getTTL answers with the expiry of a key.
 func (s *Server) getTTL(w http.ResponseWriter, r *http.Request) {
-	c := &keyRequest{Request: clientop.Request{Op: clientop.OpGet}}
+	c := &keyRequest{Op: clientop.OpGet}
 	database, err := s.parseTTLRequest(c, r)
 	rules.ReadExpiry(&c.Request, database)
 	if e, ok := s.doTTL(w, r, c, err); ok {
@@ -35,7 +35,7 @@ func (s *Server) getTTL(w http.ResponseWriter, r *http.Request) {
 
 // setTTL sets the expiry of a key for a PUT, and removes it for a DELETE.
 func (s *Server) setTTL(w http.ResponseWriter, r *http.Request) {
-	c := &keyRequest{Request: clientop.Request{Op: clientop.OpUpdate}}
+	c := &keyRequest{Op: clientop.OpUpdate}
 	database, err := s.parseTTLRequest(c, r)
 	if err == nil && database == 0 {
 		err = c.parseAttemptHeaders(r)

@@ -110,7 +110,7 @@ const (
 
 // parseUpdate parses the body of a change. A counter without a body gets 1 more.
 func parseUpdate(typ types.Type, body []byte) (types.Update, error) {
-	c := changes{Update: types.Update{Type: typ}}
+	c := changes{Type: typ}
 	switch {
 	case typ == types.Set:
 		var in setChangeJSON

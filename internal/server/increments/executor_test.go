@@ -24,7 +24,7 @@ func (backend) Mono() time.Duration { return time.Hour }
 
 func newExecutor(do func(q *clientop.Request) clientop.Result) *Executor {
 	b := backend{func(q *clientop.Request, _ time.Duration) clientop.Result { return do(q) }}
-	return New(b, batch.New(batch.Options{Backend: b, Limits: batch.Limits{Timeout: time.Minute, MaxBytes: 100}}))
+	return New(b, batch.New(batch.Options{Backend: b, Timeout: time.Minute, MaxBytes: 100}))
 }
 
 // slowKey is a guarded key whose requests with one operation wait until proceed is closed.

@@ -21,7 +21,7 @@ func TestOnlyOldestOverdueKeyHasNote(t *testing.T) {
 	}
 	st := telemetry.ClusterStatus{Self: "n1"}
 	for _, n := range []id.Node{"n1", "n2", "n3", "n4"} {
-		st.Members = append(st.Members, telemetry.MemberStatus{Member: core.Member{ID: n, Addr: string(n)}, Status: core.Alive})
+		st.Members = append(st.Members, telemetry.MemberStatus{ID: n, Addr: string(n), Status: core.Alive})
 	}
 	st.Members[3].Status = core.Dead
 	got := Collect(&st, func() *Report { return report("n1") }, func(addr string) (Overview, error) {

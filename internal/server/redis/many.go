@@ -16,7 +16,7 @@ func (c *call) next(key []byte) *request {
 	if !c.beginKey() {
 		return nil
 	}
-	return &request{call: c, ofMany: true, Request: clientop.Request{Key: kvstore.NewKey(key)}}
+	return &request{call: c, ofMany: true, Key: kvstore.NewKey(key)}
 }
 
 // beginKey waits until the work on a further key may begin, and counts it until endKey. It returns false if the call has failed.

@@ -81,7 +81,7 @@ func TestSlowCommandSlowsPipelineDown(t *testing.T) {
 		took      time.Duration
 		want      int
 	}{{true, time.Second, maxRunning}, {true, 20 * time.Minute, 50}, {false, 20 * time.Minute, maxRunning}} {
-		s := &session{server: &Server{Options: Options{Limits: rules.Limits{Timeout: time.Hour}}}, window: maxRunning, running: 100}
+		s := &session{server: &Server{Limits: rules.Limits{Timeout: time.Hour}}, window: maxRunning, running: 100}
 		r := &request{call: &call{session: s, pipelined: tt.pipelined}, since: time.Now().Add(-tt.took)}
 		if r.noteDelay(); s.window != tt.want {
 			t.Errorf("%+v: %d commands may run", tt, s.window)

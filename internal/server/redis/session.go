@@ -107,7 +107,7 @@ type input struct {
 func (s *Server) serve(conn net.Conn, ended func()) { s.serveAt(false, conn, ended) }
 
 func (s *Server) serveAt(sentinelPort bool, conn net.Conn, ended func()) {
-	t := &session{server: s, ended: ended, conn: frame.NewUnframed(conn), input: input{resp: 2}, id: s.lastID.Add(1), began: time.Now(), window: maxRunning}
+	t := &session{server: s, ended: ended, conn: frame.NewUnframed(conn), resp: 2, id: s.lastID.Add(1), began: time.Now(), window: maxRunning}
 	t.atSentinelPort = sentinelPort
 	t.usesSentinel.Store(sentinelPort)
 	t.ctx, t.cancel = context.WithCancel(context.Background())

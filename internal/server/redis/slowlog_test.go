@@ -20,7 +20,7 @@ func TestSlowlog(t *testing.T) {
 	for _, key := range []string{"cart/1", "session/1"} {
 		testaccess.Service(n).Parts().Top.KeepIfSlow(&top.Request{
 			Sender: from, Operation: "SET", Target: top.Target{Name: []byte(key)}, Code: contract.CodeOK,
-			Measured: clientop.Measured{Took: 12345 * time.Microsecond, Cause: clientop.CauseDisk},
+			Took: 12345 * time.Microsecond, Cause: clientop.CauseDisk,
 		})
 	}
 	c := connect(t, n.Addr())

@@ -61,7 +61,7 @@ func (w waiter) Take(r *clientop.Reply) clientop.Flusher {
 }
 
 func newBatches(b batch.Backend) *batch.Runner {
-	return batch.New(batch.Options{Backend: b, Limits: batch.Limits{Timeout: time.Second, MaxBytes: 100}})
+	return batch.New(batch.Options{Backend: b, Timeout: time.Second, MaxBytes: 100})
 }
 
 func withStepper(t *testing.T, test func(b *stepper)) {

@@ -127,8 +127,8 @@ func TestCursorsOfCollections(t *testing.T) {
 	keys, collections := KeysQuery{Prefix: []byte("p")}, KeysQuery{Prefix: []byte("p"), Collections: true}
 	for what, cursor := range map[string]string{
 		"a list of keys":  place{partition: 1}.cursor(l, &keys),
-		"a key":           place{mark: mark{after: kvstore.NewKey("p")}}.cursor(l, &collections),
-		"another prefix":  place{mark: mark{after: b.items[0].Key, searching: true}}.cursor(l, &collections),
+		"a key":           place{after: kvstore.NewKey("p")}.cursor(l, &collections),
+		"another prefix":  place{after: b.items[0].Key, searching: true}.cursor(l, &collections),
 		"another cluster": place{mark: markBehind(kvstore.NewCollection(4, "p"))}.cursor(l, &collections),
 	} {
 		collections.Cursor = cursor

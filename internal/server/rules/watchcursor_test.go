@@ -14,7 +14,7 @@ import (
 
 func cursorWithAllFields() clientop.Cursor {
 	return clientop.Cursor{Listed: []byte("l"), CompareAt: 9, Sources: []clientop.Source{
-		{Node: "a", Arrival: clientop.Arrival{Run: 1, Number: 2}},
+		{Node: "a", Run: 1, Number: 2},
 		{Node: "b", Reached: 3, Differs: []string{"x", strings.Repeat("y", 512)}, Lags: true, Since: clientop.Arrival{Run: 4, Number: 5}, Partial: true, Compared: []byte("c")},
 	}}
 }

@@ -33,7 +33,7 @@ func (f *fakeNode) StorageStats() storage.Stats     { return f.disk }
 var shop = NewSender(Client{Interface: Redis, Address: "10.0.0.7:4711", User: "shop"})
 
 func get(key string, took time.Duration) *Request {
-	return &Request{Sender: shop, Operation: "get", Target: Target{Name: []byte(key)}, Code: contract.CodeOK, Measured: clientop.Measured{Took: took}}
+	return &Request{Sender: shop, Operation: "get", Target: Target{Name: []byte(key)}, Code: contract.CodeOK, Took: took}
 }
 
 // isNear allows an error of 15 %. For 50,000 requests, that is more than eight standard deviations of the sample.
@@ -145,7 +145,7 @@ func overJSON(r *Report) (*Report, error) {
 
 func TestCollect(t *testing.T) {
 	member := func(node id.Node, status core.Status, addr string) telemetry.MemberStatus {
-		return telemetry.MemberStatus{Member: core.Member{ID: node, State: core.Active, Addr: addr}, Status: status}
+		return telemetry.MemberStatus{ID: node, State: core.Active, Addr: addr, Status: status}
 	}
 	n1 := NewRecorder("n1", &fakeNode{status: telemetry.ClusterStatus{Members: []telemetry.MemberStatus{
 		member("n1", core.Alive, ""), member("n2", core.Suspected, "n2"), member("n3", core.Dead, "n2"),

@@ -121,7 +121,7 @@ func (c *checker) checkStore(dir string) (err error) {
 			err = fmt.Errorf("%w: %v", storage.ErrDamaged, p)
 		}
 	}()
-	o := Options{Options: storage.Options{CacheBytes: checkCacheBytes}, Folder: dir}.badgerOptions(c.log)
+	o := Options{CacheBytes: checkCacheBytes, Folder: dir}.badgerOptions(c.log)
 	// The data directory is already locked, and badger has no read-only lock on Windows.
 	db, err := badger.OpenManaged(o.WithReadOnly(true).WithBypassLockGuard(true).WithNumCompactors(0))
 	if err != nil {

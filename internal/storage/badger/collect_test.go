@@ -32,8 +32,8 @@ func collectValue(round, key int) []byte {
 // from ticks.
 func collectOptions(dir string, ticks <-chan time.Time, work storage.Background) Options {
 	return Options{
-		Options: storage.Options{CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler), Background: work},
-		Folder:  dir, Create: true, MemTableBytes: 1 << 20, ValueLogBytes: 1 << 20, Collect: ticks,
+		CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler), Background: work,
+		Folder: dir, Create: true, MemTableBytes: 1 << 20, ValueLogBytes: 1 << 20, Collect: ticks,
 	}
 }
 

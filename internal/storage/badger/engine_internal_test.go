@@ -48,8 +48,8 @@ func TestTimestamps(t *testing.T) {
 func TestLoggedError(t *testing.T) {
 	var reported []error
 	e, err := Open(Options{
-		Options: storage.Options{CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler), OnFailure: func(err error) { reported = append(reported, err) }},
-		Folder:  filepath.Join(t.TempDir(), "badger"), Create: true, MemTableBytes: 1 << 20,
+		CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler), OnFailure: func(err error) { reported = append(reported, err) },
+		Folder: filepath.Join(t.TempDir(), "badger"), Create: true, MemTableBytes: 1 << 20,
 	})
 	if err != nil {
 		t.Fatal(err)

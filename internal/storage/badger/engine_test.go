@@ -26,8 +26,8 @@ const smallMemTable = 1 << 20
 
 func options(dir string, create bool) badger.Options {
 	return badger.Options{
-		Options: storage.Options{CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler)},
-		Folder:  dir, Create: create, MemTableBytes: smallMemTable,
+		CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler),
+		Folder: dir, Create: create, MemTableBytes: smallMemTable,
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func options(dir string, create bool) bolt.Options {
-	return bolt.Options{Options: storage.Options{Logger: slog.New(slog.DiscardHandler)}, Folder: dir, Create: create}
+	return bolt.Options{Logger: slog.New(slog.DiscardHandler), Folder: dir, Create: create}
 }
 
 func mustOpen(t testing.TB, o bolt.Options) storage.Engine {

@@ -37,7 +37,7 @@ func ParseFrames(b []byte, s Salt, end uint32) (found []Span, durable []Position
 		next, ok := findFrame(b, s, off+alignment)
 		if !ok {
 			if end == 0 {
-				found = append(found, Span{Unreadable: true, Frame: Frame{Start: off, End: limit}})
+				found = append(found, Span{Unreadable: true, Start: off, End: limit})
 				break
 			}
 			next = end
@@ -92,7 +92,7 @@ func parseBackward(b []byte, s Salt, from, to uint32) []Span {
 	for to > from {
 		ft, ok := readFooter(b, s, to)
 		if !ok || ft.Start < from {
-			found = append([]Span{{Unreadable: true, Frame: Frame{Start: from, End: to}}}, found...)
+			found = append([]Span{{Unreadable: true, Start: from, End: to}}, found...)
 			break
 		}
 		found = append([]Span{{Frame: readFrameBackward(b, s, to, ft)}}, found...)

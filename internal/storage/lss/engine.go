@@ -59,7 +59,7 @@ func (e *Engine) Commit(batch []kvstore.Write, d kvstore.Durability, done func(e
 	var small [4]logframe.Write // avoids an allocation for small batches
 	writes := small[:0]
 	for _, w := range batch {
-		x := logframe.Write{Record: logframe.Record{Key: string(w.Key)}, Value: w.Value}
+		x := logframe.Write{Key: string(w.Key), Value: w.Value}
 		if w.Delete {
 			x.Kind, x.Value = logframe.KindDelete, nil
 		}
@@ -256,7 +256,7 @@ func (e *Engine) markDamaged(i indexEntry, cause error) bool {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	mark := []logframe.Write{{Record: logframe.Record{Key: strings.Clone(i.key), Kind: logframe.KindDamaged}}}
+	mark := []logframe.Write{{Key: strings.Clone(i.key), Kind: logframe.KindDamaged}}
 	if e.waitForSpace(logframe.FrameBytes(mark)) != nil {
 		return true
 	}

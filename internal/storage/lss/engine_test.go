@@ -26,8 +26,8 @@ const smallSegment = 32 << 10
 // options returns the options of an engine with small segments.
 func options(fs vfs.FS, create bool) lss.Options {
 	return lss.Options{
-		Options: storage.Options{FS: fs, Logger: slog.New(slog.DiscardHandler), Background: admitAll{}},
-		Folder:  "data", Create: create, SegmentBytes: smallSegment,
+		FS: fs, Logger: slog.New(slog.DiscardHandler), Background: admitAll{},
+		Folder: "data", Create: create, SegmentBytes: smallSegment,
 	}
 }
 
@@ -87,8 +87,8 @@ func openMemory(t testing.TB) storage.Engine {
 
 func openOS(t testing.TB) storage.Engine {
 	return mustOpen(t, lss.Options{
-		Options: storage.Options{FS: vfs.OS(), Logger: slog.New(slog.DiscardHandler)},
-		Folder:  t.TempDir(), Create: true,
+		FS: vfs.OS(), Logger: slog.New(slog.DiscardHandler),
+		Folder: t.TempDir(), Create: true,
 	})
 }
 

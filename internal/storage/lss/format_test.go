@@ -29,11 +29,9 @@ func drawWrites(t *rapid.T) []logframe.Write {
 	writes := make([]logframe.Write, 0, n)
 	for range n {
 		w := logframe.Write{
-			Record: logframe.Record{
-				Key:  rapid.StringN(0, 12, 40).Draw(t, "key"),
-				Seq:  rapid.Uint64Range(1, 1<<62).Draw(t, "seq"),
-				Kind: logframe.Kind(rapid.IntRange(0, int(logframe.Kinds)-1).Draw(t, "kind")),
-			},
+			Key:  rapid.StringN(0, 12, 40).Draw(t, "key"),
+			Seq:  rapid.Uint64Range(1, 1<<62).Draw(t, "seq"),
+			Kind: logframe.Kind(rapid.IntRange(0, int(logframe.Kinds)-1).Draw(t, "kind")),
 		}
 		if w.Kind == logframe.KindSet {
 			w.Value = rapid.SliceOfN(rapid.Byte(), 0, 100).Draw(t, "value")
@@ -87,7 +85,7 @@ func TestRecoverRecords(t *testing.T) {
 	s := logframe.NewSalt(1)
 	frames := make([][]logframe.Write, 3)
 	for i := range frames {
-		frames[i] = []logframe.Write{{Record: logframe.Record{Key: fmt.Sprint(i), Seq: uint64(i + 1)}, Value: []byte("value")}}
+		frames[i] = []logframe.Write{{Key: fmt.Sprint(i), Seq: uint64(i + 1), Value: []byte("value")}}
 	}
 	original, records := segmentOf(s, frames)
 	second := records[1].Off
@@ -218,8 +216,8 @@ func TestMemoryOfEngine(t *testing.T) {
 	long.Only(t)
 	const n, keyBytes, most = 100_000, 32, 80
 	o := Options{
-		Options: storage.Options{FS: vfs.OS(), Logger: slog.New(slog.DiscardHandler), Background: admitAll{}},
-		Folder:  filepath.Join(t.TempDir(), "lss"), Create: true, SegmentBytes: 1 << 20,
+		FS: vfs.OS(), Logger: slog.New(slog.DiscardHandler), Background: admitAll{},
+		Folder: filepath.Join(t.TempDir(), "lss"), Create: true, SegmentBytes: 1 << 20,
 	}
 	before := heapBytes()
 	for _, start := range []string{"written", "opened"} {

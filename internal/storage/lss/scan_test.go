@@ -13,8 +13,8 @@ import (
 // continues only after the segment of that value was written, merged and removed.
 func TestScanOutlivesSegment(t *testing.T) {
 	e, err := Open(Options{
-		Options: storage.Options{FS: faultfs.NewDisk().FS(), Logger: slog.New(slog.DiscardHandler), Background: admitAll{}},
-		Folder:  "data", Create: true, SegmentBytes: 32 << 10,
+		FS: faultfs.NewDisk().FS(), Logger: slog.New(slog.DiscardHandler), Background: admitAll{},
+		Folder: "data", Create: true, SegmentBytes: 32 << 10,
 	})
 	if err != nil {
 		t.Fatal(err)

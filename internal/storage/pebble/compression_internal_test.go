@@ -52,8 +52,8 @@ func benchCompression(b *testing.B, p *sstable.CompressionProfile, value func(n 
 	var put, get, disk float64
 	for range b.N {
 		e, err := Open(Options{
-			Options: storage.Options{FS: vfs.OS(), CacheBytes: 8 << 20, Logger: slog.New(slog.DiscardHandler)},
-			Folder:  b.TempDir(), Create: true, Compression: p,
+			FS: vfs.OS(), CacheBytes: 8 << 20, Logger: slog.New(slog.DiscardHandler),
+			Folder: b.TempDir(), Create: true, Compression: p,
 		})
 		if err != nil {
 			b.Fatal(err)

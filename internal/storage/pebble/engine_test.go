@@ -23,8 +23,8 @@ const smallMemTable = 32 << 10
 // options returns the options of an engine with small memtables, whose log begins with the third commit.
 func options(fs vfs.FS, create bool) pebble.Options {
 	return pebble.Options{
-		Options: storage.Options{FS: fs, CacheBytes: 1 << 20, MayLog: logAfter(2), Logger: slog.New(slog.DiscardHandler)},
-		Folder:  "data", Create: create, MemTableBytes: smallMemTable,
+		FS: fs, CacheBytes: 1 << 20, MayLog: logAfter(2), Logger: slog.New(slog.DiscardHandler),
+		Folder: "data", Create: create, MemTableBytes: smallMemTable,
 	}
 }
 
@@ -50,8 +50,8 @@ func openMemory(t testing.TB) storage.Engine {
 
 func openOS(t testing.TB) storage.Engine {
 	return mustOpen(t, pebble.Options{
-		Options: storage.Options{FS: vfs.OS(), CacheBytes: storage.DefaultCacheBytes, MayLog: logAfter(0), Logger: slog.New(slog.DiscardHandler)},
-		Folder:  t.TempDir(), Create: true,
+		FS: vfs.OS(), CacheBytes: storage.DefaultCacheBytes, MayLog: logAfter(0), Logger: slog.New(slog.DiscardHandler),
+		Folder: t.TempDir(), Create: true,
 	})
 }
 

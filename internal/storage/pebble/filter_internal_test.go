@@ -16,8 +16,8 @@ import (
 // last one they do so only while many keys are missing.
 func TestFiltersOfLevels(t *testing.T) {
 	e, err := Open(Options{
-		Options: storage.Options{FS: faultfs.NewDisk().FS(), CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler)},
-		Folder:  "data", Create: true, MemTableBytes: 4 << 20,
+		FS: faultfs.NewDisk().FS(), CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler),
+		Folder: "data", Create: true, MemTableBytes: 4 << 20,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -106,7 +106,7 @@ func (k keptTables) report() error {
 	if err = cmp.Or(err, k.o.FS.RemoveAll(k.path(unfinishedFolder))); err != nil || len(all) == 0 {
 		return err
 	}
-	kept := &storage.Kept{Discarded: kvstore.Discarded{Each: k.each}, Folder: k.path(keptFolder), Remove: k.remove, SetAside: k.setAside}
+	kept := &storage.Kept{Each: k.each, Folder: k.path(keptFolder), Remove: k.remove, SetAside: k.setAside}
 	for _, x := range all {
 		kept.Lost = kept.Lost.Join(x.Lost)
 	}

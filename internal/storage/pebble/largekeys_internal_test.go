@@ -18,9 +18,10 @@ func TestLargeValueHasATableOfItsOwn(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	e, err := Open(Options{Folder: t.TempDir(), Create: true, Options: storage.Options{
+	e, err := Open(Options{
+		Folder: t.TempDir(), Create: true,
 		FS: vfs.OS(), Logger: slog.New(slog.DiscardHandler), MayLog: func() bool { return true },
-	}})
+	})
 	check(err)
 	defer func() { check(e.Close()) }()
 	large := []byte("m")

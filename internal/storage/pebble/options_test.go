@@ -38,7 +38,7 @@ func TestLogger(t *testing.T) {
 func TestCompactionsFollowTheCores(t *testing.T) {
 	catchUp := min(catchUpCompactions, runtime.GOMAXPROCS(0)/2)
 	for _, c := range []struct{ cores, usual, throttled int }{{0, 1, 1}, {2, 1, 1}, {8, 2, 1}, {32, 8, 4}, {96, 8, 4}} {
-		o := Options{Options: storage.Options{Cores: c.cores}}
+		o := Options{Cores: c.cores}
 		if lower, upper := o.compactions(); lower != c.usual || upper != max(c.usual, catchUp) {
 			t.Errorf("%d cores run %d to %d compactions; want %d to %d", c.cores, lower, upper, c.usual, max(c.usual, catchUp))
 		}

@@ -27,7 +27,7 @@ func BenchmarkSize(b *testing.B) {
 	const gets = 200_000
 	keys := *sizeKeys
 	for range b.N {
-		e, err := Open(Options{Options: storage.Options{FS: vfs.OS(), CacheBytes: *sizeCache}, Folder: b.TempDir(), Create: true})
+		e, err := Open(Options{FS: vfs.OS(), CacheBytes: *sizeCache, Folder: b.TempDir(), Create: true})
 		if err != nil {
 			b.Fatal(err)
 		}

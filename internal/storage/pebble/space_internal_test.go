@@ -35,8 +35,8 @@ func TestCompressionFollowsTheFreeSpace(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(free), func(t *testing.T) {
 			e, err := Open(Options{
-				Options: storage.Options{FS: diskOfSize{vfs.OS(), free}, MayLog: func() bool { return true }},
-				Folder:  t.TempDir(), Create: true,
+				FS: diskOfSize{vfs.OS(), free}, MayLog: func() bool { return true },
+				Folder: t.TempDir(), Create: true,
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -69,7 +69,7 @@ func TestSpaceForLargeKeysFitsTheDisk(t *testing.T) {
 		{1 << 30, 64 << 20, 0},
 		{0, 64 << 20, 0},
 	} {
-		o := Options{Options: storage.Options{FS: diskOfSize{bytes: c.disk}, CacheBytes: 1 << 30, ContinuedBytes: c.wanted}}
+		o := Options{FS: diskOfSize{bytes: c.disk}, CacheBytes: 1 << 30, ContinuedBytes: c.wanted}
 		if got := o.continuedBytes(); got != c.want {
 			t.Errorf("%+v: got %d bytes", c, got)
 		}

@@ -48,9 +48,10 @@ func widestTableAfterDeletes(t *testing.T, storeBytes, free uint64, useLog bool)
 			t.Fatal(err)
 		}
 	}
-	e, err := Open(Options{Folder: t.TempDir(), Create: true, Options: storage.Options{
+	e, err := Open(Options{
+		Folder: t.TempDir(), Create: true,
 		FS: fixedSpaceFS{vfs.OS(), free}, Logger: slog.New(slog.DiscardHandler), MayLog: func() bool { return useLog },
-	}})
+	})
 	check(err)
 	defer func() { check(e.Close()) }()
 	commit := func(batch []kvstore.Write, d kvstore.Durability) {

@@ -29,8 +29,8 @@ func BenchmarkVolume(b *testing.B) {
 func benchVolume(b *testing.B, keys int, freeBytes uint64) {
 	const gets, overwrites = 100_000, 500_000
 	e, err := Open(Options{
-		Options: storage.Options{FS: diskOfSize{vfs.OS(), freeBytes}, CacheBytes: 64 << 20, MayLog: func() bool { return true }},
-		Folder:  b.TempDir(), Create: true,
+		FS: diskOfSize{vfs.OS(), freeBytes}, CacheBytes: 64 << 20, MayLog: func() bool { return true },
+		Folder: b.TempDir(), Create: true,
 		MemTableBytes: memTableBytes, // otherwise the small disk would get a smaller log
 	})
 	if err != nil {

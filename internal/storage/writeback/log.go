@@ -154,7 +154,7 @@ func (l *Log) append(batch []kvstore.Write, size int, unsorted []*stripe) ([]*st
 	beginnings := 0 // bytes of continued values that the segment lacked
 	for i := range batch {
 		w := &batch[i]
-		logged := logframe.Write{Record: logframe.Record{Key: unsafe.String(unsafe.SliceData(w.Key), len(w.Key))}, Value: w.Value}
+		logged := logframe.Write{Key: unsafe.String(unsafe.SliceData(w.Key), len(w.Key)), Value: w.Value}
 		switch {
 		case w.Delete:
 			logged.Kind, logged.Value = logframe.KindDelete, nil

@@ -18,8 +18,10 @@ func Status(t *testing.T, datacentres ...string) *telemetry.ClusterStatus {
 	for i, letters := range datacentres {
 		var members []ring.Member
 		for _, letter := range letters {
-			m := telemetry.MemberStatus{Status: core.Alive}
-			m.Member = core.Member{ID: id.Node(fmt.Sprint("n", len(st.Members)+1)), Instance: 7, Weight: 1, State: core.Active}
+			m := telemetry.MemberStatus{
+				Status: core.Alive,
+				Member: core.Member{ID: id.Node(fmt.Sprint("n", len(st.Members)+1)), Instance: 7, Weight: 1, State: core.Active},
+			}
 			switch letter {
 			case 's':
 				m.Status = core.Suspected

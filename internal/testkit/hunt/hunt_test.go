@@ -20,7 +20,7 @@ type fakeHunt struct {
 }
 
 func newFakeHunt(logPath string) *fakeHunt {
-	f := &fakeHunt{hunt: hunt{first: 100, hours: 10, workers: 1, logPath: logPath}}
+	f := &fakeHunt{first: 100, hours: 10, workers: 1, logPath: logPath}
 	f.out = &f.printed
 	f.simulate = func(ctx context.Context, seed uint64) (result, error) {
 		if seed == f.stopAt || ctx.Err() != nil {

@@ -49,7 +49,7 @@ type visitor struct {
 func (w *workload) planVisitors() {
 	for i, k := range w.history.keys[len(w.history.keys)-w.plan.Visitors:] {
 		c, arrives := newClient(w.plan, w.plan.Clients+i), w.plan.Warmup+time.Duration(i/visitorsAtOnce)*visitLength
-		v := &visitor{drawing: drawing{w: w.world, c: c, k: k, rng: c.commands}, leaves: arrives + visitLength}
+		v := &visitor{w: w.world, c: c, k: k, rng: c.commands, leaves: arrives + visitLength}
 		v.idle = arrives + pick(v.rng, visitorTTL, visitLength, visitLength)
 		v.act = pick(v.rng, (*visitor).useCart, (*visitor).useSession, (*visitor).countVisit, (*visitor).limitRate)
 		w.queue.push(arrives, v.pause)

@@ -29,11 +29,9 @@ func newStory(t *testing.T) *story {
 	t.Helper()
 	plan := &Plan{
 		Seed: 1, Length: time.Hour,
-		ClusterPlan: ClusterPlan{
-			Initial: 3, Nodes: 3, Shards: 1, Partitions: 1, N: 3, R: 2, W: 2, Strict: true,
-			RequestTimeout: time.Second, Seeds: make([]joinStyle, maxNodes), Weights: make([]uint32, maxNodes),
-		},
-		ClientPlan: ClientPlan{Clients: 1, Keys: 1, TypedKeys: 3},
+		Initial: 3, Nodes: 3, Shards: 1, Partitions: 1, N: 3, R: 2, W: 2, Strict: true,
+		RequestTimeout: time.Second, Seeds: make([]joinStyle, maxNodes), Weights: make([]uint32, maxNodes),
+		Clients: 1, Keys: 1, TypedKeys: 3,
 	}
 	w := newWorld(plan, nil)
 	var members []ring.Member

@@ -52,16 +52,14 @@ func formCluster(plan *Plan, watch func(Message)) *Cluster {
 func manualPlan(seed uint64, nodes int) *Plan {
 	return &Plan{
 		Seed: seed, Rows: withRows && RowsInScenarios, Latency: 10 * time.Millisecond, Fsync: 4 * time.Millisecond,
-		ClusterPlan: ClusterPlan{
-			Initial: nodes, Nodes: nodes, Shards: 1, Partitions: defaultPartition, N: Replicas, R: 2, W: 2,
-			HintBytes: unlimitedHints, RepairBytes: clientop.DefaultRepairBytes,
-			Gossip: time.Second, LayoutDelay: time.Second, AntiEntropy: time.Minute,
-			RequestTimeout: defaultRequest, PeerTimeout: defaultPeer,
-			Breaker: breaker.Default(), Calls: coordinator.Config{Retry: backoff.Default()},
-			Seeds: make([]joinStyle, nodes), Zones: make([]string, nodes), Weights: slices.Repeat([]uint32{1}, nodes),
-			TTL: id.MinTombstoneTTL, RemovalInterval: 10 * time.Second,
-		},
-		ClientPlan: ClientPlan{Clients: 1 + Clients}, // the first one reads for Check
+		Initial: nodes, Nodes: nodes, Shards: 1, Partitions: defaultPartition, N: Replicas, R: 2, W: 2,
+		HintBytes: unlimitedHints, RepairBytes: clientop.DefaultRepairBytes,
+		Gossip: time.Second, LayoutDelay: time.Second, AntiEntropy: time.Minute,
+		RequestTimeout: defaultRequest, PeerTimeout: defaultPeer,
+		Breaker: breaker.Default(), Calls: coordinator.Config{Retry: backoff.Default()},
+		Seeds: make([]joinStyle, nodes), Zones: make([]string, nodes), Weights: slices.Repeat([]uint32{1}, nodes),
+		TTL: id.MinTombstoneTTL, RemovalInterval: 10 * time.Second,
+		Clients: 1 + Clients, // the first one reads for Check
 	}
 }
 

@@ -421,7 +421,7 @@ func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) 
 		r.add(redisServer{p, k.pace}, job)
 	})
 	w.queue.push(w.now+k.pace.timeout+longestRequest-defaultRequest, func() {
-		finish(batch.Result{Result: clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown}})
+		finish(batch.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown})
 	})
 }
 

@@ -105,7 +105,7 @@ func (m *redisModel) popLowest() string {
 
 // combine executes a union, intersection or difference of sets or sorted sets. The STORE forms replace the first key.
 func (m *redisModel) combine(other *redisModel, name string) string {
-	result := redisModel{redisValue: redisValue{kind: redisSet}}
+	result := redisModel{kind: redisSet}
 	if name[0] == 'z' {
 		result.kind = redisSorted
 	}

@@ -23,7 +23,7 @@ func (r *redisRun) watchAndExecute(k *redisKey, p *process, call *redisCall, don
 	w := r.w
 	call.watch = 1 << k.watches
 	k.watches++
-	call.watched = &redisWatch{Watch: onekey.Watch{Key: k.member(call.watchOn)}, gen: p.gen}
+	call.watched = &redisWatch{Key: k.member(call.watchOn), gen: p.gen}
 	watch := &redisCall{watch: call.watch, watchOn: call.watchOn, watched: call.watched}
 	call.watchedAt = w.now
 	call.watchIsExact = w.hasAgreed()

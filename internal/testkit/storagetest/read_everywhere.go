@@ -55,7 +55,7 @@ type failingReads struct {
 
 // failRead returns a disk whose read with the number at fails.
 func failRead(disk *faultfs.Disk, at int64, kind fault) *failingReads {
-	return &failingReads{faultyDisk: faultyDisk{disk: disk, counts: faultfs.Reads, at: at, fault: kind}}
+	return &failingReads{disk: disk, counts: faultfs.Reads, at: at, fault: kind}
 }
 
 // readAll starts the engine, reads all data, and stops it.

@@ -38,7 +38,7 @@ type command struct {
 
 // Commands returns the commands of this package.
 func Commands() []*cobra.Command {
-	c := &command{Node: remote.Node{Silence: answerTimeout}}
+	c := &command{Silence: answerTimeout}
 	cmd := &cobra.Command{
 		Use:   "top",
 		Short: "Show the busiest keys and clients, and slow requests",

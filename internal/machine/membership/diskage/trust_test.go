@@ -65,7 +65,7 @@ func TestWhoWaitsForVerifiedPeers(t *testing.T) {
 		"any other empty disk":             {diskage.Config{}, true, nil},
 	} {
 		n := membertest.Start(t, "a", "b", "c")
-		s := &stored.State{Identity: stored.Identity{Cluster: 1}, Stamp: stamp, Fill: stored.Fill{Filling: c.filling}}
+		s := &stored.State{Cluster: 1, Stamp: stamp, Fill: stored.Fill{Filling: c.filling}}
 		d := diskage.New(c.cfg, s, n.Roster, n.Health, n.Counters)
 		d.Begin(core.Now{Wall: time.Duration(stamp)})
 		confirm(d, true, n.Roster.Peers[0])

@@ -170,7 +170,7 @@ func TestWaits(t *testing.T) {
 	} {
 		st := telemetry.ClusterStatus{Self: "n1", Layouts: test.layouts, Quorums: ring.Quorums{R: 2, W: 2}}
 		for _, n := range []id.Node{"n1", "n2", "n3", "n4"} {
-			st.Members = append(st.Members, telemetry.MemberStatus{Member: core.Member{ID: n, Weight: 1, State: core.Active}, Status: core.Alive})
+			st.Members = append(st.Members, telemetry.MemberStatus{ID: n, Weight: 1, State: core.Active, Status: core.Alive})
 		}
 		test.change(&st)
 		if got := operator.Waits(&st); !slices.Equal(got, test.want) {
@@ -198,7 +198,7 @@ func TestStopping(t *testing.T) {
 		"it starts, and waits":         {2, core.Dead, false, false, until + 1, true},
 	} {
 		st := telemetry.ClusterStatus{
-			Members:   []telemetry.MemberStatus{{Member: core.Member{ID: "n1", Start: test.start, Stopped: test.stopped}, Status: test.status, Reached: test.reached}},
+			Members:   []telemetry.MemberStatus{{ID: "n1", Start: test.start, Stopped: test.stopped, Status: test.status, Reached: test.reached}},
 			Decisions: decision.State{Stop: decision.Stop{Node: "n1", Start: 1, Until: int64(until)}},
 		}
 		if got := operator.Stopping(&st, test.at); (got.Node != "") != test.may {

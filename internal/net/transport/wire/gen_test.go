@@ -436,16 +436,17 @@ func genMessage(t *rapid.T) core.Message {
 		return genList(t)
 	case 23:
 		p := genPullReply(t)
-		return &core.Listed{Same: rapid.Bool().Draw(t, "same"), Unfilled: p.Unfilled, Page: clientop.Page{Items: p.Items, Through: p.Through, Done: p.Done}}
+		return &core.Listed{Same: rapid.Bool().Draw(t, "same"), Unfilled: p.Unfilled, Items: p.Items, Through: p.Through, Done: p.Done}
 	}
 	return &core.GossipReply{State: genState(t)}
 }
 
 func genList(t *rapid.T) *core.List {
-	return &core.List{After: genAfter(t), Hints: rapid.Bool().Draw(t, "hints"), Root: core.TreeHash{rapid.Uint64().Draw(t, "root")}, ListOptions: clientop.ListOptions{
+	return &core.List{
+		After: genAfter(t), Hints: rapid.Bool().Draw(t, "hints"), Root: core.TreeHash{rapid.Uint64().Draw(t, "root")},
 		Prefix: genBytes(t, "prefix"), Data: rapid.Bool().Draw(t, "data"),
 		Limit: kvstore.Limit{Keys: rapid.IntRange(1, clientop.MaxListKeys).Draw(t, "keys"), Bytes: rapid.IntRange(1, clientop.MaxListBytes).Draw(t, "bytes")},
-	}}
+	}
 }
 
 // genNumbers draws ascending numbers, or nil.
@@ -572,8 +573,8 @@ func samples(tb testing.TB) []core.Message {
 		}, Clock: time.Minute},
 		&core.Pull{Layout: name, After: kvstore.NewKey("key"), Known: []uint64{1, 1 << 63}, Until: kvstore.NewKey("kez"), Hints: true, Root: core.TreeHash{1, 2}},
 		&core.PullReply{Items: []clientop.Item{{Key: kvstore.NewKey("key"), Set: set}}, Done: true, Through: kvstore.NewKey("kez"), Unfilled: true, Kept: true, Pause: time.Second},
-		&core.List{After: kvstore.NewKey("key"), Hints: true, Root: core.TreeHash{1, 2}, ListOptions: clientop.ListOptions{Prefix: []byte("k"), Limit: kvstore.Limit{Keys: 5, Bytes: 6}, Data: true}},
-		&core.Listed{Same: true, Unfilled: true, Pause: 7, Page: clientop.Page{Items: []clientop.Item{{Key: kvstore.NewKey("key"), Set: set}}, Through: kvstore.NewKey("kez"), Done: true}},
+		&core.List{After: kvstore.NewKey("key"), Hints: true, Root: core.TreeHash{1, 2}, Prefix: []byte("k"), Limit: kvstore.Limit{Keys: 5, Bytes: 6}, Data: true},
+		&core.Listed{Same: true, Unfilled: true, Pause: 7, Items: []clientop.Item{{Key: kvstore.NewKey("key"), Set: set}}, Through: kvstore.NewKey("kez"), Done: true},
 		&core.Refused{Why: core.RefusedBehind, Attempt: 2, Clock: time.Minute, Searching: true},
 		&core.Hint{Key: kvstore.NewKey("key"), Set: set, Owner: "n3"},
 		&core.Hinted{},

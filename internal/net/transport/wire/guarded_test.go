@@ -127,7 +127,7 @@ func guardedSamples() []core.Message {
 		&core.Accepted{Disk: 1, Granted: true, Promised: 2, Lived: 3, Start: 4, Clock: 5},
 		&core.Erase{Guard: guard, Key: key, Ballot: 1},
 		&core.Scan{
-			Guard: guard, After: key, Database: 3, ListOptions: clientop.ListOptions{Prefix: []byte("k"), Limit: kvstore.Limit{Keys: 5, Bytes: 6}, Data: true},
+			Guard: guard, After: key, Database: 3, Prefix: []byte("k"), Limit: kvstore.Limit{Keys: 5, Bytes: 6}, Data: true,
 			Spans: []core.TreeSpan{{First: 1, Last: 2}}, Parts: 2, Outbids: 7, Seals: true,
 		},
 		&core.Scanned{

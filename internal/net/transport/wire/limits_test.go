@@ -39,7 +39,7 @@ func TestSizeCountsEveryField(t *testing.T) {
 func alternativeSamples() []core.Message {
 	rows := &kvstore.RowRange{Collection: kvstore.NewCollection(16, "inbox"), From: []byte("a"), To: []byte("b")}
 	return append(largeKeySamples(),
-		&core.List{ListOptions: clientop.ListOptions{Rows: rows}},
+		&core.List{Rows: rows},
 		&core.Forward{Op: clientop.OpRestore, Key: kvstore.NewKey("key"), Restore: &clientop.Restore{Encoded: []byte("set")}})
 }
 

@@ -274,8 +274,8 @@ func TestForwardedArguments(t *testing.T) {
 func TestRows(t *testing.T) {
 	c := kvstore.NewCollection(16, "inbox")
 	for first := range 2 {
-		ranged := &core.List{ListOptions: clientop.ListOptions{Rows: &kvstore.RowRange{Collection: c, From: []byte("a"), To: []byte("b"), Reverse: true}, Limit: kvstore.Limit{Keys: 5, Bytes: 6}}}
-		collections := &core.List{After: kvstore.NewKey("key"), ListOptions: clientop.ListOptions{Collections: true, Limit: ranged.Limit}}
+		ranged := &core.List{Rows: &kvstore.RowRange{Collection: c, From: []byte("a"), To: []byte("b"), Reverse: true}, Limit: kvstore.Limit{Keys: 5, Bytes: 6}}
+		collections := &core.List{After: kvstore.NewKey("key"), Collections: true, Limit: ranged.Limit}
 		for _, m := range append(samples(t), ranged, collections) {
 			n := first
 			var replace func(v reflect.Value)

@@ -136,7 +136,7 @@ func TestCutNodeSkipsPeersThatDiedEarlier(t *testing.T) {
 
 func TestNames(t *testing.T) {
 	st := status(t, "aaa", "aaa")
-	st.Decisions.Removed = []decision.Removal{{Disk: decision.Disk{Node: "gone"}}, {Disk: decision.Disk{Node: "n2"}}}
+	st.Decisions.Removed = []decision.Removal{{Node: "gone"}, {Node: "n2"}}
 	st.Member("n2").Redis.Addr = "[::1]:6379"
 	st.Member("n6").Redis.SentinelUsed = true
 	if got := fmt.Sprint(namesIn(st, "", []string{"cache"})); got != "[cache gone mymaster n1 n2 n3]" {
