@@ -1,4 +1,4 @@
-# The clients for Python and TypeScript. These targets need Python 3.11 with pip, and Node.js with npm.
+# The clients for Python and TypeScript. These targets need Python 3.15 with pip, and Node.js with npm.
 
 CLIENTS_TOOLS  := examples/python/.tools/installed clients/python/.frameworks/installed clients/typescript/node_modules \
 	clients/typescript/test/node_modules

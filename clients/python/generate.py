@@ -13,7 +13,6 @@ REPLACEMENTS = {
     r"\bAsync(?=[A-Z])": "",
     r"\b__a(enter|exit)__": r"__\1__",
     r"\baclosing\b": "closing",
-    r"Generator\[(\w+), None\]": r"Generator[\1, None, None]",
 }
 
 

@@ -4,7 +4,6 @@ import base64
 import os
 from http import HTTPStatus
 from io import BytesIO
-from typing import TypeVar
 from uuid import uuid4
 
 from dynamo_client import Client, models
@@ -17,19 +16,17 @@ from dynamo_client.api.ttl import get_ttl
 from dynamo_client.api.values import get_value, list_keys, put_value, run_batch
 from dynamo_client.types import UNSET, File, Response, Unset
 
-T = TypeVar("T")
-
 PREFIX = f"example/{uuid4()}/"  # new keys in each run
 
 
-def check(answer: Response[T]) -> Response[T]:
+def check[T](answer: Response[T]) -> Response[T]:
     """Return an answer, or raise its error. The generated client returns errors as values."""
     if isinstance(answer.parsed, models.ErrorResponse):
         raise RuntimeError(f"{answer.parsed.error.code}: {answer.parsed.error.message}")
     return answer
 
 
-def body(kind: type[T], answer: Response[T | models.ErrorResponse]) -> T:
+def body[T](kind: type[T], answer: Response[T | models.ErrorResponse]) -> T:
     """Return the body of an answer, which must have this type."""
     parsed = check(answer).parsed
     if not isinstance(parsed, kind):

@@ -2,12 +2,9 @@
 
 import os
 from collections.abc import Callable
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 
-class Local(Generic[T]):
+class Local[T]:
     """A value that is made anew when its owner changes. A fork can copy a mutex while a thread holds it."""
 
     def __init__(self, make: Callable[[], T], owner: Callable[[], object] = os.getpid) -> None:

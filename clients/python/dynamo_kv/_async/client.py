@@ -112,7 +112,7 @@ class Client(Store):
 
     def keys(
         self, prefix: Data = "", *, confirm_deletes: bool = False, **options: Unpack[Options]
-    ) -> AsyncGenerator[str, None]:
+    ) -> AsyncGenerator[str]:
         """Yields the ordinary keys that have a prefix, in no order.
 
         Pass `confirm_deletes` if you delete them. It completes earlier deletes that too few nodes store.
@@ -121,19 +121,19 @@ class Client(Store):
 
     def guarded_keys(
         self, prefix: Data = "", *, db: int = 1, timeout: Duration | None = None
-    ) -> AsyncGenerator[str, None]:
+    ) -> AsyncGenerator[str]:
         """Yields the guarded keys that have a prefix, in no order."""
         return self._names("guarded", snapshot(prefix), {"db": db, "timeout": timeout})
 
     def collections(
         self, prefix: Data = "", *, confirm_deletes: bool = False, **options: Unpack[Options]
-    ) -> AsyncGenerator[str, None]:
+    ) -> AsyncGenerator[str]:
         """Yields the names of the collections that have a prefix, in no order."""
         return self._names("collections", snapshot(prefix), options, confirm_deletes=confirm_deletes)
 
     async def _names(
         self, route: str, prefix: Data, options: Mapping[str, object], *, confirm_deletes: bool = False
-    ) -> AsyncGenerator[str, None]:
+    ) -> AsyncGenerator[str]:
         entries, name = ("collections", "name") if route == "collections" else ("keys", "key")
         query = query_of(options, {"prefix": prefix or None, "limit": None})
         headers = {"Dynamo-Confirm-Deletes": "default" if confirm_deletes else None}

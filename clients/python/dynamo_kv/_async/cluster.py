@@ -6,7 +6,6 @@ import random
 import time
 from collections.abc import AsyncGenerator, Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from typing import TypeVar
 
 from .._attempts import Attempts, Memory, Write
 from .._errors import DynamoError, UnavailableError
@@ -18,8 +17,6 @@ from .http import Connection, Node
 from .order import Turn
 from .queues import Queues
 from .system import owner, sleep, start
-
-T = TypeVar("T")
 
 # Times are in seconds.
 MAX_NODE_TIMEOUT = 60  # the most that nodes accept
@@ -276,7 +273,7 @@ class Cluster:
                 left.disconnect()
                 return
 
-    async def pages(self, request: Request, limit: int | None = None) -> AsyncGenerator[Json, None]:
+    async def pages(self, request: Request, limit: int | None = None) -> AsyncGenerator[Json]:
         """Yields the pages of a list. With a limit, they have at most that many rows together."""
         while limit is None or limit > 0:
             if limit:
@@ -288,7 +285,7 @@ class Cluster:
             request.query["cursor"] = page["cursor"]
             limit = limit and limit - len(page.get("rows") or [])
 
-    async def poll(
+    async def poll[T](
         self,
         request: Request,
         decode: Callable[[Response], T],

@@ -32,7 +32,7 @@ class Collection(Store):
         limit: int | None = None,
         cursor: str | None = None,
         **options: Unpack[RangeOptions],
-    ) -> AsyncGenerator[Row, None]:
+    ) -> AsyncGenerator[Row]:
         """Yields the selected rows. With the cursor of a page, it begins behind that page."""
         async for page in self._pages(options, reverse, limit, cursor):
             for row in page.get("rows") or []:
@@ -73,14 +73,14 @@ class Collection(Store):
         cursor: str | None = None,
         quorum: str | None = None,
         r: int | None = None,
-    ) -> AsyncGenerator[Event, None]:
+    ) -> AsyncGenerator[Event]:
         """Yields all rows and then their changes. After a failure, it resumes at another node."""
         query = {"prefix": snapshot(prefix) if prefix else None, "cursor": cursor, "quorum": quorum, "r": r}
         return Watch(self._cluster, Request("GET", path_of("watch", self._collection), query)).events()
 
     def _pages(
         self, options: RangeOptions, reverse: bool, limit: int | None, cursor: str | None
-    ) -> AsyncGenerator[Json, None]:
+    ) -> AsyncGenerator[Json]:
         query = {**_selection(options), "reverse": reverse or None, "cursor": cursor}
         request = Request("GET", path_of("rows", self._collection), query, extra_time=PAGE_SECONDS)
         return self._cluster.pages(request, limit)

@@ -67,7 +67,7 @@ class Lock:
         try:
             if not await lease.acquire(deadline):
                 raise LockedError(f"another client holds the lock {self._key!r}", "locked")
-        except (Exception, Interruption):
+        except Exception, Interruption:
             state.users.leave()
             await lease.abandon()
             raise

@@ -3,7 +3,7 @@
 import math
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
-from typing import TypeVar, Unpack
+from typing import Unpack
 
 from .._attempts import Write
 from .._errors import BatchError, DynamoError, InvalidRequestError, suppress_fallbacks_only
@@ -23,8 +23,6 @@ from .._wire import (
 )
 from .cluster import Cluster, deadline_after
 from .typed import Counter, Expiry, Map, Set
-
-Key = TypeVar("Key", bound=Data)
 
 
 class Store:
@@ -133,7 +131,7 @@ class Store:
                     raise
                 refused = expires  # it may have passed since the read
 
-    async def get_many(self, keys: Iterable[Key], **options: Unpack[Options]) -> dict[Key, Result]:
+    async def get_many[Key: Data](self, keys: Iterable[Key], **options: Unpack[Options]) -> dict[Key, Result]:
         """Reads any number of keys in batches. It raises the error of the first key that fails."""
         names = {key: self._name(key) for key in _several(keys)}
         deadline = await self._cluster.await_writes(list(names.values()), {**options})
@@ -149,7 +147,7 @@ class Store:
                 raise found
         return results
 
-    async def put_many(
+    async def put_many[Key: Data](
         self, values: Mapping[Key, Data], *, overwrite: bool = False, **options: Unpack[WriteOptions]
     ) -> None:
         """Stores any number of values in batches. This is no transaction; see BatchError."""
@@ -217,7 +215,9 @@ class Store:
             error.errors = errors
             raise error
 
-    async def _write_batch(self, items: Mapping[Key, Json], query: Json) -> dict[Key, Json | DynamoError]:
+    async def _write_batch[Key: Data](
+        self, items: Mapping[Key, Json], query: Json
+    ) -> dict[Key, Json | DynamoError]:
         turn = self._cluster.turn([self._name(key) for key in items], "write")
         try:
             deadline = await turn.wait(self._cluster.timeout_of(query))
@@ -228,7 +228,7 @@ class Store:
         finally:
             turn.end()
 
-    async def _batch(
+    async def _batch[Key: Data](
         self, items: Mapping[Key, Json], query: Json, deadline: float
     ) -> dict[Key, Json | DynamoError]:
         path = "/v1/batch" if self._collection is None else path_of("rows", self._collection)
@@ -263,7 +263,7 @@ class Store:
             await self._cluster.call(batch.request, deadline)
 
 
-def _several(keys: Iterable[Key]) -> Iterable[Key]:
+def _several[Key: Data](keys: Iterable[Key]) -> Iterable[Key]:
     if isinstance(keys, str):  # each character would be a key
         raise TypeError("keys is a single string; pass a list of keys")
     return keys

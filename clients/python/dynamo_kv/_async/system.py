@@ -8,7 +8,7 @@ from asyncio import Event, sleep
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from ssl import SSLContext
-from typing import Self, TypeVar
+from typing import Self
 from weakref import WeakSet
 
 __all__ = [
@@ -24,15 +24,14 @@ __all__ = [
     "wait",
 ]
 
-T = TypeVar("T")
 Interruption = asyncio.CancelledError
 
 _tasks: set[asyncio.Task[object]] = set()  # the event loop has only weak references to its tasks
 
 # A forked process shares its parent's selector. If it closed an inherited socket, even by garbage
 # collection, the parent would get no more events for that socket.
-_sockets: WeakSet["Socket"] = WeakSet()
-_inherited: set["Socket"] = set()
+_sockets: WeakSet[Socket] = WeakSet()
+_inherited: set[Socket] = set()
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=lambda: _inherited.update(_sockets))
 
@@ -53,7 +52,7 @@ async def wait(event: Event, timeout: float) -> bool:
     return event.is_set()
 
 
-def start(run: Callable[[], Coroutine[None, None, T]]) -> asyncio.Task[T]:
+def start[T](run: Callable[[], Coroutine[None, None, T]]) -> asyncio.Task[T]:
     """Runs a function in the background."""
     task = asyncio.create_task(run())
     _tasks.add(task)
@@ -61,7 +60,7 @@ def start(run: Callable[[], Coroutine[None, None, T]]) -> asyncio.Task[T]:
     return task
 
 
-async def shield(run: Callable[[], Coroutine[None, None, T]]) -> T:
+async def shield[T](run: Callable[[], Coroutine[None, None, T]]) -> T:
     """Runs a function, which goes on if the caller is cancelled."""
     task = start(run)
     task.add_done_callback(lambda _: task.cancelled() or task.exception())  # nobody may be left to read it

@@ -29,7 +29,7 @@ class Watch:
     def _is_closed(self) -> bool:
         return self._cluster.closings != self._closings
 
-    async def events(self) -> AsyncGenerator[Event, None]:
+    async def events(self) -> AsyncGenerator[Event]:
         """Yields the events of one node after another. It also leaves a node whose replica is cut off."""
         request = self._request
         failures = 0
@@ -65,7 +65,7 @@ class Watch:
             await sleep(backoff(failures))
             failures += 1
 
-    async def _events_at(self, node: Node) -> AsyncGenerator[Event, None]:
+    async def _events_at(self, node: Node) -> AsyncGenerator[Event]:
         cluster = self._cluster
         with (
             cluster.reporting(node, self._request) as report,

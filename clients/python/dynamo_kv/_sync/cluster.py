@@ -7,7 +7,6 @@ import random
 import time
 from collections.abc import Callable, Generator, Hashable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from typing import TypeVar
 
 from .._attempts import Attempts, Memory, Write
 from .._errors import DynamoError, UnavailableError
@@ -19,8 +18,6 @@ from .http import Connection, Node
 from .order import Turn
 from .queues import Queues
 from .system import owner, sleep, start
-
-T = TypeVar("T")
 
 # Times are in seconds.
 MAX_NODE_TIMEOUT = 60  # the most that nodes accept
@@ -275,7 +272,7 @@ class Cluster:
                 left.disconnect()
                 return
 
-    def pages(self, request: Request, limit: int | None = None) -> Generator[Json, None, None]:
+    def pages(self, request: Request, limit: int | None = None) -> Generator[Json]:
         """Yields the pages of a list. With a limit, they have at most that many rows together."""
         while limit is None or limit > 0:
             if limit:
@@ -287,7 +284,7 @@ class Cluster:
             request.query["cursor"] = page["cursor"]
             limit = limit and limit - len(page.get("rows") or [])
 
-    def poll(
+    def poll[T](
         self,
         request: Request,
         decode: Callable[[Response], T],

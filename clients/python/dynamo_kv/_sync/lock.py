@@ -68,7 +68,7 @@ class Lock:
         try:
             if not lease.acquire(deadline):
                 raise LockedError(f"another client holds the lock {self._key!r}", "locked")
-        except (Exception, Interruption):
+        except Exception, Interruption:
             state.users.leave()
             lease.abandon()
             raise

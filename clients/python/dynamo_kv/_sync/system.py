@@ -8,7 +8,7 @@ from contextlib import suppress
 from ssl import SSLContext, SSLWantReadError
 from threading import Event, Thread, current_thread
 from time import sleep
-from typing import Self, TypeVar
+from typing import Self
 
 __all__ = [
     "Event",
@@ -23,7 +23,6 @@ __all__ = [
     "wait",
 ]
 
-T = TypeVar("T")
 Interruption = BaseException  # such as KeyboardInterrupt
 
 
@@ -47,7 +46,7 @@ def start(run: Callable[[], None]) -> Thread:
     return thread
 
 
-def shield(run: Callable[[], T]) -> T:
+def shield[T](run: Callable[[], T]) -> T:
     """Runs a function. Unlike a task, a thread cannot be cancelled."""
     return run()
 

@@ -30,7 +30,7 @@ class Watch:
     def _is_closed(self) -> bool:
         return self._cluster.closings != self._closings
 
-    def events(self) -> Generator[Event, None, None]:
+    def events(self) -> Generator[Event]:
         """Yields the events of one node after another. It also leaves a node whose replica is cut off."""
         request = self._request
         failures = 0
@@ -66,7 +66,7 @@ class Watch:
             sleep(backoff(failures))
             failures += 1
 
-    def _events_at(self, node: Node) -> Generator[Event, None, None]:
+    def _events_at(self, node: Node) -> Generator[Event]:
         cluster = self._cluster
         with (
             cluster.reporting(node, self._request) as report,
