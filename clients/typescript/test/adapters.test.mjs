@@ -6,8 +6,9 @@ import { promisify } from "node:util";
 import { Client } from "dynamo-kv";
 import { RateLimitStore } from "dynamo-kv/express-rate-limit";
 import { SessionStore } from "dynamo-kv/express-session";
-import { KeyvStore } from "dynamo-kv/keyv";
+import { Keyv6Store, KeyvStore } from "dynamo-kv/keyv";
 import Keyv from "keyv";
+import Keyv6 from "keyv6";
 import { addresses, patient } from "./nodes.mjs";
 
 const db = new Client(addresses, patient);
@@ -160,6 +161,15 @@ test("Keyv clears only its namespace", async ({ name }) => {
   await a.clear();
   assert.deepEqual([await a.get("k"), await b.getMany(["k", "x"]), await hoursLeft(name)], [undefined, [{ n: 2 }, undefined], 1]);
   assert.deepEqual([await b.delete("k"), await b.delete("k")], [true, false]);
+});
+
+test("Keyv 6 clears only its namespace", async ({ name }) => {
+  const [a, b, c] = [undefined, "a", "a/b"].map((namespace) => new Keyv6(new Keyv6Store(db, { prefix: name }), { namespace }));
+  await Promise.all([a.set("k", 0), b.set("k".repeat(3000), 1), c.set("k", { n: 2 }, HOUR)]);
+  await Promise.all([a.clear(), b.clear()]);
+  assert.deepEqual([await a.get("k"), await b.get("k".repeat(3000))], [undefined, undefined]);
+  assert.deepEqual([await c.getMany(["k", "x"]), await hoursLeft(name)], [[{ n: 2 }, undefined], 1]);
+  assert.deepEqual(await c.deleteMany(["k", "x"]), [true, false]);
 });
 
 test("Keyv logs no key", async (t) => {

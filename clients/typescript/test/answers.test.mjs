@@ -6,8 +6,9 @@ import { promisify } from "node:util";
 import { Client } from "dynamo-kv";
 import { RateLimitStore } from "dynamo-kv/express-rate-limit";
 import { SessionStore } from "dynamo-kv/express-session";
-import { KeyvStore } from "dynamo-kv/keyv";
+import { Keyv6Store, KeyvStore } from "dynamo-kv/keyv";
 import Keyv from "keyv";
+import Keyv6 from "keyv6";
 
 const failure = (code, outcome = "not_written") => ({ error: { code, outcome, message: "" } });
 
@@ -189,6 +190,16 @@ test("handles fail to encode as JSON", () => {
   const { db } = serve();
   const handles = ["counter", "set", "map", "expiry", "guarded", "collection"].map((kind) => db[kind]("k"));
   for (const handle of [db, db.session(), ...handles]) assert.throws(() => JSON.stringify({ handle }), /is a handle/);
+});
+
+test("a second Keyv 6 without a namespace is refused at each call", async () => {
+  const { db, sent } = serve();
+  new Keyv(new KeyvStore(db));
+  new Keyv6(new Keyv6Store(db), { namespace: "products" });
+  const second = new Keyv6(new Keyv6Store(db));
+  await assert.rejects(second.get("k"), /own prefix/);
+  await assert.rejects(second.clear(), /own prefix/);
+  assert.deepEqual(sent, []);
 });
 
 test("namespaces keep Keyvs apart", () => {

@@ -106,7 +106,7 @@ const questions = {
   flood: (key, n) => scenarios.flood(db, key, Number(n)),
 };
 
-for (let answer = "ready"; ; ) {
+for (let answer = "ready"; ;) {
   const command = await (await fetch(url, { method: "POST", body: toBytes(answer) })).text();
   if (!command) break;
   const [op, ...args] = command.split(" ").map(decode);

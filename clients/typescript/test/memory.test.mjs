@@ -8,10 +8,11 @@ import { promisify } from "node:util";
 import { Client } from "dynamo-kv";
 import { RateLimitStore } from "dynamo-kv/express-rate-limit";
 import { SessionStore } from "dynamo-kv/express-session";
-import { KeyvStore } from "dynamo-kv/keyv";
+import { Keyv6Store, KeyvStore } from "dynamo-kv/keyv";
 import { MemoryStore, rateLimit } from "express-rate-limit";
 import session from "express-session";
 import Keyv from "keyv";
+import Keyv6, { KeyvMemoryAdapter } from "keyv6";
 import { addresses, patient } from "./nodes.mjs";
 
 const SEED = process.env.SEED ?? "1";
@@ -57,10 +58,21 @@ async function compare(stores, { writes, reads, alone }) {
   }
 }
 
-test("Keyv", ({ name }) => {
-  const stores = [new KeyvStore(db, { prefix: `memory/${name}` }), new Map()].map(
-    (store) => new Keyv(store, { throwOnErrors: true }),
-  );
+test("Keyv 5", ({ name }) => {
+  const stores = [new KeyvStore(db, { prefix: `memory/${name}` }), new Map()];
+  return compareCaches(stores.map((store) => new Keyv(store, { throwOnErrors: true })));
+});
+
+test("Keyv 6", ({ name }) => {
+  // Keyv's own deleteMany waits after each key, so later calls would overtake it.
+  const memory = new KeyvMemoryAdapter(new Map());
+  memory.deleteMany = (keys) => Promise.all(keys.map((key) => memory.delete(key)));
+  const stores = [new Keyv6Store(db, { prefix: `memory/${name}` }), memory];
+  return compareCaches(stores.map((store) => new Keyv6(store)));
+});
+
+/** @param {Record<"set" | "delete" | "get" | "getMany" | "has" | "clear", Function>[]} stores */
+function compareCaches(stores) {
   // Keyv passes a set on only after it has serialized the value, so a read must let it go first.
   const afterSets = () => new Promise(setImmediate);
   return compare(stores, {
@@ -77,7 +89,7 @@ test("Keyv", ({ name }) => {
     },
     alone: { clear: (cache) => cache.clear() },
   });
-});
+}
 
 test("express-session", ({ name }) => {
   /** @param {session.Store} store @param {keyof session.Store} method @param {unknown[]} args */

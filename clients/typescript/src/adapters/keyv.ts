@@ -9,7 +9,7 @@ const REFUSALS = ["too_large", "storage_full"];
 /** The namespace of a Keyv whose program has not chosen one. */
 const DEFAULT_NAMESPACE = "keyv";
 
-/** A storage adapter for Keyv, with ordinary keys. Each Keyv needs its own adapter. */
+/** A storage adapter for Keyv 5, with ordinary keys. Each Keyv needs its own adapter. */
 export class KeyvStore {
   readonly opts: { prefix: string };
   readonly #keys: Keys;
@@ -80,5 +80,79 @@ export class KeyvStore {
 
   get #prefix(): string {
     return `${this.opts.prefix}${encodeURIComponent(this.namespace ?? "")}/`;
+  }
+}
+
+/** A storage adapter for Keyv 6, which calls its adapters differently from Keyv 5. Each Keyv needs its own adapter. */
+export class Keyv6Store {
+  /** Makes Keyv call this adapter directly, and pass the time at which a value expires instead of its TTL. */
+  readonly capabilities = { expires: true };
+  readonly #store: KeyvStore;
+  #namespace: string | undefined;
+  #hasClaimedPrefix = false;
+
+  constructor(db: Database, options: { prefix?: string } = {}, ...extra: None) {
+    check("Keyv6Store", extra, options, ["prefix"]);
+    this.#store = new KeyvStore(db, options);
+  }
+
+  /** Keyv sets it if the program has chosen a namespace. */
+  get namespace(): string | undefined {
+    return this.#namespace;
+  }
+
+  set namespace(namespace: string | undefined) {
+    this.#namespace = namespace;
+    this.#hasClaimedPrefix = false;
+    this.#claimedStore();
+  }
+
+  async get<Value>(name: string): Promise<Value | undefined> {
+    return this.#claimedStore().get<Value>(name);
+  }
+
+  getMany<Value>(names: string[]): Promise<(Value | undefined)[]> {
+    return Promise.all(names.map((name) => this.get<Value>(name)));
+  }
+
+  async has(name: string): Promise<boolean> {
+    return (await this.get(name)) !== undefined;
+  }
+
+  hasMany(names: string[]): Promise<boolean[]> {
+    return Promise.all(names.map((name) => this.has(name)));
+  }
+
+  /** Reports whether the value is stored, as `KeyvStore.set` does. `expires` counts milliseconds since 1970. */
+  async set(name: string, value: string, expires?: number): Promise<boolean> {
+    const ttlMs = typeof expires === "number" ? limitTtl(expires - Date.now()) : undefined;
+    return this.#claimedStore().set(name, value, ttlMs);
+  }
+
+  setMany(entries: { key: string; value: string; expires?: number }[]): Promise<boolean[]> {
+    return Promise.all(entries.map(({ key, value, expires }) => this.set(key, value, expires)));
+  }
+
+  /** Reports whether the key has existed. */
+  async delete(name: string): Promise<boolean> {
+    return this.#claimedStore().delete(name);
+  }
+
+  deleteMany(names: string[]): Promise<boolean[]> {
+    return Promise.all(names.map((name) => this.delete(name)));
+  }
+
+  /** Deletes the keys of this namespace. */
+  async clear(): Promise<void> {
+    await this.#claimedStore().clear();
+  }
+
+  /** Returns the store for this namespace. Only the first call shows that Keyv will not set a namespace. */
+  #claimedStore(): KeyvStore {
+    if (!this.#hasClaimedPrefix) {
+      this.#store.namespace = this.#namespace ?? DEFAULT_NAMESPACE; // throws if another store uses the default prefix
+      this.#hasClaimedPrefix = true;
+    }
+    return this.#store;
   }
 }
