@@ -136,7 +136,7 @@ export class Cluster {
   async #retry(request: Request, patience: number, deadline: number): Promise<Reply> {
     const { attempts } = request;
     if (attempts && attempts.pauseMs() > 0) await awaitUnanswered(request, attempts.pauseMs(), deadline);
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       const node = this.nodes[0];
       try {
         const reply = await this.#try(node, request, patience, deadline);
@@ -205,7 +205,7 @@ export class Cluster {
 
   /** Yields the pages of a list. With a limit, they have at most that many rows together. */
   async *pages<T>(request: Request, limit = Infinity): AsyncGenerator<T & { cursor?: string }, void> {
-    for (let left = limit; left > 0; ) {
+    for (let left = limit; left > 0;) {
       request.query = { ...request.query, limit: left < 1000 ? left : undefined };
       const page = (await this.call(request)).json<T & { rows?: unknown[]; cursor?: string }>();
       yield page;

@@ -1,4 +1,4 @@
-import { fromBase64, nameFromBase64, toBytes, toText } from "./bytes.js";
+import { nameFromBase64, toBytes, toText } from "./bytes.js";
 import type { Reply } from "./wire.js";
 
 export interface ValueJson {
@@ -98,7 +98,7 @@ function newestFirst(values: ValueJson[] = []): ValueJson[] {
 }
 
 function siblingsOf(values: ValueJson[] | undefined): Uint8Array[] {
-  return newestFirst(values).map((v) => (v.value ? toBytes(v.value) : fromBase64(v.data ?? v.value_base64 ?? "")));
+  return newestFirst(values).map((v) => (v.value ? toBytes(v.value) : Uint8Array.fromBase64(v.data ?? v.value_base64 ?? "")));
 }
 
 export function membersOf(json: ContentJson): Set<string> {
@@ -107,6 +107,7 @@ export function membersOf(json: ContentJson): Set<string> {
 
 export function fieldsOf(json: ContentJson): Map<string, Uint8Array> {
   const fields = new Map(Object.entries(json.fields ?? {}).map(([name, value]) => [name, toBytes(value)]));
-  for (const [name, value] of Object.entries(json.fields_base64 ?? {})) fields.set(nameFromBase64(name), fromBase64(value ?? ""));
+  for (const [name, value] of Object.entries(json.fields_base64 ?? {}))
+    fields.set(nameFromBase64(name), Uint8Array.fromBase64(value ?? ""));
   return fields;
 }

@@ -1,9 +1,7 @@
 // Built-in modules are loaded without import statements, so that browsers and bundlers can use the same files.
 
-/** Other runtimes imitate the modules of Node.js, but have a cheaper fetch. Node.js 20 has no navigator. */
-export const isNode =
-  typeof globalThis.process?.getBuiltinModule === "function" &&
-  (globalThis.navigator?.userAgent ?? "Node.js").startsWith("Node.js");
+/** Other runtimes imitate the modules of Node.js, but have a cheaper fetch. */
+export const isNode = typeof globalThis.process?.getBuiltinModule === "function" && navigator.userAgent.startsWith("Node.js");
 
 /** Runs a function when this turn of the event loop has handled its input. Browsers would delay a timer. */
 export const afterTurn: (run: () => void) => void = isNode

@@ -1,4 +1,4 @@
-import { hex, toBytes } from "../bytes.js";
+import { toBytes } from "../bytes.js";
 import type { Database, ListOptions } from "../client.js";
 import type { Cluster } from "../cluster.js";
 import type { DynamoError } from "../errors.js";
@@ -91,10 +91,8 @@ async function storedKey(prefix: string, name: string): Promise<string> {
 }
 
 async function sha256(bytes: Uint8Array): Promise<string> {
-  // Node.js 18 has no global crypto. The variable keeps bundlers for other runtimes from resolving its module.
-  const ofNode = "node:crypto";
-  const subtle: SubtleCrypto = globalThis.crypto?.subtle ?? (await import(ofNode)).subtle;
-  return Array.from(new Uint8Array(await subtle.digest("SHA-256", bytes.slice())), hex).join("");
+  const digest = await crypto.subtle.digest("SHA-256", bytes.slice());
+  return new Uint8Array(digest).toHex().toUpperCase(); // stored keys have the hash in upper case
 }
 
 /** Returns the nearest TTL that nodes accept. */
