@@ -23,7 +23,7 @@ export async function countSome(name: Bytes): Promise<RowCount> {
 /** Counts or deletes all rows, and returns their number. */
 export async function sweep(method: "GET" | "DELETE", name: Bytes, stop?: AbortSignal): Promise<number> {
   let rows = 0;
-  for (let query = ""; ; ) {
+  for (let query = ""; ;) {
     const step: RowCount = await (await request(pathOf("collections", { key: name }, query), { method })).json();
     stop?.throwIfAborted();
     rows += step.count;
