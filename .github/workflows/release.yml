@@ -26,6 +26,12 @@ jobs:
           go-version: 1.27.x
           check-latest: true
           cache: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: make test
       - name: Build and sign
         env:
