@@ -38,8 +38,6 @@ linters:
         # Where time is no argument, TestWaits in internal/testkit/archtest decides who may sleep.
         - pattern: ^time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)$
           msg: time is an argument here
-        - pattern: ^synctest\.Test$
-          msg: it can crash the race detector; use bubble.Test
     funlen:
       lines: 70
       statements: -1

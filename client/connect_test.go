@@ -6,11 +6,11 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
@@ -82,7 +82,7 @@ func TestNewEnds(t *testing.T) {
 		return nil, ctx.Err()
 	}
 	for deadline, want := range map[time.Duration]time.Duration{0: 15 * time.Second, time.Minute: time.Minute} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			ctx, began := t.Context(), time.Now()
 			if deadline > 0 {
 				var cancel context.CancelFunc

@@ -10,13 +10,13 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 )
@@ -229,7 +229,7 @@ func TestPreferredDatacentre(t *testing.T) {
 		{"us", "eu3", "us1"},
 		{"nowhere", "us3", ""}, // any
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			p := startPlaces(t, true, succeedsAnywhere)
 			c := p.connect(t, test.prefers, test.seed+":7171")
 			defer c.Close()
@@ -245,7 +245,7 @@ func TestPreferredDatacentre(t *testing.T) {
 
 // The last node of a datacentre answers, but has no quorum. More requests than the retry budget allows must go on elsewhere.
 func TestLastNodeOfADatacentre(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := startPlaces(t, true, func(datacentre string, r *dynamov1.Request) *dynamov1.Reply {
 			if datacentre == "us" {
 				return succeeds(r)
@@ -266,7 +266,7 @@ func TestLastNodeOfADatacentre(t *testing.T) {
 // TestDivision divides a cluster. Clients must then use their own datacentre.
 func TestDivision(t *testing.T) {
 	for _, test := range []struct{ prefers, seed string }{{"", "us2"}, {"us", "eu2"}} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			p := startPlaces(t, false, succeedsAnywhere)
 			c := p.connect(t, test.prefers, test.seed+":7171")
 			defer c.Close()
@@ -288,7 +288,7 @@ func TestDatacentreFails(t *testing.T) {
 	long.Only(t)
 	for name, fail := range map[string]func(*places, string){"killed": (*places).kill, "cut off": (*places).cut} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) { testDatacentreFails(t, fail) })
+			synctest.Test(t, func(t *testing.T) { testDatacentreFails(t, fail) })
 		})
 	}
 }
@@ -365,7 +365,7 @@ func testDatacentreFails(t *testing.T, fail func(*places, string)) {
 // TestSilentDatacentre cuts off a datacentre while the client is idle. A single request must go on in the other one.
 func TestSilentDatacentre(t *testing.T) {
 	for _, idle := range []time.Duration{0, time.Minute} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			p := startPlaces(t, true, succeedsAnywhere)
 			c := p.connect(t, "", "eu1:7171")
 			defer c.Close()
@@ -385,7 +385,7 @@ func TestSilentDatacentre(t *testing.T) {
 
 // TestSlowNodeIsNoSilence lets the first owner hang. The client must stay in its datacentre.
 func TestSlowNodeIsNoSilence(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := startPlaces(t, true, succeedsAnywhere)
 		c := p.connect(t, "", "eu2:7171")
 		defer c.Close()

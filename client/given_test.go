@@ -8,11 +8,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 )
 
@@ -26,7 +26,7 @@ func TestGivenAddressesServe(t *testing.T) {
 		"no answer":    func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) { testGivenAddresses(t, unreachable) })
+			synctest.Test(t, func(t *testing.T) { testGivenAddresses(t, unreachable) })
 		})
 	}
 }
@@ -88,7 +88,7 @@ func testGivenAddresses(t *testing.T, unreachable func(context.Context) error) {
 // TestGivenAddressesOfDatacentres uses nodes of two datacentres that advertise unreachable addresses. Requests must go
 // to the given address in the preferred datacentre, and to the other one when that is cut off.
 func TestGivenAddressesOfDatacentres(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := memconn.New()
 		nodes := map[string]*watchedNode{}
 		for i, dc := range []string{"eu", "us"} {
@@ -130,7 +130,7 @@ func TestGivenAddressesOfDatacentres(t *testing.T) {
 // TestOtherClustersGetNoRequests checks that the client sends nothing to a node of another
 // cluster that has taken over an address.
 func TestOtherClustersGetNoRequests(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := memconn.New()
 		start := func(addr string, cluster uint64) *watchedNode {
 			topology := &dynamov1.TopologyReply{

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -17,7 +18,6 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 )
 
@@ -31,7 +31,7 @@ func dialSilent(context.Context, string) (net.Conn, error) {
 
 // TestSilentNodes checks that the error names a node that has not answered.
 func TestSilentNodes(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()
 		cfg := client.DefaultConfig()
@@ -54,7 +54,7 @@ func TestSilentNodesDelayLittle(t *testing.T) {
 		{3 * time.Second, "no topology within 500ms"},
 		{time.Minute, "no topology within 5s"},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var mu sync.Mutex
 			asked := map[string]int{}
 			cfg := client.DefaultConfig()
@@ -113,7 +113,7 @@ func serveOn(t *testing.T, network *memconn.Network, kv dynamov1.KVServer, f *fa
 // without requests: it watches the topology of another node, and ends pending requests.
 // When the node is back, it gets requests again.
 func TestCutOffNodes(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := memconn.New()
 		topology := &dynamov1.TopologyReply{Layout: 1, Partitions: 1, Replicas: 2, Width: 2, Owners: []uint32{0, 1}}
 		nodes := map[string]*watchedNode{}
@@ -163,7 +163,7 @@ func TestCutOffNodes(t *testing.T) {
 // small write, but not for one of 3 MiB.
 func TestLargeValuesHaveMoreTime(t *testing.T) {
 	for size, asked := range map[int]int{3 << 20: 0, 10: 1} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			network := memconn.New()
 			topology := &dynamov1.TopologyReply{Layout: 1, Partitions: 1, Replicas: 2, Width: 2, Owners: []uint32{0, 1}}
 			slow := func(r *dynamov1.Request) *dynamov1.Reply {

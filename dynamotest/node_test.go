@@ -3,11 +3,11 @@ package dynamotest_test
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/dynamotest"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 const ttl = time.Minute
@@ -20,7 +20,7 @@ func must(t *testing.T, err error) {
 }
 
 func TestKeysExpireInVirtualTime(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		node := dynamotest.StartNode(t)
 		_, err := node.Put(ctx, "value", []byte("v"), nil, dynamo.WithTTL(ttl))
@@ -53,7 +53,7 @@ func TestKeysExpireInVirtualTime(t *testing.T) {
 }
 
 func TestLockIsRenewedInVirtualTime(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		lock, err := dynamotest.StartNode(t).Guarded("lock").Lock(t.Context(), dynamo.WithTTL(ttl))
 		must(t, err)
 		time.Sleep(3 * ttl)

@@ -15,7 +15,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/request"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
@@ -94,7 +93,7 @@ func (r *register) left() time.Duration {
 // withRegister runs a test in virtual time. It fails if a goroutine remains.
 func withRegister(t *testing.T, test func(t *testing.T, r *register, key *store.Guarded)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := &register{closed: make(chan struct{})}
 		test(t, r, guardedKey(r))
 	})

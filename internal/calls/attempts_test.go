@@ -5,10 +5,10 @@ import (
 	"errors"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
@@ -28,7 +28,7 @@ func (a *abandoning) Send(_ context.Context, q *Request) (Result, error) {
 }
 
 func TestDeleteWaitsForAbandonedWriteAndCancelsIt(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		sender := new(abandoning)
 		s, began := New(sender, time.Second, time.Second), time.Now()
 		_, _ = s.Put(t.Context(), "k", []byte("lost"), nil)
@@ -49,7 +49,7 @@ func TestDeleteWaitsForAbandonedWriteAndCancelsIt(t *testing.T) {
 }
 
 func TestOtherWritesPushOutOnlyAcknowledgedOnes(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		sender := new(abandoning)
 		s := New(sender, time.Second, time.Second)
 		_, _ = s.Put(t.Context(), "failed", []byte("lost"), nil)

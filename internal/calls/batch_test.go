@@ -9,10 +9,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
@@ -144,7 +144,7 @@ func TestBatchesMeetTheirTimeout(t *testing.T) {
 		}
 		check := func(name string, batch func(ctx context.Context, l *line) iter.Seq[error]) {
 			t.Run(name, func(t *testing.T) {
-				bubble.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					l := &line{rate: c.rate, latency: time.Millisecond, timeout: timeout}
 					started, failed := time.Now(), 0
 					for err := range batch(t.Context(), l) {
@@ -217,7 +217,7 @@ func (g *gate) failures(ctx context.Context, keys int) (n int) {
 func TestBatchesAdaptToOverload(t *testing.T) {
 	const keys = 5000
 	for _, batches := range []int{1, 4} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g, started := &gate{limit: 32}, time.Now()
 			var running sync.WaitGroup
 			for range batches {
@@ -238,7 +238,7 @@ func TestBatchesAdaptToOverload(t *testing.T) {
 
 // TestBatchesGiveUp checks that a batch waits for only one timeout if a node refuses everything.
 func TestBatchesGiveUp(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, started := new(gate), time.Now()
 		if n, took := g.failures(t.Context(), 1000), time.Since(started); n != 1000 || took != 2*time.Second {
 			t.Errorf("%d reads have failed in %v", n, took)

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
@@ -49,7 +49,7 @@ func TestErrorsNameTheDeadline(t *testing.T) {
 		"a pause of an update":        {update, failing{store.ErrQuorum, 0}, true},
 		"a pause of a batch":          {getMany, failing{store.ErrOverloaded, 0}, true},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 100*ms)
 			defer cancel()
 			err := c.call(ctx, New(c.sender, time.Second, time.Second))

@@ -2,14 +2,14 @@ package storage_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 func TestAtRate(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b, quit := storage.AtRate(1000), make(chan struct{})
 		began := time.Now()
 		for range 3 {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 )
 
@@ -22,7 +21,7 @@ import (
 func TestVirtualFirstStart(t *testing.T) {
 	for _, pause := range []time.Duration{time.Second, 5100 * time.Millisecond, 6 * time.Second} {
 		t.Run(pause.String(), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) { firstStart(t, pause) })
+			synctest.Test(t, func(t *testing.T) { firstStart(t, pause) })
 		})
 	}
 }

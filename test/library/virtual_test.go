@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
@@ -24,7 +25,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 )
@@ -77,7 +77,7 @@ type host struct {
 // inLab runs a test with a cluster on machines in memory, in virtual time. change may be nil.
 func inLab(t *testing.T, machines int, seed uint64, change func(*dynamo.Config), test func(t *testing.T, l *lab)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := &lab{t: t, net: memconn.New(), rng: rand.New(rand.NewPCG(seed, 0)), log: audit.NewLog(3, seed)}
 		for i := range machines {
 			c := dynamo.DefaultConfig()

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -368,7 +369,6 @@ func applicationFixture(m *machine) error {
 // applicationExpiry lets a key expire in virtual time.
 func applicationExpiry(m *machine) error {
 	t := m.t
-	var synctest virtualTime
 	// begin
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()

@@ -14,7 +14,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // examples returns the functions of examples_test.go by their names.
@@ -212,8 +211,3 @@ func (p *printer) Println(text string) { p.Printf("%s", text) }
 func (p *printer) Printf(format string, args ...any) {
 	p.WriteString(fmt.Sprintf(format, args...) + "\n")
 }
-
-// virtualTime stands for the package synctest, whose Test can crash the race detector.
-type virtualTime struct{}
-
-func (virtualTime) Test(t *testing.T, f func(*testing.T)) { bubble.Test(t, f) }

@@ -10,11 +10,11 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 func expiringIn(name string, days int) *x509.Certificate {
@@ -37,7 +37,7 @@ func wantClients(t *testing.T, c *certs.Clients, want string) {
 }
 
 func TestCertificatesCountWhileUsed(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var c certs.Clients
 		first, second := connectWith(&c, expiringIn("pool", 1)), connectWith(&c, expiringIn("pool", 1))
 		first()

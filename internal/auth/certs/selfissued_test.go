@@ -2,16 +2,16 @@ package certs_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/auth/secret"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // A node that runs for years always has a valid certificate, and never warns about it.
 func TestSelfIssuedCertificateIsRenewed(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		authorities, err := secret.List{secret.New()}.Authorities()
 		if err != nil {
 			t.Fatal(err)

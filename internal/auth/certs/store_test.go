@@ -14,10 +14,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unicode/utf16"
-
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // Files as editors and people save them are read.
@@ -106,7 +105,7 @@ func (w *watched) serial() string { return w.Config().Certificates[0].Leaf.Seria
 
 // Changed files are used, whole or not at all.
 func TestFilesAreReadAgain(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFolder(t, 100*time.Hour)
 		files := f.node("n1")
 		w := watch(t, files)
@@ -164,7 +163,7 @@ func TestFilesAreReadAgain(t *testing.T) {
 
 // Kubernetes changes all files of a secret with one link.
 func TestSecretsOfKubernetes(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, mount := newFolder(t, time.Hour), t.TempDir()
 		link := func(target, name string) {
 			t.Helper()
@@ -229,7 +228,7 @@ func TestCutAuthorities(t *testing.T) {
 
 // A node keeps its certificate if the file is cut off before that of an intermediate authority.
 func TestCutChain(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		root, middle := newFolder(t, time.Hour), newFolder(t, time.Hour)
 		files := middle.node("n1")
 		pairOf := func(f *folder) tls.Certificate {
@@ -266,7 +265,7 @@ func TestCutChain(t *testing.T) {
 
 // The status says when the certificate or its authority is not valid, also if that is so from the start.
 func TestInvalidCertificate(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFolder(t, 10*time.Hour)
 		want := func(files Files, says string) {
 			t.Helper()

@@ -20,7 +20,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/osutil/textfile"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -70,7 +69,7 @@ func wantCode(t *testing.T, what string, err error, want contract.Code) {
 }
 
 func TestWhoMayRead(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, _, _ := open(t, "ann "+hashOf(t, annsSecret)+" read=cart/", "bob - read", "eve "+hashOf(t, "the secret of eve")+" write admin=cart/")
 		read := readNeed(t)
 		for name, test := range map[string]struct {
@@ -106,7 +105,7 @@ func TestWhoMayRead(t *testing.T) {
 
 // A right secret is hashed once. A wrong one costs as much for a name that does not exist as for one that does.
 func TestHashesAreCounted(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, _, log := open(t, "ann "+hashOf(t, annsSecret)+" read", "bob - read")
 		read := readNeed(t)
 		for i, c := range []struct {
@@ -147,7 +146,7 @@ func TestHashesAreCounted(t *testing.T) {
 
 // More connections do not give more guesses, and those who guess do not delay others.
 func TestGuessesAreSlow(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, _, _ := open(t, "ann "+hashOf(t, annsSecret)+" read")
 		read := readNeed(t)
 		var guesses sync.WaitGroup
@@ -196,7 +195,7 @@ func TestGuessesAreSlow(t *testing.T) {
 
 // A changed file applies at once, unless it is wrong. Users whose lines stay notice nothing.
 func TestFileChanges(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ann, eve := "ann "+hashOf(t, annsSecret)+" read", "eve "+hashOf(t, "the secret of eve")+" read"
 		g, path, log := open(t, ann, eve)
 		read := readNeed(t)

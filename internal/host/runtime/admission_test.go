@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -54,7 +54,7 @@ func p99(sorted []time.Duration) time.Duration { return sorted[len(sorted)*99/10
 func repair(t *testing.T, admit bool, target time.Duration) (alone, beside time.Duration) {
 	t.Helper()
 	const keys, length = 8_000, 3 * time.Second / 2
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := newNetwork()
 		all := members(t, network, func(o *runtime.Options) {
 			o.Engine = busyEngine{o.Engine}

@@ -16,7 +16,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 func setOf(data string) version.Siblings {
@@ -31,7 +30,7 @@ func (c *cluster) ask(key string, m core.Message) (core.Message, contract.Code) 
 }
 
 func TestAskIsAnsweredByThisNodeAlone(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		c.network.Isolate("n1")
 		if m, code := c.ask("k", &core.Apply{Key: kvstore.NewKey("k"), Set: setOf("v")}); code != contract.CodeOK {
@@ -83,7 +82,7 @@ func (s *heldEngine) release() {
 
 // A write is neither acknowledged nor visible before it is durable.
 func TestAskWaitsUntilItIsDurable(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var disk *heldEngine
 		c := newCluster(t, 3, func(e runtime.Engine) runtime.Engine {
 			if disk != nil {
@@ -112,7 +111,7 @@ func TestAskWaitsUntilItIsDurable(t *testing.T) {
 }
 
 func TestSumListsARange(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		const keys = 3000
 		for i := range keys {
@@ -149,7 +148,7 @@ func TestSumListsARange(t *testing.T) {
 
 // A message of a peer is never taken for the answer to a call of Ask, even if it has such an ID.
 func TestPeersDoNotAnswerAsks(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		req := core.NewReqID(core.MaxShards-1, core.MachineOutside, 1, 1)
 		for _, m := range []core.Message{&core.Applied{}, &core.Apply{Key: kvstore.NewKey("k"), Set: setOf("v")}, &core.GossipReply{}, &core.Gossip{}} {
@@ -167,7 +166,7 @@ func TestPeersDoNotAnswerAsks(t *testing.T) {
 }
 
 func TestAskEnds(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()

@@ -3,6 +3,7 @@ package runtime_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
@@ -10,7 +11,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // TestBreakerSkipsASilentPeer blocks all messages from n3 to n1. Both nodes still hear of each
@@ -21,7 +21,7 @@ import (
 // it would avoid n3 too.
 func TestBreakerSkipsASilentPeer(t *testing.T) {
 	for _, on := range []bool{true, false} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c := tunedCluster(t, 3, nil, func(o *node.Options) {
 				if o.Coordinator.Select = false; !on {
 					o.Breaker = breaker.Config{}

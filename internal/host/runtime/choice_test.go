@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
@@ -14,7 +15,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -107,7 +107,7 @@ func (c *strategy) check(t *testing.T, what string, f figures) {
 
 // inCluster runs f in a cluster of three nodes with the delays of network.
 func (c *strategy) inCluster(t *testing.T, extra func(to string) time.Duration, f func(*cluster)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cl := &cluster{t: t, network: newNetwork(), tune: c.tune, delay: network(extra)}
 		cl.form(3, nil)
 		f(cl)

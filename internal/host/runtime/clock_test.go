@@ -2,12 +2,12 @@ package runtime
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // fakeClocks are the clocks of a machine, which the test sets.
@@ -99,7 +99,7 @@ func TestBootClockIsOnlyReadWhenNeeded(t *testing.T) {
 // TestClockOfTheSystem checks that Mono begins at 0, and is virtual in a bubble of
 // testing/synctest.
 func TestClockOfTheSystem(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		clock := newClock(Clocks{})
 		time.Sleep(time.Hour)
 		if now := clock.now(); now.Mono != time.Hour || clock.lap() != time.Hour || now.Wall != time.Duration(time.Now().UnixNano()) {

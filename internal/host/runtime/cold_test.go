@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
@@ -18,7 +19,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -261,7 +261,7 @@ func TestLoopsReadNoColdData(t *testing.T) {
 		"guarded expiry":     {happen: (*coldCluster).expire},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				c := newColdCluster(t, strings.HasPrefix(name, "guarded"), event.hintBytes)
 				c.reads.take()
 				event.happen(c)
@@ -289,7 +289,7 @@ func (r *coldReads) take() (all, inLoops int, steps string) {
 func TestGetReadsItsCopiesAtTheSameTime(t *testing.T) {
 	long.Only(t)
 	for _, guarded := range []bool{false, true} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c := newColdCluster(t, guarded, 0)
 			var times []time.Duration
 			for i := range 21 {

@@ -12,7 +12,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // blockedEngine is an engine whose reads of the key "k" wait for release.
@@ -49,7 +48,7 @@ func (h blockedEngine) alone(t *testing.T, buckets []time.Duration) *cluster {
 // Counters does not wait for a loop that its disk blocks. It uses new numbers of the other
 // loops, and the previous numbers of this one.
 func TestCountersDoNotWaitForADisk(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := blockedEngine{reads: make(chan struct{}, 1), release: make(chan struct{})}
 		c := h.alone(t, nil)
 		n := c.nodes[0]
@@ -73,7 +72,7 @@ func TestCountersDoNotWaitForADisk(t *testing.T) {
 
 // Requests that the queues refuse are counted by operation and status, and for the limit.
 func TestRefusedRequestsAreCounted(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := blockedEngine{reads: make(chan struct{}, 1), release: make(chan struct{})}
 		c := h.alone(t, nil)
 		n := c.nodes[0]
@@ -127,7 +126,7 @@ func TestRefusedRequestsAreCounted(t *testing.T) {
 // Durations are counted only if there are buckets for them. They begin when the request arrives,
 // and so include its time in the queue.
 func TestDurations(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := blockedEngine{reads: make(chan struct{}, 1), release: make(chan struct{})}
 		c := h.alone(t, []time.Duration{time.Millisecond, time.Second, time.Minute})
 		n := c.nodes[0]

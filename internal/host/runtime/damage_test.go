@@ -16,7 +16,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // countingEngine counts the reads of each key.
@@ -43,7 +42,7 @@ func (a *countingEngine) reads(key string) int {
 // its key. A record that is found before the node has a layout is reported as soon as it has
 // one. If too many are lost, all hash trees are built again.
 func TestDamageReachesItsShard(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		store, _, err := engines.Open(storage.Options{Engine: "memory", Node: "n1"})
 		if err != nil {
 			t.Fatal(err)

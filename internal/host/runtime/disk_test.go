@@ -3,6 +3,7 @@ package runtime_test
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
@@ -10,7 +11,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // diskFault says how long the calls of an engine block their callers.
@@ -73,7 +73,7 @@ func TestDiskHangs(t *testing.T) {
 		"busy":                    {fault: diskFault{commit: forever, compacts: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var disk *faultyEngine // of the last node
 				c := newCluster(t, 3, func(e runtime.Engine) runtime.Engine {
 					disk = &faultyEngine{Engine: e, repaired: make(chan struct{})}

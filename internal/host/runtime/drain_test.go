@@ -12,12 +12,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // TestDrain checks that Drain waits for the running requests and refuses new ones.
 func TestDrain(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		slow := &slowEngine{}
 		wrap := func(e runtime.Engine) runtime.Engine {
 			slow.Engine = e.(*memory.Engine)

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
@@ -17,7 +18,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // engineWork starts a cluster of one node whose engine has background work.
@@ -63,7 +63,7 @@ func engineHolds(n int) func(telemetry.ClusterStatus) bool {
 // TestEngineWorkIsPaced checks that the engine's work waits for the node, takes a background
 // slot, and gets half of the node's rate.
 func TestEngineWorkIsPaced(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := runtime.NewEngineWork()
 		quit := make(chan struct{})
 		var steps atomic.Int64
@@ -98,7 +98,7 @@ func TestEngineWorkIsPaced(t *testing.T) {
 // TestEngineWorkWithoutAdmission checks that the engine's work is not limited if admission is
 // off.
 func TestEngineWorkWithoutAdmission(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := runtime.NewEngineWork()
 		engineWork(t, w, false)
 		began := time.Now()

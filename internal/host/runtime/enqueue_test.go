@@ -18,7 +18,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // resultChannel receives results. It must have room for them.
@@ -32,7 +31,7 @@ func (t resultChannel) Take(r *clientop.Reply) clientop.Flusher {
 // TestEnqueue checks that each request gets exactly one result, even if the node stops before it
 // is finished or has stopped before it starts.
 func TestEnqueue(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		results := make(chan clientop.Result, 100)
 		begin := func(op clientop.Op, i int) {

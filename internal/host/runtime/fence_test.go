@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
@@ -12,7 +13,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // takeoverEngine counts the writes with which a node takes over the disk of an older release.
@@ -76,7 +76,7 @@ func restartWithFence(t *testing.T, e *takeoverEngine, fence func() error) *runt
 // Release 0.9 must be able to open a disk again that has agreed on its format. Any other older disk is fenced first.
 func TestFencePrecedesTheTakeover(t *testing.T) {
 	for format, want := range map[core.Format]int64{core.FormatOldest - 1: 1, core.FormatOldest: 0} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			e := stoppedNode(t, format)
 			var fences atomic.Int64
 			r := restartWithFence(t, e, func() error {
@@ -96,7 +96,7 @@ func TestFencePrecedesTheTakeover(t *testing.T) {
 }
 
 func TestFailedFenceStopsTheNode(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e := stoppedNode(t, core.FormatOldest-1)
 		failure := errors.New("the disk is read-only")
 		r := restartWithFence(t, e, func() error { return failure })

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -107,7 +107,7 @@ const (
 // turned away, and little waits.
 func TestGoodputUnderOverload(t *testing.T) {
 	long.Only(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(e runtime.Engine) runtime.Engine { return busyEngine{e} })
 		const mostWaiting = 8192
 		perSecond := func(n int) int { return int(time.Duration(n) * time.Second / counted) }
@@ -135,7 +135,7 @@ func TestGoodputUnderOverload(t *testing.T) {
 // did, they would wait for 750 ms, and a request may always wait for half of its timeout.
 func TestCallersThatWaitAreServed(t *testing.T) {
 	long.Only(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const callers, each = 3000, 10
 		const timeout = 2 * time.Second
 		c := newCluster(t, 3, func(e runtime.Engine) runtime.Engine { return busyEngine{e} })

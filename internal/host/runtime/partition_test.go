@@ -12,7 +12,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // write puts a value through a node. It is a blind put, unless the options say otherwise.
@@ -68,7 +67,7 @@ func (c *cluster) wantEverywhere(key string, want ...string) {
 // In a partition of three nodes with strict quorums, the majority works. Writes of the minority
 // are never acknowledged. After the partition all replicas are equal.
 func TestStrictQuorumsInAPartition(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		strict := clientop.Options{Quorum: clientop.QuorumStrict, Overwrite: true}
 		key := func(side string, i int) string { return fmt.Sprint(side, "-", i) }
@@ -101,7 +100,7 @@ func TestStrictQuorumsInAPartition(t *testing.T) {
 // Both halves of a partitioned cluster accept sloppy writes. After the partition each key has
 // exactly the siblings of both sides.
 func TestSloppyWritesOnBothSides(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 6, nil)
 		sides := [][]int{{0, 1, 2}, {3, 4, 5}}
 		for _, a := range sides[0] {

@@ -4,12 +4,12 @@ import (
 	"math"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // oneKey is an engine with one key.
@@ -59,7 +59,7 @@ func (slowEngine) Get([]byte) ([]byte, error) {
 func TestBackgroundReadsYieldToClients(t *testing.T) {
 	const keys = 3 * backgroundDepth
 	for clients, seconds := range map[int]time.Duration{0: 3, backgroundDepth / 2: 6, 2 * backgroundDepth: keys} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := &shardStore{prefetcher: newPrefetcher(slowEngine{})}
 			var all sync.WaitGroup
 			for range clients {

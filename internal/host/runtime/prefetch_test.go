@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
@@ -13,7 +14,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // coldDisk is an engine whose first read of each key is slow.
@@ -47,7 +47,7 @@ func (d *coldDisk) cool(delay time.Duration) {
 // Reads from a slow disk delay neither each other nor reads from memory, as soon as the node has
 // noticed that the disk is slow.
 func TestSlowDiskDoesNotBlockALoop(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 0, nil)
 		disk := addNodeWithSlowDisk(t, c)
 		c.get(0, "in memory")
@@ -79,7 +79,7 @@ func TestSlowDiskDoesNotBlockALoop(t *testing.T) {
 
 // A node with a slow disk does not prefetch what it has in memory.
 func TestCachedRecordsAreNotPrefetched(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := tunedCluster(t, 0, nil, func(o *node.Options) { o.RecordCacheBytes = 1 << 20 })
 		disk := addNodeWithSlowDisk(t, c)
 		c.get(0, "one")
@@ -123,7 +123,7 @@ func coldRows(t *testing.T, delay time.Duration) (c *cluster, collection func(in
 // Many ranges, new watchers and new rows delay a get by little, whether the node reads the disk on its loop or beside it.
 func TestRowsDoNotBlockALoop(t *testing.T) {
 	for _, delay := range []time.Duration{50 * time.Microsecond, 20 * time.Millisecond} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c, collection := coldRows(t, delay)
 			var all sync.WaitGroup
 			for i := range testCollections {
@@ -152,7 +152,7 @@ func TestRowsDoNotBlockALoop(t *testing.T) {
 
 // A node that gets more ranges than its disk can read refuses some, and answers each one that it has read.
 func TestOverloadByRanges(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, collection := coldRows(t, 20*time.Millisecond)
 		var all sync.WaitGroup
 		var answered atomic.Int64

@@ -10,7 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // gatedCommits lets commits wait from when isShut is set until opened is closed.
@@ -32,7 +31,7 @@ func (g *gatedCommits) Commit(batch []kvstore.Write, d kvstore.Durability, done 
 // Each of the four shards has few inputs. They run in parallel if the round as a whole has many.
 func TestLargeRoundRunsShardsInParallel(t *testing.T) {
 	for puts, want := range map[int]int32{40: 1, 100: 4} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			gate := &gatedCommits{opened: make(chan struct{})}
 			n := newCluster(t, 3, func(e runtime.Engine) runtime.Engine {
 				if gate.Engine != nil {

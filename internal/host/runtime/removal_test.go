@@ -3,13 +3,13 @@ package runtime_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -18,7 +18,7 @@ import (
 // keys completely.
 func TestDeletedKeysAreRemoved(t *testing.T) {
 	long.Only(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const keys, replicas = 40, 3
 		c := newCluster(t, 4, nil)
 		for i := range keys {

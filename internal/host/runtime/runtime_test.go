@@ -26,7 +26,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -170,7 +169,7 @@ func (c *cluster) get(n int, key string) clientop.Result {
 }
 
 func TestClusterFormsGrowsAndServes(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5, nil)
 		for i := range 100 {
 			key := fmt.Sprint("key-", i)
@@ -192,7 +191,7 @@ func TestClusterFormsGrowsAndServes(t *testing.T) {
 // TestSilentPeerDelaysAReadByItsP95 tests hedging: one owner never answers, and nothing reports
 // an error.
 func TestSilentPeerDelaysAReadByItsP95(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		for i := range 50 {
 			if r := c.put(0, fmt.Sprint(i), "v"); r.Outcome != clientop.Written {
@@ -224,7 +223,7 @@ func TestSilentPeerDelaysAReadByItsP95(t *testing.T) {
 }
 
 func TestNothingHangsPastItsDeadline(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		c.network.Isolate("n1")
 		began := time.Now()
@@ -247,7 +246,7 @@ func TestNothingHangsPastItsDeadline(t *testing.T) {
 // TestDeadlineOfTheContextLimitsTheTimeout checks that a request gets the time that its context
 // has left, if that is less than its timeout.
 func TestDeadlineOfTheContextLimitsTheTimeout(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		const timeout, short = 2 * time.Second, 100 * time.Millisecond
 		for _, within := range []time.Duration{short, time.Minute} {
@@ -265,7 +264,7 @@ func TestDeadlineOfTheContextLimitsTheTimeout(t *testing.T) {
 }
 
 func TestStopAnswersPendingRequests(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		c.network.Isolate("n1")
 		results := make(chan clientop.Result)
@@ -301,7 +300,7 @@ func (f failing) Commit(batch []kvstore.Write, d kvstore.Durability, done func(e
 }
 
 func TestFailedCommitStopsTheNode(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		now := make(chan struct{})
 		first := true
 		c := newCluster(t, 3, func(e runtime.Engine) runtime.Engine {
@@ -327,7 +326,7 @@ func TestFailedCommitStopsTheNode(t *testing.T) {
 }
 
 func TestIdempotencyKeyIsExecutedOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		q := func() *clientop.Request {
 			return &clientop.Request{Op: clientop.OpPut, Key: kvstore.NewKey("k"), Value: []byte("v"), Options: clientop.Options{WriteID: version.WriteID{7}}}
@@ -346,7 +345,7 @@ func TestIdempotencyKeyIsExecutedOnce(t *testing.T) {
 // TestWatchReportsDeadPeers isolates a node, lets it return, and stops another one. Watchers are
 // notified within seconds, although the nodes know little about each other's heartbeats yet.
 func TestWatchReportsDeadPeers(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		watch := c.watches.Add(nil)
 		next := func(within time.Duration) core.StatusChange {

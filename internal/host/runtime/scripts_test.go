@@ -4,15 +4,15 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 func TestSilentPeerIsSoonNotAskedForScripts(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		time.Sleep(time.Minute) // the members agree on the format
 		go c.nodes[1].AnswerScriptAsks(t.Context(), func(ask *core.ScriptAsk) *core.ScriptReply {

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -47,7 +47,7 @@ func (e *delayedEngine) slowDown() {
 // Requests that need only two nodes stay fast, through each of the three nodes.
 func TestSlowDiskDelaysNoQuorumWithoutIt(t *testing.T) {
 	long.Only(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var disks []*delayedEngine
 		c := newCluster(t, 3, func(e runtime.Engine) runtime.Engine {
 			disks = append(disks, &delayedEngine{Engine: e})

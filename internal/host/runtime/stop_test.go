@@ -9,12 +9,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // A node stops while its peers may still get its guarded write. The error waits for the limit of that write, but the stop does not.
 func TestStopDelaysTheErrorOfAGuardedWrite(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		write := func() clientop.Result {
 			w := clientop.GuardedWrite{Value: clientop.GuardedValue{Type: types.Value, Data: []byte("x")}}

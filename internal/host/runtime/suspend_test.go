@@ -15,7 +15,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // machineClocks are the clocks of a node's machine. The awake clock is virtual time. The test
@@ -57,7 +56,7 @@ func TestMessageFromBeforeASuspension(t *testing.T) {
 		"paused":    func(m *machineClocks) { m.set.Add(int64(time.Hour)) },
 	} {
 		t.Run(how, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				disk := &slowEngine{}
 				c, machine := newClocked(t, 1, func(e runtime.Engine) runtime.Engine {
 					disk.Engine = e.(*memory.Engine)
@@ -92,7 +91,7 @@ func TestMessageFromBeforeASuspension(t *testing.T) {
 // TestRequestExpiresAfterASuspension checks that a request which expired while the machine was
 // suspended is answered soon afterwards, although its timer stood still.
 func TestRequestExpiresAfterASuspension(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, machine := newClocked(t, 3, nil)
 		c.network.Isolate("n1")
 		began := time.Now()
@@ -111,7 +110,7 @@ func TestRequestExpiresAfterASuspension(t *testing.T) {
 // TestRequestsSucceedAfterTheClockWasSet sets the wall clock of a node several times. Soon after
 // each time requests succeed, and all nodes are alive.
 func TestRequestsSucceedAfterTheClockWasSet(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, machine := newClocked(t, 3, nil)
 		for i, by := range []time.Duration{50 * 365 * 24 * time.Hour, -time.Hour, time.Hour, time.Minute, -time.Second} {
 			machine.set.Add(int64(by))

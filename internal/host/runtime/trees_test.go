@@ -18,7 +18,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 const compareEach = 10 * time.Second
@@ -156,7 +155,7 @@ func awaitRound(t *testing.T, all []*member) {
 // A member that has lost its keys gets them all back through anti-entropy alone. The layout
 // does not change, and there are no reads or hints that could repair it.
 func TestAntiEntropyRestoresLostKeys(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := newNetwork()
 		all := members(t, network, nil)
 		for i := range 300 {
@@ -184,7 +183,7 @@ func TestAntiEntropyRestoresLostKeys(t *testing.T) {
 // A clean shutdown saves the hash trees, and the next start loads them. The first write to a
 // partition deletes its saved tree.
 func TestTreesSurviveACleanShutdown(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := newNetwork()
 		all := members(t, network, nil)
 		for i := range 300 {
@@ -220,7 +219,7 @@ func TestTreesSurviveACleanShutdown(t *testing.T) {
 // never end.
 func TestNoPairsWithoutAntiEntropy(t *testing.T) {
 	for every, want := range map[time.Duration]int{compareEach: 3 * 32, 0: 0} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			nodes := members(t, newNetwork(), func(o *runtime.Options) { o.Node.AntiEntropyInterval = every })
 			time.Sleep(10 * time.Second) // until the shards have reported their pairs
 			pairs := 0

@@ -4,15 +4,14 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // A node works while all its loops make steps, also without its peers. A loop that its disk blocks
 // makes none.
 func TestWorking(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := blockedEngine{reads: make(chan struct{}, 1), release: make(chan struct{})}
 		c := h.alone(t, nil)
 		n := c.nodes[0]

@@ -9,16 +9,16 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
 // A running node logs once that its certificate has ended, and once that it is renewed.
 func TestExpiryOfCertificateIsLogged(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		a := tlstest.NewAuthority(t)
 		s, err := New(Options{CertFiles: a.Node("n1"), Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -47,7 +47,7 @@ func TestExpiryOfCertificateIsLogged(t *testing.T) {
 }
 
 func TestExpiryIsLoggedDaily(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const day = 24 * time.Hour
 		var log strings.Builder
 		s, err := New(Options{CertFiles: tlstest.NewAuthority(t).OldClient("n1"), Logger: slog.New(slog.NewTextHandler(&log, nil))})

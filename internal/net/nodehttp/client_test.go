@@ -11,12 +11,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -114,7 +114,7 @@ func TestSilence(t *testing.T) {
 		"no answer":      {nil, silenceError(silence)},
 		"half an answer": {[]string{"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\na"}, silenceError(silence)},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			near, far := net.Pipe()
 			go func() {
 				r, err := http.ReadRequest(bufio.NewReader(far))

@@ -13,7 +13,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // hosts is a network in which some addresses lead to nodes. Packets to the others get no answer.
@@ -65,7 +64,7 @@ func (h *hosts) want(t *testing.T, connected ...string) {
 }
 
 func TestAnnouncedIPEndsTheWaitForDNS(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := &hosts{nodes: map[string]id.Node{"10.0.0.2:1": "n2", "10.0.0.3:1": "n2"}}
 		transport := h.newTransport(t)
 		transport.Send("a:1", envelope(1, 1, time.Hour))
@@ -86,7 +85,7 @@ func TestAnnouncedIPEndsTheWaitForDNS(t *testing.T) {
 
 func TestWrongAnnouncedIPLeavesTheHostName(t *testing.T) {
 	for _, ip := range []string{"10.0.0.2", "10.0.0.9", "no IP address"} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			h := &hosts{nodes: map[string]id.Node{"a:1": "n2", "10.0.0.2:1": "n3"}}
 			transport := h.newTransport(t)
 			transport.Announce("a:1", "n2", ip)

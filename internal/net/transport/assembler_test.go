@@ -12,7 +12,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // partSender sends parts to an assembler.
@@ -128,7 +127,7 @@ func TestMalformedWhole(t *testing.T) {
 // The memory of a message is released when its sender cancels it, or a minute after its
 // first part.
 func TestIncompleteMessagesAreDropped(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newPartSender(t)
 		first := wire.Part{From: "n1", Message: 1, Size: 9, Data: []byte("abc")}
 		_, _ = p.send(0, first)

@@ -3,9 +3,8 @@ package transport
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 func TestPauses(t *testing.T) {
@@ -34,7 +33,7 @@ func TestPauses(t *testing.T) {
 // watch calls Now often enough that an idle process has no pauses. It ends with its
 // context.
 func TestWatch(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		p := NewPauses(func() time.Duration { return time.Since(began) })
 		ctx, cancel := context.WithTimeout(t.Context(), 10*Silence)

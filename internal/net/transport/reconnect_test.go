@@ -15,7 +15,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // fragileLink ends when breaks is closed.
@@ -31,7 +30,7 @@ func (l fragileLink) Receive() (wire.PartAnswer, error) {
 
 func TestBrokenConnectionIsDialledOnceMore(t *testing.T) {
 	for dialErr, wantReports := range map[error]int32{syscall.ECONNREFUSED: 1, os.ErrDeadlineExceeded: 0, nil: 0} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var dials, reports atomic.Int32
 			breaks := make(chan struct{})
 			w := &testTable{format: core.FormatNewest}
@@ -71,7 +70,7 @@ func TestBrokenConnectionIsDialledOnceMore(t *testing.T) {
 // A release before 0.9 could misread a message. Release 0.1 sends no format, and counts as format 1.
 func TestOlderReleaseGetsNoMessages(t *testing.T) {
 	for hello, want := range map[core.Format][]core.Format{0: {1}, core.FormatOldest - 1: {core.FormatOldest - 1}, core.FormatOldest: nil} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var reported []core.Format
 			w := &testTable{format: hello}
 			o := w.options()

@@ -18,7 +18,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -133,7 +132,7 @@ func (w *testTable) options() Options {
 
 // inBubble runs a test in a bubble. After each send all goroutines become idle.
 func inBubble(t *testing.T, test func(t *testing.T, w *testTable)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := &testTable{format: core.FormatNewest, answers: make(chan wire.PartAnswer)}
 		var err error
 		if w.Transport, err = New(w.options()); err != nil {
@@ -345,7 +344,7 @@ func TestSendAfterClose(t *testing.T) {
 // The pauses between attempts increase from 50 ms to a second. They start again after a
 // connection that has lasted.
 func TestPausesIncrease(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := pace{rng: rand.New(rand.NewPCG(1, 2))}
 		for _, want := range []time.Duration{50, 100, 200, 400, 800, 1000, 1000} {
 			p.failed()

@@ -7,9 +7,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 func testNodes(said *[]string) *Nodes {
@@ -18,7 +17,7 @@ func testNodes(said *[]string) *Nodes {
 
 // TestShare checks that each job is done although a node fails, and that little is asked of this node.
 func TestShare(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var said []string
 		var mu sync.Mutex
 		done, failed := map[int]bool{}, 0
@@ -59,7 +58,7 @@ func TestShareGivesUp(t *testing.T) {
 		"no space":         {&answerError{code: "storage_full"}, 0},
 		"the disk is full": {&localError{errors.New("full")}, 0},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var said []string
 			began := time.Now()
 			err := share(t.Context(), testNodes(&said), 4, slices.Values([]int{1, 2, 3}), func(context.Context, string, *int) error { return tt.err })

@@ -13,13 +13,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/ops/bench/keys"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
@@ -103,7 +103,7 @@ func options(t *testing.T, workload string, callers int) Options {
 func nearly(got, want float64) bool { return math.Abs(got-want) <= want/1000+0.001 }
 
 func TestClosedLoop(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, err := New(newFakeDB(always(10*time.Millisecond), nil), options(t, "a", 4)).Run(t.Context(), Plan{Duration: time.Second})
 		if err != nil {
 			t.Fatal(err)
@@ -135,7 +135,7 @@ func TestClosedLoop(t *testing.T) {
 // TestOpenLoopIncludesWaiting stops the database for a second. The latencies must include the
 // time that requests waited before they were sent.
 func TestOpenLoopIncludesWaiting(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		stall := func(at time.Duration) time.Duration {
 			if at >= 2*time.Second && at < 3*time.Second {
 				return 3*time.Second - at
@@ -165,7 +165,7 @@ func TestOpenLoopIncludesWaiting(t *testing.T) {
 }
 
 func TestOpenLoopCountsUnsentRequests(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, err := New(newFakeDB(always(time.Second), nil), options(t, "c", 1)).Run(t.Context(), Plan{Duration: 10 * time.Second, Rate: 100})
 		if err != nil {
 			t.Fatal(err)
@@ -177,7 +177,7 @@ func TestOpenLoopCountsUnsentRequests(t *testing.T) {
 }
 
 func TestErrorsAreCountedByKind(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		errorAt := func(at time.Duration) error {
 			switch {
 			case at < time.Second:
@@ -217,7 +217,7 @@ func TestErrorsAreCountedByKind(t *testing.T) {
 // TestSegments checks that events divide a run, and that an operation belongs to the segment
 // in which it was due.
 func TestSegments(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		latency := func(at time.Duration) time.Duration {
 			if at >= 2*time.Second && at < 2500*time.Millisecond {
 				return 3500*time.Millisecond - at
@@ -269,7 +269,7 @@ func TestSegments(t *testing.T) {
 }
 
 func TestEventErrorStopsRun(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		broken := errors.New("no such node")
 		events := []Event{{At: time.Second, Do: func(context.Context, func(string)) error { return broken }}}
 		r, err := New(newFakeDB(always(time.Millisecond), nil), options(t, "c", 2)).
@@ -283,7 +283,7 @@ func TestEventErrorStopsRun(t *testing.T) {
 // TestInterrupt interrupts a run. The result must have the operations until then, and no error
 // for those that were interrupted.
 func TestInterrupt(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, rate := range []float64{0, 100} {
 			ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
 			later := Event{At: 5 * time.Second, Do: func(context.Context, func(string)) error { return errors.New("must not run") }}
@@ -301,7 +301,7 @@ func TestInterrupt(t *testing.T) {
 }
 
 func TestFill(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		db := newFakeDB(always(100*time.Millisecond), nil)
 		var reports []Progress
 		r, err := New(db, options(t, "a", 3)).Fill(t.Context(), func(p Progress) { reports = append(reports, p) })
@@ -324,7 +324,7 @@ func TestFill(t *testing.T) {
 
 // TestFillLimitsBytes checks that many callers do not write too many large values at a time.
 func TestFillLimitsBytes(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		o := options(t, "a", 64)
 		o.ValueBytes = fillBytes / 4
 		r, err := New(newFakeDB(always(100*time.Millisecond), nil), o).Fill(t.Context(), nil)
@@ -338,7 +338,7 @@ func TestFillLimitsBytes(t *testing.T) {
 // new keys, and after a fill that was interrupted.
 func TestClean(t *testing.T) {
 	for _, limit := range []time.Duration{time.Hour, 1050 * time.Millisecond} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			db := newFakeDB(always(100*time.Millisecond), nil)
 			load := New(db, options(t, "d", 3))
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
@@ -365,7 +365,7 @@ func TestClean(t *testing.T) {
 }
 
 func TestFillStopsAfterError(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		full := &Failure{"storage_full", errors.New("full")}
 		db := newFakeDB(always(time.Second), func(at time.Duration) error {
 			if at > 3*time.Second {
@@ -383,7 +383,7 @@ func TestFillStopsAfterError(t *testing.T) {
 }
 
 func TestFillRetriesOverloadedNode(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		busy := &Failure{KindOverloaded, errors.New("too much")}
 		until := 3 * time.Second
 		db := newFakeDB(always(time.Millisecond), func(at time.Duration) error {
@@ -405,7 +405,7 @@ func TestFillRetriesOverloadedNode(t *testing.T) {
 // TestFillRetriesWhileKeysAreWritten checks that Fill does not give up a key, however often it
 // is refused, while the node accepts others.
 func TestFillRetriesWhileKeysAreWritten(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const interval = 50 * time.Millisecond // between accepted keys
 		var last atomic.Int64
 		db := newFakeDB(always(time.Millisecond), func(at time.Duration) error {
@@ -422,7 +422,7 @@ func TestFillRetriesWhileKeysAreWritten(t *testing.T) {
 }
 
 func TestLatestReadsExistingKeys(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		db := newFakeDB(always(time.Millisecond), nil)
 		r, err := New(db, options(t, "d", 8)).Run(t.Context(), Plan{Duration: 5 * time.Second})
 		if err != nil {
@@ -447,7 +447,7 @@ func TestLatestReadsExistingKeys(t *testing.T) {
 
 func TestSameSeedSameOperations(t *testing.T) {
 	run := func(seed uint64) (requests []string) {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			db, o := newFakeDB(always(time.Millisecond), nil), options(t, "a", 1)
 			o.Seed = seed
 			l := New(db, o)

@@ -10,9 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // fakeRedis has the commands of the jobs, in the virtual time of a synctest bubble. Each takes 10 ms.
@@ -87,7 +86,7 @@ func TestJobsDoTheirWork(t *testing.T) {
 		"logout": "map[DEL:100]", "counter": "map[INCR:100]", "cart": "map[HINCRBY:100]", "rate-limit": "map[INCR:100]",
 	}
 	for _, job := range Jobs() {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			db := newFakeRedis()
 			load := jobLoad(t, db, job.Name, 200)
 			if _, err := load.Fill(t.Context(), nil); err != nil {
@@ -107,7 +106,7 @@ func TestJobsDoTheirWork(t *testing.T) {
 
 func TestJobsFailWithoutTheirKeys(t *testing.T) {
 	for _, name := range []string{"get", "visit", "logout", "cart"} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r, err := jobLoad(t, newFakeRedis(), name, 3000).Run(t.Context(), Plan{Duration: 10 * time.Millisecond})
 			if err != nil || r.ErrorsByKind[KindWrongReply] != 10 {
 				t.Errorf("%s: %+v, %v", name, r, err)
@@ -117,7 +116,7 @@ func TestJobsFailWithoutTheirKeys(t *testing.T) {
 }
 
 func TestRateLimitBeginsEachWindowWithExpire(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		db := newFakeRedis()
 		load := jobLoad(t, db, "rate-limit", 100)
 		if _, err := load.Fill(t.Context(), nil); err != nil {
@@ -133,7 +132,7 @@ func TestRateLimitBeginsEachWindowWithExpire(t *testing.T) {
 
 func TestLogoutEndsWithTheLastSession(t *testing.T) {
 	for _, rate := range []float64{0, 1000} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			load := jobLoad(t, newFakeRedis(), "logout", 1000)
 			if _, err := load.Fill(t.Context(), nil); err != nil {
 				t.Fatal(err)
@@ -150,7 +149,7 @@ func TestLogoutEndsWithTheLastSession(t *testing.T) {
 }
 
 func TestFillOfFuncSkipsStoredKeysAndRetries(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var sent []string
 		do := func(_ context.Context, _ int, key string, _ []byte) error {
 			if sent = append(sent, strings.TrimLeft(key, "user0")); len(sent) == 1 {

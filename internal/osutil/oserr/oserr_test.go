@@ -6,9 +6,8 @@ import (
 	"net"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 func TestUsedPortOnUnixAndWindows(t *testing.T) {
@@ -33,7 +32,7 @@ func TestRetry(t *testing.T) {
 		"busy for good":    {syscall.EBUSY, syscall.EBUSY, time.Hour, busyLimit},
 		"another error":    {syscall.EIO, syscall.EIO, time.Second, 0},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			err := retry(func() error {
 				if time.Since(began) < c.lasts {

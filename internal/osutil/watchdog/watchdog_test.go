@@ -2,13 +2,12 @@ package watchdog
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 func TestOnlyLongStepsAreReported(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		reports := make(chan time.Duration, 10)
 		w := New(time.Second, func(_ Step, lasted time.Duration) { reports <- lasted })
 		for range 11 {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // firstBlock gives a new pipeline jobs for the keys 1 to n, and returns the number of members of the block that it starts, or 0.

@@ -15,7 +15,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -184,7 +183,7 @@ func testRequests(t *testing.T, quick bool) {
 			`read, write "2" if missing, → overloaded not_written, read, write "1" if missing, → 1`,
 		},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := &register{failures: slices.Clone(tt.failures), quick: quick}
 			r.runner = New(Options{Backend: coretest.Backend(r.do), Timeout: timeout, MaxBytes: 100})
 			for step := range strings.SplitSeq(tt.steps, ", ") {
@@ -209,7 +208,7 @@ func testRequests(t *testing.T, quick bool) {
 }
 
 func TestStopEndsThePauseBeforeARetry(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := &register{failures: []clientop.Result{clientop.NotExecuted(contract.CodeOverloaded), clientop.NotExecuted(contract.CodeStopped)}}
 		r.runner = New(Options{Backend: coretest.Backend(r.do), Timeout: timeout, MaxBytes: 100})
 		began := time.Now()

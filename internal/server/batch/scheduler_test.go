@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
@@ -15,7 +16,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -34,7 +34,7 @@ type stepLog struct {
 
 func withSteps(t *testing.T, test func(t *testing.T, l *stepLog)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := &stepLog{steps: map[clientop.StepKind][]string{}, results: map[string]Result{}}
 		l.answer = func(string, *clientop.GuardedStep) clientop.Result { return clientop.Result{} }
 		l.runner = New(Options{Backend: coretest.Backend(l.do), Timeout: timeout, MaxBytes: 100})

@@ -10,7 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -32,7 +31,7 @@ func TestKeepWatching(t *testing.T) {
 		{"all reads fail", failures(100), false, 8},
 		{"the key is created", func(r *register) { r.replace("1") }, false, 8},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := &register{}
 			limits := Limits{Timeout: timeout, Agreed: func() core.Format { return core.FormatNewest }}
 			r.runner = New(Options{Backend: coretest.Backend(r.do), Limits: limits})

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -28,7 +29,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // backend returns fixed results and records its calls.
@@ -614,7 +614,7 @@ func TestSlowCallers(t *testing.T) {
 		{"a response that is not read", header + `{"key":"a"}`, false, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				routes := NewHandler(&backend{result: clientop.Result{Code: contract.CodeNotFound}}, slog.New(slog.DiscardHandler)).Routes()
 				ended := make(chan time.Duration, 1)
 				began := time.Now()

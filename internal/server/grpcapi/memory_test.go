@@ -24,13 +24,12 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // withPipes runs a test with a service whose keys have a value of 1 KiB. The connections have no buffers.
 func withPipes(t *testing.T, test func(t *testing.T, s *Service, connect func() framedClient)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l, err := ring.Form(1, 1, []ring.Member{{ID: "n1", Weight: 1}})
 		if err != nil {
 			t.Fatal(err)

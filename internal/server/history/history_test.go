@@ -4,13 +4,13 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // record returns the history of a node after some time. Before each sample, step changes the node's counters.
@@ -28,7 +28,7 @@ func record(t *testing.T, d time.Duration, step func(*telemetry.Counters, *telem
 }
 
 func TestRates(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		got := record(t, 2*Interval, func(c *telemetry.Counters, st *telemetry.ClusterStatus) {
 			c.Requests[clientop.OpGet][contract.CodeOK] += 80
 			c.Requests[clientop.OpGet][contract.CodeNotFound] += 10
@@ -48,7 +48,7 @@ func TestRates(t *testing.T) {
 
 // The latencies of a sample are those of its own requests.
 func TestLatencies(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		usual := 100 * time.Millisecond
 		got := record(t, 2*Interval, func(c *telemetry.Counters, _ *telemetry.ClusterStatus) {
 			for range 98 {
@@ -67,7 +67,7 @@ func TestLatencies(t *testing.T) {
 }
 
 func TestKeepsAnHour(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := record(t, 2*Length, func(*telemetry.Counters, *telemetry.ClusterStatus) {})
 		if got := len(h.Since(time.Time{}).Time); got != int(Length/Interval) {
 			t.Errorf("it has %d samples", got)

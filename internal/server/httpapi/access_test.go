@@ -9,12 +9,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // Each method that a route allows needs something that package users knows.
@@ -64,7 +64,7 @@ func guarded(t *testing.T, f *fake) *checkedServer {
 }
 
 func TestRightsOfRequests(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := &fake{result: found(siblings("v"))}
 		s := guarded(t, f)
 		const free, anybody = 0, "ann op joe"
@@ -141,7 +141,7 @@ func TestRightsOfRequests(t *testing.T) {
 }
 
 func TestRefusalsOfUsers(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := &fake{result: found(siblings("v"))}
 		s := guarded(t, f)
 		ask := func(method, target string, header ...string) *httptest.ResponseRecorder {

@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -141,7 +141,7 @@ func TestBatchAnswerIsLimited(t *testing.T) {
 }
 
 func TestBatchTimeIsLimited(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := &table{values: map[string]string{}, delay: batchTime + time.Second}
 		const put = `{"op":"put","key":"a","value":"x"}`
 		if got := outcomesOf(t, callBackend(t, b, "POST", batchPath, batchOf(put, put))); !slices.Equal(got, []string{"ok", "timeout not_written"}) {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // blocking is a backend whose requests wait until release is closed.
@@ -30,7 +29,7 @@ func (b *blocking) Do(ctx context.Context, q *clientop.Request, timeout time.Dur
 // Stop waits for running requests and refuses new ones. Meanwhile the server still handles
 // messages of other nodes, which the running requests may need.
 func TestStopServesNodesWhileClientsWait(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := &blocking{release: make(chan struct{})}
 		b.result = clientop.Result{Code: contract.CodeNotFound}
 		s := newChecked(Options{
@@ -68,7 +67,7 @@ func TestStopServesNodesWhileClientsWait(t *testing.T) {
 
 // Stop returns when its context ends, and may be called again.
 func TestStopTimeout(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := &blocking{release: make(chan struct{})}
 		s := newServer(b)
 		go s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/kv/k", http.NoBody))

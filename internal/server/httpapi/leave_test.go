@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
@@ -17,7 +18,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // /health fails as soon as the stop is announced, before requests are refused. Responses
@@ -218,7 +218,7 @@ func TestVeryLargeAnswers(t *testing.T) {
 
 // Stop returns even if clients go on sending requests.
 func TestStopWithActiveClients(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newServer(&fake{result: clientop.Result{Code: contract.CodeNotFound}})
 		l := newPipeListener()
 		served := make(chan error, 1)

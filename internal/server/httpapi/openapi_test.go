@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dynamo-kv/dynamo/internal/server/openapi"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/conform"
 )
 
@@ -85,7 +85,7 @@ func TestDescribedRoutes(t *testing.T) {
 
 // The description says which operations need a user.
 func TestDescribedSecurity(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := guarded(t, &fake{})
 		for path, methods := range conform.Operations() {
 			for method, o := range methods {

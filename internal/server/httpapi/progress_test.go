@@ -7,12 +7,12 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // Sending or receiving a large value may take any time while it makes progress.
@@ -23,7 +23,7 @@ func TestSlowProgress(t *testing.T) {
 		pause = progressTimeout / 5 // nearly 1 MiB a minute, so the value takes more than six minutes
 	)
 	value := strings.Repeat("v", size)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := &fake{result: clientop.Result{Code: contract.CodeOK}}
 		s := newServer(f)
 		s.Limits.MaxValueBytes = size
@@ -74,7 +74,7 @@ func TestSlowProgress(t *testing.T) {
 // The connection of a client that stops reading a large response is closed.
 func TestStalledAnswer(t *testing.T) {
 	f := &fake{result: found(siblings(strings.Repeat("v", 4<<20)))}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newServer(f)
 		l := newPipeListener()
 		served := make(chan error, 1)

@@ -4,20 +4,20 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // An EventSource cannot choose another node, so a node that is cut off ends its stream after a while.
 func TestEventStreamLeavesANodeThatIsCutOff(t *testing.T) {
 	f := &fake{result: clientop.Result{Code: contract.CodeOK, Events: &clientop.Events{Current: true, Owners: 1, CutOff: true}}}
 	s := newServer(f)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s.Watches = rules.NewWatches(f, func(ring.Position) (<-chan struct{}, func()) { return nil, func() {} }, 10, nil)
 		began := time.Now()
 		w := send(t, s, http.MethodGet, "/v1/watch/c", "Accept", string(eventStream))

@@ -13,13 +13,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // reply is a complete response.
@@ -355,7 +355,7 @@ func TestPanicsAreLogged(t *testing.T) {
 // onPipe serves one connection in virtual time. talk gets the client's end. Then the server
 // stops.
 func onPipe(t *testing.T, talk func(t *testing.T, conn net.Conn)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newServer(&fake{})
 		l := newPipeListener()
 		served := make(chan error, 1)

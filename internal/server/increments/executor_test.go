@@ -13,7 +13,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -50,7 +49,7 @@ func guardedAdd() *clientop.Request {
 }
 
 func TestAdditionsShareAWrite(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		k := &slowKey{slow: clientop.OpGuardedGet, proceed: make(chan struct{})}
 		e := newExecutor(k.do)
 		numbers := make([]int64, 3)
@@ -77,7 +76,7 @@ func TestOutcomeForACallerThatGivesUp(t *testing.T) {
 		{clientop.OpGuardedGet, clientop.NotWritten, 0},
 		{clientop.OpGuardedWrite, clientop.Unknown, 1},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			k := &slowKey{slow: c.slow, proceed: make(chan struct{})}
 			e := newExecutor(k.do)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -102,7 +101,7 @@ func TestNoWriteAfterATimeout(t *testing.T) {
 		{clientop.OpGuardedGet, contract.CodeTimeout, 0},
 		{clientop.OpGuardedWrite, contract.CodeOK, 1},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			k := &slowKey{slow: c.slow, proceed: make(chan struct{})}
 			e := newExecutor(k.do)
 			time.AfterFunc(2*time.Second, func() { close(k.proceed) })

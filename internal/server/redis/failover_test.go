@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -16,7 +17,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -55,7 +55,7 @@ func (c *stagedCluster) stage(t *testing.T, members string, clock core.ClockStat
 type exchange func(args ...string) string
 
 func withStagedCluster(t *testing.T, test func(t *testing.T, c *stagedCluster, connect func() exchange)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := new(stagedCluster)
 		c.stage(t, "aaa", core.ClockRight)
 		s := New(Options{

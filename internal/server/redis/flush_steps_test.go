@@ -14,7 +14,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // withLayout is a stepper whose node has a layout, which lists need.
@@ -98,7 +97,7 @@ func TestFlushReturnsToKeysThatLackedSpace(t *testing.T) {
 
 // Calls that arrive during a flush share the next one, and get its result.
 func TestRepeatedFlushesShareOne(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const retries = 10
 		var q flushQueue
 		var flushes atomic.Int64

@@ -14,7 +14,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // pages is a server whose keys all have the same value. Its connections have no buffers.
@@ -41,7 +40,7 @@ func (p *pages) Enqueue(q *clientop.Request, _ time.Duration, to clientop.Result
 // withPages runs a test with values of a size. Others have all memory but some free bytes, so that the test needs little.
 func withPages(t *testing.T, size int, free int64, test func(p *pages)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		value := strings.Repeat("v", size)
 		p := &pages{t: t, result: withValue(value, 0), reply: fmt.Sprintf("$%d\r\n%s\r\n", size, value), others: rules.MaxHeldBytes - free}
 		p.server = New(Options{

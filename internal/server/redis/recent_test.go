@@ -16,7 +16,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // recorder is a backend in which each key has a value. It notes the requests whose contexts do not cover the latest
@@ -83,7 +82,7 @@ type recorded struct {
 // withRecorder runs a test in virtual time.
 func withRecorder(t *testing.T, test func(c *recorded)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := &recorder{stored: map[string]version.Siblings{}}
 		s := New(Options{
 			Backend: b, Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),

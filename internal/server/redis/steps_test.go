@@ -20,7 +20,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // stepper is a connection to a server whose requests wait until the test answers them.
@@ -66,7 +65,7 @@ func newBatches(b batch.Backend) *batch.Runner {
 
 func withStepper(t *testing.T, test func(b *stepper)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
 		b := &stepper{t: t, conn: here, replies: bufio.NewReader(here), waiting: make(chan *clientop.Request, 2*maxKeysAtOnce)}
 		b.server = New(Options{

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
@@ -12,7 +13,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // slowBackend has no keys, and needs a second for each request.
@@ -32,7 +32,7 @@ func (slowBackend) Do(context.Context, *clientop.Request, time.Duration) cliento
 
 func TestKeysTakeTurnsOnlyUnderClientLoad(t *testing.T) {
 	for yielding, want := range map[bool]time.Duration{false: 2 * time.Second, true: 8 * time.Second} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var records []backup.Record
 			for i := range 8 {
 				records = append(records, backup.Record{Key: kvstore.NewKey(fmt.Sprint(i)), Values: []backup.Value{{}}})

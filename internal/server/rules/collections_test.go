@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // rowLister is a lister whose items are rows, in the order of the index.
@@ -95,7 +95,7 @@ func (b *rowLister) names(t *testing.T, limit int) (names []string) {
 
 // Each collection with a row is listed once, wherever a limit, the time or a failure ends a page.
 func TestListCollections(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		gone := strings.Repeat("-", 20)
 		collections := map[string]string{"p": "x", "p1": gone, "p2": gone + "x" + gone, "p3": "-", "p4": "x-", "p55": "-x", "p6": "x", "q": "x"}
 		for _, delay := range []time.Duration{0, pageTime / 3, 2 * pageTime} {
@@ -140,7 +140,7 @@ func TestCursorsOfCollections(t *testing.T) {
 
 // A count and a delete continue at their cursors, and a delete that has failed skips no row.
 func TestSweeps(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newRowLister(t, map[string]string{"p": strings.Repeat("xx-", 150)})
 		b.delay = pageTime
 		l := Limits{Timeout: time.Minute, Partitions: func() int { return 2 }}

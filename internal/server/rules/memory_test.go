@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 const (
@@ -74,7 +73,7 @@ func TestOneRequestMayExceedTheBudget(t *testing.T) {
 }
 
 func TestAwaitGetsWhatAnotherInterfaceReleases(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := NewBudget(smallBudget)
 		other, m := b.NewMemory(MaxHeldBytes), b.NewMemory(MaxHeldBytes)
 		fill(other, mib)

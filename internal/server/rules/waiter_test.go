@@ -14,7 +14,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // oneRow is a backend whose collections have one row, and whose watches are always reset. Each read returns a new copy.
@@ -46,7 +45,7 @@ func (o *oneRow) Encode(rows []Row) []byte {
 // withWaiters runs a test with a large row, at a node that allows 10 connections. Afterwards nothing may be held.
 func withWaiters(t *testing.T, test func(t *testing.T, row *oneRow, w *Watches, admit func() *Waiter)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		row := &oneRow{value: make([]byte, 2*freeBytes)}
 		w := NewWatches(row, func(ring.Position) (<-chan struct{}, func()) { return nil, func() {} }, 10, nil)
 		var all []*Waiter

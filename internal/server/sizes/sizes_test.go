@@ -5,11 +5,11 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -40,7 +40,7 @@ func (c *cluster) wantTruth(t *testing.T, r Report, allowed float64) {
 }
 
 func TestSampleOfFewKeysIsExact(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, partitions := range []int{1, 1024} {
 			c := newCluster(t, partitions)
 			c.add(Ordinary, "cart/", 1000, 10)
@@ -58,7 +58,7 @@ func TestSampleOfFewKeysIsExact(t *testing.T) {
 // Large keys end most samples, and the collection is in one partition. Neither may distort the estimate.
 func TestSampleIsUnbiasedAndBounded(t *testing.T) {
 	long.Only(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1024)
 		c.add(Ordinary, "video/", 20_000, 1<<20)
 		c.add(Rows, "log", 20_000, 50_000)
@@ -73,7 +73,7 @@ func TestSampleIsUnbiasedAndBounded(t *testing.T) {
 }
 
 func TestSlowSampleEndsInTime(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, partitions := range []int{1, 1024} {
 			c := newCluster(t, partitions)
 			c.add(Ordinary, "user/", 30_000, 10)
@@ -89,7 +89,7 @@ func TestSlowSampleEndsInTime(t *testing.T) {
 }
 
 func TestUnavailableKeys(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 16)
 		c.add(Ordinary, "user/", 100, 10)
 		c.fails = func(q *clientop.Request) bool { return q.Op == clientop.OpGuardedList }
@@ -112,7 +112,7 @@ func TestUnavailableKeys(t *testing.T) {
 }
 
 func TestPagesCountEachKeyOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, partitions := range []int{1, 8} {
 			c := newCluster(t, partitions)
 			c.add(Ordinary, "user/", 5000, 10)

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
@@ -19,7 +20,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 type fakeNode struct {
@@ -74,7 +74,7 @@ func TestBusyKeyAmongAMillion(t *testing.T) {
 }
 
 func TestOnlyTheLastMinuteCounts(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := NewRecorder("n1", new(fakeNode))
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -114,7 +114,7 @@ func TestNodeShowsThePresent(t *testing.T) {
 }
 
 func TestSlowLogKeepsOutliersForAMinute(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := NewRecorder("n1", new(fakeNode))
 		r.KeepIfSlow(get("fast", SlowTime-1))
 		r.KeepIfSlow(get("outlier", time.Second))

@@ -11,7 +11,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage/groupcommit"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -57,7 +56,7 @@ func (d *disk) commit(size int) chan error {
 }
 
 func TestFlushSyncsFastDisk(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := newDisk(t, 100*time.Microsecond)
 		d.Hold()
 		first := d.commit(1)
@@ -71,7 +70,7 @@ func TestFlushSyncsFastDisk(t *testing.T) {
 
 func TestFlushLeavesLongWorkToFlusher(t *testing.T) {
 	for syncTime, size := range map[time.Duration]int{time.Millisecond: 1, 100 * time.Microsecond: 500} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			d := newDisk(t, syncTime)
 			d.Hold()
 			began, done := time.Now(), d.commit(size)
@@ -87,7 +86,7 @@ func TestFlushLeavesLongWorkToFlusher(t *testing.T) {
 
 // A commit that waits for space would otherwise wait for its own goroutine.
 func TestWaitForSpaceEndsHold(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := newDisk(t, 100*time.Microsecond)
 		d.Hold()
 		d.commit(1 << 30)

@@ -15,7 +15,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/grouped"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -220,7 +219,7 @@ func TestNoSyncIsBuffered(t *testing.T) {
 
 // TestBackpressure checks that commits wait when too much data is buffered.
 func TestBackpressure(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := newBlockedLibrary()
 		e := newEngine(l, nil)
 		const batches, size, fit = 6, 20 << 20, 3

@@ -8,12 +8,12 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -353,7 +353,7 @@ func TestOpenErrors(t *testing.T) {
 // TestVirtualTime runs the engine with virtual time, as tests of whole nodes do. The engine
 // must not block on anything outside of the bubble.
 func TestVirtualTime(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		o := options(faultfs.NewDisk().FS(), true)
 		o.Background = nil
 		e := mustOpen(t, o)

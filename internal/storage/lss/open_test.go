@@ -8,12 +8,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
@@ -44,7 +44,7 @@ func onHintOpen(disk *faultfs.Disk, before func()) vfs.FS {
 // TestOpenInParallel checks that segments are read concurrently: the first read waits
 // until a second one has begun.
 func TestOpenInParallel(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		disk := sealedStore(t)
 		var arrived atomic.Int64
 		two := make(chan struct{})
@@ -71,7 +71,7 @@ func TestOpenLogsProgress(t *testing.T) {
 		each     time.Duration // delay of each hint file
 		recorder bool
 	}{{time.Millisecond, false}, {1100 * time.Millisecond, true}} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			disk := sealedStore(t)
 			var log bytes.Buffer
 			o := options(onHintOpen(disk, func() { time.Sleep(test.each) }), false)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
@@ -133,7 +132,7 @@ func TestKillThenPowerCut(t *testing.T) {
 // TestBackground checks that merging waits for the admission of each step, keeps its
 // admission until nothing is left to merge, and reports how much it copies.
 func TestBackground(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := &manualAdmission{steps: make(chan struct{})}
 		o := options(faultfs.NewDisk().FS(), true)
 		o.Background = g

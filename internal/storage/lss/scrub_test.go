@@ -17,7 +17,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -111,7 +110,7 @@ func TestScrubFindsDamageEverywhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	var there map[string][]byte // while the store is open and idle
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs := disk.PowerCut(nil, 0).FS()
 		e := mustOpen(t, scrubOptions(fs, false, &before))
 		synctest.Wait()
@@ -123,7 +122,7 @@ func TestScrubFindsDamageEverywhere(t *testing.T) {
 	flips, lost := 0, 0
 	for name, b := range there {
 		for at := 0; at < len(b); at += 1 + len(b)/150 {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				key := scrubDamagedByte(t, disk.PowerCut(nil, 0), name, at, want)
 				flips++
 				if key != "" {
@@ -186,7 +185,7 @@ func scrubDamagedByte(t *testing.T, disk *faultfs.Disk, name string, at int, wan
 // and that an interval of 0 turns scrubbing off.
 func TestScrubPace(t *testing.T) {
 	for _, each := range []time.Duration{0, scrubEach} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var recorder damageRecorder
 			o := scrubOptions(faultfs.NewDisk().FS(), true, &recorder)
 			o.ScrubInterval = each
@@ -218,7 +217,7 @@ func TestScrubPace(t *testing.T) {
 // TestScrubContinuesAfterRestart checks that all segments are scrubbed even if the node
 // never runs for a whole interval.
 func TestScrubContinuesAfterRestart(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs := faultfs.NewDisk().FS()
 		var recorder damageRecorder
 		e := mustOpen(t, scrubOptions(fs, true, &recorder))
@@ -256,7 +255,7 @@ func TestScrubContinuesAfterRestart(t *testing.T) {
 // TestScrubContinuesWithinSegment checks that the end of a segment is scrubbed even if
 // the node never runs long enough to scrub the whole segment.
 func TestScrubContinuesWithinSegment(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs := faultfs.NewDisk().FS()
 		var recorder damageRecorder
 		large := func(create bool) lss.Options {

@@ -15,7 +15,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
@@ -155,7 +155,7 @@ func TestDamagedLog(t *testing.T) {
 // TestVirtualTime runs the engine with virtual time, as tests of whole nodes do. The
 // engine must not block on anything outside of the bubble.
 func TestVirtualTime(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e := mustOpen(t, options(faultfs.NewDisk().FS(), true))
 		manyWrites(t, e)
 		if err := e.Close(); err != nil {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
@@ -18,7 +19,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -181,7 +181,7 @@ func TestDiscardDamage(t *testing.T) {
 		"index or filter": {[]int{-1200}, layeredKeys}, "footer": {[]int{-20}, layeredKeys},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				disk, table := twoLayers(t)
 				fs, lost := disk.FS(), kvstore.Lost{}
 				flip(t, fs, table, c.offsets...)
@@ -312,7 +312,7 @@ func TestExciseMeetsReadError(t *testing.T) {
 // TestRefusedDiscard checks that the engine keeps all keys, and asks for no further start.
 func TestRefusedDiscard(t *testing.T) {
 	long.Only(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		disk, table := twoLayers(t)
 		flip(t, disk.FS(), table, 180_000)
 		refusal, failures := errors.New("the only copy"), make(chan error, 1)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
@@ -15,7 +16,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -82,7 +82,7 @@ func TestKeptTables(t *testing.T) {
 				t.Fatalf("reading the damage: %v", err)
 			}
 			mustClose(t, mustOpen(t, o))
-			bubble.Test(t, func(t *testing.T) { compactAway(t, disk.FS(), table, lost) })
+			synctest.Test(t, func(t *testing.T) { compactAway(t, disk.FS(), table, lost) })
 			e, kept := openKeeping(t, o)
 			checkKept(t, kept, c.mostOlder)
 			if err := errors.Join(kept.Remove(), e.Close()); err != nil {

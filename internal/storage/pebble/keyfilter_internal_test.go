@@ -10,7 +10,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
@@ -25,7 +24,7 @@ const filteredKeys = 2048
 
 func testFiltered(t *testing.T, test func(f *filtered)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := &filtered{t: t, steps: make(chan struct{})}
 		o := storage.Options{FS: faultfs.NewDisk().FS(), CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler), Background: f}
 		var err error

@@ -16,7 +16,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
@@ -132,7 +131,7 @@ func TestAcceptLostEndOfLog(t *testing.T) {
 
 // While a write-back hangs, one more segment takes commits, and reads find both. Then commits wait.
 func TestCommitsWaitForWriteBack(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var open atomic.Bool
 		goOn := make(chan struct{})
 		o := options(faultfs.Watch(faultfs.NewDisk().FS(), func(op faultfs.Op) error {

@@ -2,10 +2,10 @@ package pebble
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
@@ -46,7 +46,7 @@ func timeToWrite(t *testing.T, p *pacer, c vfs.Category) time.Duration {
 func TestCompactionsRestBesideClients(t *testing.T) {
 	closed := make(chan struct{})
 	close(closed)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for name, tt := range map[string]struct {
 			category vfs.Category
 			share    float64

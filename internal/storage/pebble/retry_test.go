@@ -5,13 +5,13 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
@@ -27,7 +27,7 @@ func TestFailedWorkPauses(t *testing.T) {
 		"a table cannot be opened":           {failing: []errorfs.OpKind{errorfs.OpOpen}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) { testFailedWork(t, c.damage, c.failing) })
+			synctest.Test(t, func(t *testing.T) { testFailedWork(t, c.damage, c.failing) })
 		})
 	}
 }

@@ -6,13 +6,13 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -39,7 +39,7 @@ func scrubbed(t *testing.T, b storage.Background, log *bytes.Buffer) (*pebble.En
 // TestScrubbing checks that each interval reads all tables once, and reports damage that no read has met.
 func TestScrubbing(t *testing.T) {
 	long.Only(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		background := new(admitted)
 		e, fs := scrubbed(t, background, &log)
@@ -65,7 +65,7 @@ func TestScrubbing(t *testing.T) {
 
 // TestCloseEndsScrubbing checks that Close does not wait for admission, and that the unread rest is no damage.
 func TestCloseEndsScrubbing(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		e, _ := scrubbed(t, storage.AtRate(1), &log)
 		time.Sleep(scrubInterval)

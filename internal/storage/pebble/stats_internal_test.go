@@ -2,18 +2,18 @@ package pebble
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // TestStalls checks that a stall is counted when it begins, and that its duration
 // includes a stall that still lasts.
 func TestStalls(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var s stallCounter
 		want := func(count uint64, spent time.Duration) {
 			t.Helper()

@@ -4,9 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 func TestWindowsChangesWaitForReaders(t *testing.T) {
@@ -29,7 +28,7 @@ func TestWindowsChangesWaitForReaders(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			time.AfterFunc(time.Second, func() { _ = reader.Close() })
 			if err := change(path); err != nil {
 				t.Errorf("%s: %v", name, err)

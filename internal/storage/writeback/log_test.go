@@ -12,7 +12,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
@@ -29,7 +28,7 @@ func TestSettle(t *testing.T) {
 		"the end of the store": {[]byte("a"), nil, true, []string{"b", "d"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := newStore(t)
 				l, release := s.openBlocked()
 				l.commit(kvstore.Sync, fill("b"))
@@ -83,7 +82,7 @@ func TestReadsFindLatestWrites(t *testing.T) {
 }
 
 func TestCommitWaitsWhileBothSegmentsAreFull(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newStore(t)
 		l, release := s.openBlocked()
 		l.commit(kvstore.Sync, fill("a"))

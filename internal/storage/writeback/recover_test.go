@@ -16,7 +16,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -75,7 +74,7 @@ func testPowerCuts(t *testing.T, seed uint64) {
 // A killed process leaves a batch that is not synced, and the power fails during the next start. If the engine has got that batch
 // and the log loses it, a second replay puts the older value of a beside the new key b.
 func TestPowerCutDuringReplay(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		unsynced := []kvstore.Write{put("a", "new"), put("b", strings.Repeat("x", logframe.FlushBytes))} // large enough to be written
 		before := pairs{"a": "old"}
 		after := before.with(unsynced...)

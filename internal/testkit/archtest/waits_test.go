@@ -21,7 +21,7 @@ const realTimeMark = "// real time: "
 const (
 	bareTimer      = "a receive from a new timer must be one of several cases of a select"
 	sleepInProduct = "the product may not sleep; select on a timer and on what ends the wait"
-	sleepInTest    = "a sleep outside of bubble.Test; wait with the package eventually, or add `" + realTimeMark + "REASON`"
+	sleepInTest    = "a sleep outside of synctest.Test; wait with the package eventually, or add `" + realTimeMark + "REASON`"
 )
 
 // TestWaits checks the rules of "Waiting" in contributing/testing.md, in all modules.
@@ -49,14 +49,14 @@ func TestCheckWaits(t *testing.T) {
 		{product, `func f() { select { case <-a: <-time.After(d); case <-b: } }`, bareTimer},
 		{product, `func f() { select { case <-time.After(d): case <-stop: } }`, ""},
 		{product, `func f() { time.Sleep(d) } // real time: a pause`, sleepInProduct},
-		{test, `func f() { bubble.Test(t, func() { <-time.After(d) }) }`, bareTimer},
+		{test, `func f() { synctest.Test(t, func() { <-time.After(d) }) }`, bareTimer},
 		{test, `func f() { time.Sleep(d) }`, sleepInTest},
 		{test, `var pause = time.Sleep`, sleepInTest},
-		{test, `func f() { time.Sleep(d) }; func g() { bubble.Test(t, h) }`, sleepInTest},
+		{test, `func f() { time.Sleep(d) }; func g() { synctest.Test(t, h) }`, sleepInTest},
 		{test, `func f() { time.Sleep(d) } // real time: the TTL`, ""},
-		{test, `func f() { time.Sleep(d) }; func g() { bubble.Test(t, f) }`, ""},
-		{test, `func f() { g(func() { time.Sleep(d) }) }; func g(h func()) { bubble.Test(t, h) }`, ""},
-		{test, `func (*disk) Sync() { time.Sleep(d) }; func g() { bubble.Test(t, use(&disk{})) }`, ""},
+		{test, `func f() { time.Sleep(d) }; func g() { synctest.Test(t, f) }`, ""},
+		{test, `func f() { g(func() { time.Sleep(d) }) }; func g(h func()) { synctest.Test(t, h) }`, ""},
+		{test, `func (*disk) Sync() { time.Sleep(d) }; func g() { synctest.Test(t, use(&disk{})) }`, ""},
 		{"bench/peers/a.go", `func f() { time.Sleep(d) }`, sleepInTest},
 	} {
 		positions := token.NewFileSet()
@@ -155,7 +155,7 @@ func namesInVirtualTime(files []*ast.File) map[string]bool {
 			}
 		}
 	}
-	starters := reachable(usedBy, []string{"bubble.Test", "clitest.Progress"})
+	starters := reachable(usedBy, []string{"synctest.Test", "clitest.Progress"})
 	return reachable(uses, slices.Collect(maps.Keys(starters)))
 }
 
@@ -186,7 +186,7 @@ func nameOf(decl ast.Decl) string {
 	return f.Name.Name
 }
 
-// mentions returns the names in a declaration, such as "disk" or "bubble.Test".
+// mentions returns the names in a declaration, such as "disk" or "synctest.Test".
 func mentions(decl ast.Decl) map[string]bool {
 	found := make(map[string]bool)
 	ast.Inspect(decl, func(n ast.Node) bool {

@@ -20,7 +20,7 @@ func Status(t *testing.T, datacentres ...string) *telemetry.ClusterStatus {
 		for _, letter := range letters {
 			m := telemetry.MemberStatus{
 				Status: core.Alive,
-				Member: core.Member{ID: id.Node(fmt.Sprint("n", len(st.Members)+1)), Instance: 7, Weight: 1, State: core.Active},
+				ID:     id.Node(fmt.Sprint("n", len(st.Members)+1)), Instance: 7, Weight: 1, State: core.Active,
 			}
 			switch letter {
 			case 's':

@@ -3,13 +3,12 @@ package eventually
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 func TestWithin(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		missing, tries := errors.New("two keys are missing"), 0
 		if err := Within(t.Context(), time.Second, Pause, func() error { tries++; return missing }); !errors.Is(err, missing) || tries < 2 {
 			t.Errorf("after %d tries: %v", tries, err)

@@ -15,7 +15,6 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 )
 
@@ -58,7 +57,7 @@ func want(t *testing.T, c net.Conn, text string, target error) {
 // inBubble runs a test in virtual time.
 func inBubble(t *testing.T, f func(t *testing.T, n *memconn.Network)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) { f(t, memconn.New()) })
+	synctest.Test(t, func(t *testing.T) { f(t, memconn.New()) })
 }
 
 func TestBytesArriveInOrderWithDelay(t *testing.T) {

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // example returns a report whose names try to send commands to the terminal.
@@ -76,7 +76,7 @@ TIME OF THE SLOWEST    REQUESTS  WAITED FOR
 
 // Each page fits the screen with all its tables, and a failure does not end the command.
 func TestRefresh(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		defer interrupt()
 		var out strings.Builder

@@ -15,14 +15,12 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // A blocked reader does not block the writer. Later it gets the oldest lines complete and
 // in order, then the number of dropped lines, then new lines.
 func TestOutputWithBlockedReader(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, w := io.Pipe()
 		o := newOutput(w)
 		const lines = 100_000
@@ -102,7 +100,7 @@ func TestOutputWithErrors(t *testing.T) {
 		"full for a moment": {&faultyFile{left: 5, errors: []error{syscall.EAGAIN, syscall.EAGAIN}}, "one\ntwo\nthree\nfour\nfive\nsix\n", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				o := newOutput(c.file)
 				o.setNotice(func(lines uint64) []byte { return fmt.Appendf(nil, "{%d lost}\n", lines) })
 				for _, lines := range []string{"one\ntwo\nthree\nfour\n", "five\n", "six\n"} {
@@ -125,7 +123,7 @@ func TestOutputWithErrors(t *testing.T) {
 // The line of a library waits for a short time to be written, because the process may end
 // after it. Further lines do not wait while the reader is blocked.
 func TestLinesOfLibrariesWaitOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, w := io.Pipe()
 		o := newOutput(w)
 		began := time.Now()
@@ -143,7 +141,7 @@ func TestLinesOfLibrariesWaitOnce(t *testing.T) {
 // The log reports dropped lines in its own format, and its handler reports them to the
 // metrics.
 func TestDroppedLogLines(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		file := &faultyFile{errors: []error{errors.New("the disk is gone")}}
 		cmd := &cobra.Command{}
 		errs := newOutput(file)
@@ -168,7 +166,7 @@ func TestDroppedLogLines(t *testing.T) {
 }
 
 func TestRetriesEndWithTheCommand(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const refusals = int(10 * flushTimeout / outputRetry)
 		o := newOutput(&faultyFile{errors: slices.Repeat([]error{syscall.EAGAIN}, refusals)})
 		cmd := new(cobra.Command)

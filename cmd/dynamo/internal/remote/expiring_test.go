@@ -3,17 +3,17 @@ package remote
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
 func TestWarnOfExpiry(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		check := func(f certs.Files, want string) {
 			t.Helper()
 			var stderr strings.Builder

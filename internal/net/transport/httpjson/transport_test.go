@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -22,7 +23,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
 )
 
@@ -243,7 +243,7 @@ func TestOlderReleaseGetsNoMessages(t *testing.T) {
 // deadline in the batch, or at the timeout of the receiver.
 func TestBatchTimeout(t *testing.T) {
 	for deadline, want := range map[time.Duration]time.Duration{3 * time.Second: 3 * time.Second, id.MaxMessageAge: 20 * time.Second} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			ours, theirs := net.Pipe()
 			a, err := transport.New(transport.Options{

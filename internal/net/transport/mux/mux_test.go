@@ -20,7 +20,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/grpcstream"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
@@ -72,7 +71,7 @@ func inBubble(t *testing.T, f func(t *testing.T, p *pipes, m *Mux)) {
 // withLimits is inBubble with limits.
 func withLimits(t *testing.T, limits Limits, f func(t *testing.T, p *pipes, m *Mux)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newPipes()
 		m := New(p, limits, slog.New(slog.DiscardHandler))
 		f(t, p, m)
@@ -239,7 +238,7 @@ func TestSilentConnectionsAreBounded(t *testing.T) {
 
 // With TLS only the handshake has a time limit.
 func TestSilenceWithTLS(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p, config := newPipes(), tlstest.Config(t)
 		config.ServerName, config.SessionTicketsDisabled = "127.0.0.1", true // a pipe has no buffer for tickets
 		m := New(WithTLS(p, config, PlainForNobody), LimitsFor(0, 0), slog.New(slog.DiscardHandler))

@@ -8,11 +8,11 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
@@ -102,7 +102,7 @@ func TestOptionalTLS(t *testing.T) {
 
 // Redis libraries ignore errors of the commands with which they begin, so each command of a client without TLS gets the error.
 func TestRedisClientWithoutTLS(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newPipes()
 		m := New(WithTLS(p, tlstest.Config(t), PlainForLoopback), LimitsFor(0, 0), slog.New(slog.DiscardHandler))
 		defer func() { _ = m.Close() }()

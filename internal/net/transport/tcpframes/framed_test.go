@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
@@ -17,7 +18,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
 )
@@ -80,7 +80,7 @@ func (a *testNode) ask(t *testing.T, req uint64) {
 // An idle connection stays open. A connection without answers is closed before a message in
 // it is too old.
 func TestPings(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := memconn.New()
 		a, b := start(t, n, "a"), start(t, n, "b")
 		a.ask(t, 1)
@@ -147,7 +147,7 @@ func greetWithOlderFormat(conn net.Conn) error {
 
 func TestOlderReleaseGetsNoMessagesUntilItsUpgrade(t *testing.T) {
 	for want, greet := range map[core.Format]func(net.Conn) error{0: greetAsHTTP, core.FormatOldest - 1: greetWithOlderFormat} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			n := memconn.New()
 			reported := make(chan core.Format, 10)
 			a := startWith(t, n, "a", protocol(nil), transport.Options{OlderRelease: func(_ string, f core.Format) { reported <- f }})

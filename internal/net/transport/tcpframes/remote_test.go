@@ -15,7 +15,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 )
 
@@ -34,7 +33,7 @@ func (a *testNode) relay(t *testing.T, b *testNode, r *relays) uint64 {
 // Messages are compressed from the ping after the peer has come to another datacentre, until the one after it has
 // returned. Connections that break do no harm.
 func TestPeerMovesToAnotherDatacentre(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := memconn.New()
 		var moved atomic.Bool
 		a := startIn(t, n, "a", func(addr string) core.Distance {
@@ -69,7 +68,7 @@ func TestPeerMovesToAnotherDatacentre(t *testing.T) {
 
 // Both sides keep the same dictionary while the sender does not use it.
 func TestMessagesWithinAZoneAreNotCompressed(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := memconn.New()
 		var distance atomic.Value
 		a := startIn(t, n, "a", func(string) core.Distance { return distance.Load().(core.Distance) })
@@ -90,7 +89,7 @@ func TestMessagesWithinAZoneAreNotCompressed(t *testing.T) {
 
 // A damaged stream ends its connection, with a log line.
 func TestDamagedStreamEndsTheConnection(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := memconn.New()
 		var log bytes.Buffer
 		b := startWith(t, n, "b", protocol(nil), transport.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})

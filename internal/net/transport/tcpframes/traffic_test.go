@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -11,7 +12,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/documents"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
@@ -56,7 +56,7 @@ func TestTrafficOfPuts(t *testing.T) {
 		headers  = 14 + 20 + 32          // of a packet: Ethernet, IP, and TCP with timestamps
 		frame    = 4
 	)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := memconn.New()
 		a, b := startIn(t, n, "a", everyone), startIn(t, n, "b", everyone)
 		r, value := newRelays(), 0

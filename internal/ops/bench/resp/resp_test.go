@@ -8,11 +8,11 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/ops/bench"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // node returns a Dial for a node that expects each second text of a script, and answers with the next one. The address "gone"
@@ -55,7 +55,7 @@ func TestReplies(t *testing.T) {
 		"$99999999\r\n":        `<nil> <nil>, connection: the reply "$99999999\r\n" is not from a node, 2 connections`,
 		"$4\r\na":              "<nil> <nil>, context deadline exceeded, 2 connections",
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			dialed := 0
 			db := New([]string{"n1", "gone"}, 0, 1, node(t, &dialed, ping, reply, ping, reply), credentials.Credentials{})
 			defer db.Close()
@@ -74,7 +74,7 @@ func TestReplies(t *testing.T) {
 }
 
 func TestUserAndArguments(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		lines := func(text string) string { return strings.ReplaceAll(text+" ", " ", "\r\n") }
 		dial := node(t, new(int), lines("*3 $4 AUTH $3 ann $6 secret"), "+OK\r\n", lines("*3 $5 SETEX $2 60 $1 v"), "+OK\r\n")
 		db := New([]string{"n1"}, 0, 1, dial, credentials.Credentials{Name: "ann", Secret: "secret"})

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // network is the other side of a broker.
@@ -68,7 +67,7 @@ func listen(t *testing.T, b *Broker) *listener {
 }
 
 func withBroker(t *testing.T, test func(*testing.T, *Broker, *network)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := &network{time.Now(), make(chan *core.Published, 1000), make(chan *core.Envelope)}
 		b := NewBroker(n, slog.New(slog.DiscardHandler))
 		defer b.Close()

@@ -12,7 +12,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 const (
@@ -90,7 +89,7 @@ func TestSearch(t *testing.T) {
 		{"another peer has it, and a first one is frozen", 99, 0, 100, firstTime + 2*oneWay},
 		{"nobody has it, and a peer is frozen", nobody, 50, 100, searchTime},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			peers := newTestPeers(100)
 			if tt.holder != nobody {
 				peers.nodes[tt.holder].Load([]byte(wanted))
@@ -117,7 +116,7 @@ func TestMalformedSHAIsNotSearched(t *testing.T) {
 }
 
 func TestWrongSourceIsIgnored(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		peers := newTestPeers(2)
 		damaged, _ := peers.nodes[0].Load([]byte(wanted))
 		damaged.source = []byte("return 'other'")
@@ -134,7 +133,7 @@ func TestWrongSourceIsIgnored(t *testing.T) {
 }
 
 func TestMissesShareASearch(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		peers := newTestPeers(2)
 		peers.nodes[1].Load([]byte(wanted))
 		f := peers.fetcher()
@@ -155,7 +154,7 @@ func TestMissesShareASearch(t *testing.T) {
 
 // A frozen peer keeps a search running after the other peer has said that it lacks the script.
 func TestScriptThatIsLoadedDuringASearchIsFound(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		peers := newTestPeers(2)
 		peers.nodes[0].there = frozen
 		f := peers.fetcher()
@@ -169,7 +168,7 @@ func TestScriptThatIsLoadedDuringASearchIsFound(t *testing.T) {
 }
 
 func TestFloodOfUnknownSHAs(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		peers := newTestPeers(100)
 		f := peers.fetcher()
 		var misses sync.WaitGroup
@@ -191,7 +190,7 @@ func TestFloodOfUnknownSHAs(t *testing.T) {
 }
 
 func TestExistWaitsOnceForAFrozenPeer(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		peers := newTestPeers(2)
 		peers.nodes[0].there = frozen
 		peers.nodes[1].Load([]byte(wanted))
@@ -209,7 +208,7 @@ func TestExistWaitsOnceForAFrozenPeer(t *testing.T) {
 func TestFlushSeparatesEarlierAndLaterLoads(t *testing.T) {
 	const slow = flushPause - time.Millisecond
 	for _, delays := range [][2]time.Duration{{slow, 0}, {0, slow}} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			peers := newTestPeers(2)
 			holder := peers.nodes[1]
 			holder.there, holder.back = delays[0], delays[1]
@@ -233,7 +232,7 @@ func TestFlushSeparatesEarlierAndLaterLoads(t *testing.T) {
 }
 
 func TestCopyKeepsTheAgeOfItsOriginal(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		origins, copies := newTestPeers(1), newTestPeers(1)
 		origins.nodes[0].Load([]byte(wanted))
 		time.Sleep(time.Nanosecond)
@@ -249,7 +248,7 @@ func TestCopyKeepsTheAgeOfItsOriginal(t *testing.T) {
 }
 
 func TestFlushWhileAFetchedScriptIsCompiled(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		peers := newTestPeers(1)
 		peers.nodes[0].Load([]byte(wanted))
 		f := peers.fetcher()

@@ -6,12 +6,12 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
-	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
 // The files in ../testdata and the generated scripts of test/redis compare what scripts compute with Redis.
@@ -78,7 +78,7 @@ func TestLimits(t *testing.T) {
 }
 
 func TestUsualLimits(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) { // the time stands still
+	synctest.Test(t, func(t *testing.T) { // the time stands still
 		e := NewEngine(onekey.NewTable())
 		for source, want := range map[string]string{
 			"for i = 1, 1e7 do end":                     "needs more than 5000000 steps",
@@ -147,7 +147,7 @@ func TestNoInterpreterBeforeTheFirstScript(t *testing.T) {
 }
 
 func TestScriptsWaitForTheirTurn(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e := NewEngine(onekey.NewTable())
 		evaluate(e, "return 'done'")
 		for range cap(e.turns) {
@@ -164,7 +164,7 @@ func TestScriptsWaitForTheirTurn(t *testing.T) {
 }
 
 func TestTransactionWithoutATurnChangesNothing(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e, key := NewEngine(onekey.NewTable()), []byte("k")
 		s, _ := e.Load([]byte("return 1"))
 		incr, _ := e.commands["incr"].Parse([][]byte{[]byte("incr"), key})
