@@ -55,6 +55,9 @@ func (d driver) expect(ctx context.Context, line string) error {
 	if !hasResult {
 		want = "ok"
 	}
+	if d.name == "chromium" { // a browser does not say whether a request to a dead node was sent
+		want = strings.Replace(want, "Unavailable not_written", "Unavailable (not_written|unknown)", 1)
+	}
 	step := func() error {
 		_, err := d.ask(ctx, command, strings.TrimSpace(want))
 		return err
