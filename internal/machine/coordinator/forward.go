@@ -224,6 +224,10 @@ func (f *forwarding) refused(now core.Now, p *peer, m *core.Refused) (failed boo
 	if m.Clock != 0 {
 		f.readClock(now, p, m.Clock)
 	}
+	if t.asksClock && f.r.Options.Overwrite {
+		// The view may not have the round trip yet, as after a start. The owner needs two more, for its read and its write.
+		p.slack = max(p.slack, min(2*(now.Mono-p.sent), f.r.c.config.PeerTimeout))
+	}
 	if t.asksClock || m.Why == core.RefusedLate && t.late <= maxLate {
 		p.State = quorum.Idle
 		f.r.c.caller.Refused(&p.call)

@@ -184,6 +184,18 @@ func TestAttemptReturnsToOwnerIfHintsDoNotFit(t *testing.T) {
 	}
 }
 
+// An overwrite needs three round trips, which take longer than the timeout of a peer. The forwarding node has not measured them yet.
+func TestFirstForwardOnSlowLinks(t *testing.T) {
+	plan := manualPlan(1, 5)
+	plan.Latency = time.Millisecond
+	s := newFillStage(t, plan)
+	s.w.load.scenarioNumbering = numberedByClient
+	s.also = func(*core.Envelope) time.Duration { return defaultPeer / 4 }
+	if code := s.do(Request{Node: s.f, Op: clientop.OpPut, Key: "k", Value: "x", Overwrite: true}); code != contract.CodeOK || len(s.w.load.attempts) != 1 {
+		t.Errorf("the put ends with %v after %d attempts", code, len(s.w.load.attempts))
+	}
+}
+
 // A key that is written all the time loses its cuts too.
 func TestCutsAreRemovedFromHotKey(t *testing.T) {
 	s := newRetryStage(t, numberedByNode)
