@@ -64,11 +64,10 @@ public class Failover {
     }
 
     static void withRedisson(String name, List<HostAndPort> nodes) {
-        var config = new Config();
+        var config = new Config().setUsername(user).setPassword(secret);
         var servers = config.useSentinelServers().setMasterName(name).setReadMode(ReadMode.MASTER)
             .setConnectTimeout(2500).setRetryDelay(new ConstantDelay(Duration.ofMillis(250)))
-            .setMasterConnectionMinimumIdleSize(2)
-            .setUsername(user).setPassword(secret).setSentinelUsername(user).setSentinelPassword(secret);
+            .setMasterConnectionMinimumIdleSize(2).setSentinelUsername(user).setSentinelPassword(secret);
         nodes.forEach(node -> servers.addSentinelAddress((tls ? "rediss://" : "redis://") + node));
         var db = Redisson.create(config);
         var topic = db.getTopic("app/Redisson");

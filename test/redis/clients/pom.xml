@@ -9,7 +9,7 @@
         <!-- Lettuce and Redisson would each bring a part of Netty, in different versions. -->
         <groupId>io.netty</groupId>
         <artifactId>netty-bom</artifactId>
-        <version>4.1.127.Final</version>
+        <version>4.2.22.Final</version>
         <type>pom</type>
         <scope>import</scope>
       </dependency>
@@ -27,6 +27,8 @@
       <version>3.5.2</version>
     </dependency>
     <dependency>
+      <!-- Lettuce 7.9 subscribes to Sentinel channels such as fix-slave-config, for which the nodes require the right to read.
+           Spring Session 4 and Spring Cloud Gateway 5 need Lettuce 7. -->
       <groupId>io.lettuce</groupId>
       <artifactId>lettuce-core</artifactId>
       <version>6.6.0.RELEASE</version>
@@ -34,19 +36,19 @@
     <dependency>
       <groupId>org.redisson</groupId>
       <artifactId>redisson</artifactId>
-      <version>3.52.0</version>
+      <version>4.9.0</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.cloud</groupId>
       <artifactId>spring-cloud-gateway-server</artifactId>
-      <version>4.3.0</version>
+      <version>4.3.5</version>
     </dependency>
   </dependencies>
   <build>
     <plugins>
       <plugin>
         <artifactId>maven-dependency-plugin</artifactId>
-        <version>3.8.1</version>
+        <version>3.11.0</version>
       </plugin>
     </plugins>
   </build>
