@@ -15,9 +15,10 @@ settings.configure(
 django.setup()
 
 from django.core.cache import cache
-from django.test import Client
+from django.test import Client, RequestFactory
 from django.urls import path
 from rest_framework.decorators import api_view, throttle_classes
+from rest_framework.request import Request
 from rest_framework.response import Response
 from rest_framework.throttling import AnonRateThrottle
 
@@ -39,4 +40,5 @@ def browse(user):
 with ThreadPoolExecutor(6) as pool:
     codes = list(pool.map(browse, range(12)))
 assert codes == [[200, 200, 200, 429]] * 12, codes
-assert len(cache.get("throttle_anon_192.0.2.1")) == 3
+request = Request(RequestFactory(REMOTE_ADDR="192.0.2.1").get("/"))
+assert len(cache.get(AnonRateThrottle().get_cache_key(request, greet))) == 3

@@ -2,10 +2,12 @@
 
 const assert = require("node:assert/strict");
 const { once } = require("node:events");
-const { RedisStore } = require("connect-redis");
 const express = require("express");
 const session = require("express-session");
 const { createClient } = require("redis");
+
+// connect-redis exports its name only to import, which does not read NODE_PATH.
+const { RedisStore } = require(`${process.env.NODE_PATH}/connect-redis/dist/connect-redis.js`);
 
 async function startServer(url) {
   const db = await createClient({ url }).connect();
