@@ -89,7 +89,7 @@ func startLiteLLM(t *testing.T, redisAddr string) scenario {
 	for _, addr := range proxies {
 		host, port, err := net.SplitHostPort(addr)
 		must(t, err)
-		command := serverCommand(t, env, "python3", installed("python/bin/litellm"), "--config", "applications/litellm.yaml", "--host", host, "--port", port)
+		command := serverCommand(t, env, installed("python/bin/litellm"), "--config", "applications/litellm.yaml", "--host", host, "--port", port)
 		starting = append(starting, startServer(t, "LiteLLM", command))
 	}
 	for i, proxy := range starting {

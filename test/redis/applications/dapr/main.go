@@ -92,8 +92,8 @@ func outcome(err error) string {
 	switch {
 	case err == nil:
 		return "ok"
-	case strings.Contains(err.Error(), "user_script:"):
-		// Dapr reports every error of a write with an ETag as a mismatch, so only the script's own error counts as one.
+	case strings.Contains(err.Error(), "ETAGMISMATCH"):
+		// Only the script's own error counts as a mismatch, so that a refusal by the server cannot pass for one.
 		return "conflict"
 	}
 	return err.Error()
