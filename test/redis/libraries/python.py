@@ -6,7 +6,6 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
-from typing import TypeVar
 from uuid import uuid4
 
 import aiocache
@@ -20,10 +19,9 @@ from dogpile.cache.region import make_region
 NODES = sys.argv[1:]
 LIMIT, REQUESTS = 7, 30
 WINDOW = timedelta(days=10_000)  # so that no window ends during the test
-T = TypeVar("T")
 
 
-def together(call: Callable[[int], T]) -> list[T]:
+def together[T](call: Callable[[int], T]) -> list[T]:
     """Makes concurrent calls, each with the index of a node, and returns their results."""
     with ThreadPoolExecutor(6) as pool:
         return list(pool.map(lambda i: call(i % len(NODES)), range(REQUESTS)))
