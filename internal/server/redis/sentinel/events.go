@@ -6,13 +6,17 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
-// IsChannel reports whether clients of Sentinel expect its events on a channel.
+// IsChannel reports whether clients of Sentinel expect its events on a channel. Every user may subscribe to such a channel, and no
+// client may publish on it.
 func IsChannel(name string) bool {
 	switch name {
 	case "+switch-master", "+sdown", "-sdown", "+odown", "-odown", "+slave", "+sentinel", "-dup-sentinel", "+reboot", "+reset-master",
 		"+slave-reconf-sent", "+slave-reconf-inprog", "+slave-reconf-done", "+replica-reconf-done", "+convert-to-slave", "+fix-slave-config",
 		"+new-epoch", "+try-failover", "+elected-leader", "+promoted-slave", "+failover-end", "+failover-end-for-timeout",
 		"+role-change", "-role-change", "+tilt", "-tilt":
+		return true
+	case "fix-slave-config", "failover-end", "failover-end-for-timeout":
+		// Lettuce subscribes to these without the plus sign, in one command with the others. A refusal would fail the whole command.
 		return true
 	}
 	return false
