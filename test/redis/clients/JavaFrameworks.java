@@ -2,11 +2,13 @@
 // queue of Redisson.
 
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Objects;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.redisson.Redisson;
 import org.redisson.config.Config;
+import org.springframework.cache.Cache;
 import org.springframework.data.redis.cache.RedisCacheConfiguration;
 import org.springframework.data.redis.cache.RedisCacheManager;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
@@ -31,12 +33,22 @@ public class JavaFrameworks {
       check("hello", caches.get(0).get("ann", () -> "hello"));
       check("hello", caches.get(1).get("ann", String.class));
       caches.get(2).clear();
-      check(null, caches.get(0).get("ann"));
+      awaitRemoval(caches.get(0), "ann");
       check(1L, IntStream.range(0, 30).parallel().filter(i -> caches.get(i % caches.size()).putIfAbsent("ann", "hello") == null).count());
     } finally {
       nodes.forEach(LettuceConnectionFactory::destroy);
     }
     tryRedisson(args[0]);
+  }
+
+  // awaitRemoval reads a key until it is missing, because Cache.clear returns before it has deleted the keys.
+  static void awaitRemoval(Cache cache, String key) {
+    var deadline = Instant.now().plus(Duration.ofMinutes(1));
+    while (cache.get(key) != null) {
+      if (Instant.now().isAfter(deadline)) {
+        throw new AssertionError("the cache still has " + key);
+      }
+    }
   }
 
   static RedisTemplate<String, Object> template(LettuceConnectionFactory node) {

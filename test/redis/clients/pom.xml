@@ -24,14 +24,12 @@
     <dependency>
       <groupId>org.springframework.session</groupId>
       <artifactId>spring-session-data-redis</artifactId>
-      <version>3.5.2</version>
+      <version>4.2.0</version>
     </dependency>
     <dependency>
-      <!-- Lettuce 7.9 subscribes to Sentinel channels such as fix-slave-config, for which the nodes require the right to read.
-           Spring Session 4 and Spring Cloud Gateway 5 need Lettuce 7. -->
       <groupId>io.lettuce</groupId>
       <artifactId>lettuce-core</artifactId>
-      <version>6.6.0.RELEASE</version>
+      <version>7.9.0.RELEASE</version>
     </dependency>
     <dependency>
       <groupId>org.redisson</groupId>
@@ -40,8 +38,8 @@
     </dependency>
     <dependency>
       <groupId>org.springframework.cloud</groupId>
-      <artifactId>spring-cloud-gateway-server</artifactId>
-      <version>4.3.5</version>
+      <artifactId>spring-cloud-gateway-server-webflux</artifactId>
+      <version>5.1.1</version>
     </dependency>
   </dependencies>
   <build>
