@@ -207,9 +207,8 @@ var dapr = application{
 
 var hocuspocus = application{
 	start: func(t *testing.T, redisAddr string) scenario {
-		// Node.js 20 needs the flag for the editors' connections.
 		env := []string{"NODE_PATH=" + installed("node_modules")}
-		return startScenario(t, "Hocuspocus", serverCommand(t, env, "node", "--experimental-websocket", "applications/hocuspocus.js", redisAddr))
+		return startScenario(t, "Hocuspocus", serverCommand(t, env, "node", "applications/hocuspocus.js", redisAddr))
 	},
 	want: []string{
 		"Ann types: shown: true, saved: true",
@@ -220,4 +219,6 @@ var hocuspocus = application{
 		"Ann types in the old document: shown: true, saved: true",
 		"Bob types in the old document: shown: true, saved: true",
 	},
+	// Hocuspocus asks whether another server has a document open. After the refusal it assumes so, and waits up to 1 s for its state.
+	refused: []string{"PUBSUB" + noCommand},
 }
