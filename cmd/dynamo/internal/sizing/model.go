@@ -75,7 +75,7 @@ type cost struct{ get, put float64 }
 
 // pebbleCost returns the cost with pebble and small caches, without the part that depends on the size of the value. It
 // grows with the logarithm of the bytes on a node, because ever fewer of them are in the caches. A put is an overwrite,
-// which costs more than a new key. The last two points are from docs/performance.md, "Data beyond the caches".
+// which costs more than a new key. The last two points are from make volume.
 func pebbleCost(dataBytes float64) cost {
 	points := []struct {
 		dataBytes float64
