@@ -120,14 +120,12 @@ func (t *target) packageInfo(own map[string][]byte) (*nfpm.Info, error) {
 		Name: "dynamo", Version: string(t.version), Platform: t.platform.os, Arch: t.platform.arch,
 		Description: summary + "\nAny node takes any request, and writes go on while nodes fail or the\nnetwork is cut. Clients use HTTP, gRPC or the Redis protocol.",
 		Maintainer:  maintainer, License: license, MTime: t.time, DisableGlobbing: true,
-		Overridables: nfpm.Overridables{
-			Contents: contents,
-			Scripts: nfpm.Scripts{
-				PreInstall:  t.path("release/scripts/preinstall.sh"),
-				PostInstall: t.path("release/scripts/postinstall.sh"),
-				PreRemove:   t.path("release/scripts/preremove.sh"),
-				PostRemove:  t.path("release/scripts/postremove.sh"),
-			},
+		Contents: contents,
+		Scripts: nfpm.Scripts{
+			PreInstall:  t.path("release/scripts/preinstall.sh"),
+			PostInstall: t.path("release/scripts/postinstall.sh"),
+			PreRemove:   t.path("release/scripts/preremove.sh"),
+			PostRemove:  t.path("release/scripts/postremove.sh"),
 		},
 	}), nil
 }

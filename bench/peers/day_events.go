@@ -72,8 +72,8 @@ func (d *day) scanAll() error {
 	db := redisCommands{client: d.newRedisClient(d.cluster[:1].Addrs(), d.database, 1)}
 	defer db.close()
 	keys := db.client.Scan(ctx, 0, "none:*", 1000).Iterator()
-	if keys.Next(ctx) {
-		return fmt.Errorf("SCAN has found the key %q, which nobody has written", keys.Val())
+	for key := range keys.Vals(ctx) {
+		return fmt.Errorf("SCAN has found the key %q, which nobody has written", key)
 	}
 	return keys.Err()
 }

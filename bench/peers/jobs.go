@@ -210,7 +210,7 @@ func (c *command) measureSetup(name string, with setup, record func(figures)) er
 	nodes.access = with.access
 	l, s := c.load, jobStore(nodes)
 	if name == jobsPeer {
-		s = &redisStore{processes: processes{access: with.access}, synced: true}
+		s = &redisStore{access: with.access, synced: true}
 	}
 	if name != thisTree {
 		l.ops = slices.DeleteFunc(slices.Clone(l.ops), func(op string) bool { return op == goPut })

@@ -35,7 +35,7 @@ func stores() map[string]store {
 		"dynamo-lss":     &dynamo{engine: "lss"},
 		"dynamo-memory":  &dynamo{engine: "memory"},
 		"dynamo-pebble":  &dynamo{engine: "pebble"},
-		"dynamo-redis":   &redisProtocol{dynamo: dynamo{engine: "memory"}},
+		"dynamo-redis":   &redisProtocol{engine: "memory"},
 		"etcd":           &etcd{},
 		"nats-sync":      &natsStore{},
 		"redis":          &redisStore{},

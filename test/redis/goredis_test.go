@@ -52,10 +52,7 @@ func useGoRedis(t *testing.T, addrs []string) {
 
 	// The keys that match a pattern
 	check(t, "OK")(db.MSet(ctx, "user:2", "Bob", "user:3", "Eve").Result())
-	var found []string
-	for page := db.Scan(ctx, 0, "user:*", 0).Iterator(); page.Next(ctx); {
-		found = append(found, page.Val())
-	}
+	found := slices.Collect(db.Scan(ctx, 0, "user:*", 0).Iterator().Vals(ctx))
 	if slices.Sort(found); !slices.Equal(found, []string{"user:1", "user:2", "user:3"}) {
 		t.Errorf("the keys are %v", found)
 	}

@@ -95,7 +95,7 @@ func TestSlowRequestsAndDisks(t *testing.T) {
 		ClientsByCPU: []top.BusyClient{},
 		Slow: []top.SlowRequest{{
 			Node: "n1", Took: 1500, Age: 90, Operation: "SET", Error: "timeout", WaitedFor: "the disk of n2", Size: 2048,
-			Key: top.Key{Kind: top.KindGuarded, Database: 2, Text: "<i>lock"}, Client: top.Client{Interface: "redis", User: "ann"},
+			Kind: top.KindGuarded, Database: 2, Text: "<i>lock", Client: top.Client{Interface: "redis", User: "ann"},
 		}},
 	}
 	p := browser.Open(t, c.proxy("/v1/top", func(w http.ResponseWriter, _ *http.Request, _ http.Handler) {

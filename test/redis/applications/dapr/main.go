@@ -15,7 +15,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/components-contrib/state"
 	"github.com/dapr/components-contrib/state/redis"
 	"github.com/dapr/kit/logger"
@@ -40,7 +39,7 @@ func main() {
 func run(ctx context.Context, addr string) error {
 	s := redis.NewRedisStateStore(logger.NewLogger("state")).(store)
 	settings := map[string]string{"redisHost": addr, "readTimeout": "1m"} // a busy machine is no fault
-	if err := s.Init(ctx, state.Metadata{Base: metadata.Base{Properties: settings}}); err != nil {
+	if err := s.Init(ctx, state.Metadata{Properties: settings}); err != nil {
 		return err
 	}
 
