@@ -36,11 +36,11 @@ func (l busyEngine) Commit(batch []kvstore.Write, d kvstore.Durability, done fun
 // offered has the results of puts that are sent at a fixed rate.
 type offered struct{ sent, ok, overloaded, other, most int }
 
-// counted is the length of the measurement in offer.
-const counted = 400 * time.Millisecond
+// counted is the length of the measurement in offer. It spans several cycles in which the limit of running requests falls and grows.
+const counted = time.Second
 
 // offer sends puts at a rate, for a warm-up and then for the measurement.
-func (c *cluster) offer(rate int, warm time.Duration) (o offered) {
+func (c *cluster) offer(rate int, warm time.Duration, options clientop.Options) (o offered) {
 	const tick = time.Millisecond
 	const timeout = 500 * time.Millisecond
 	results := make(chan clientop.Result)
@@ -55,7 +55,7 @@ func (c *cluster) offer(rate int, warm time.Duration) (o offered) {
 				defer cancel()
 				r := c.nodes[i%len(c.nodes)].Do(ctx, &clientop.Request{
 					Op: clientop.OpPut, Key: kvstore.NewKey(fmt.Appendf(nil, "key-%d", i%5000)), Value: []byte("v"),
-					Options: clientop.Options{Overwrite: true},
+					Options: options,
 				}, timeout)
 				if !counts(at) {
 					r = clientop.Result{}
@@ -102,11 +102,18 @@ const (
 	capacity      = int(loops * time.Second / (owners * step))
 )
 
-// TestGoodputUnderOverload: when several times as much is asked of a cluster as it
-// can do, it goes on doing 70 % of that at least; what is too much is
-// turned away, and little waits.
+// TestGoodputUnderOverload sends several times as many puts as a cluster can serve. It keeps most of its throughput,
+// refuses the rest, and lets few requests wait.
 func TestGoodputUnderOverload(t *testing.T) {
 	long.Only(t)
+	t.Run("put", func(t *testing.T) { checkGoodput(t, clientop.Options{}, 80) })
+	// An overwrite reads first, and its read waits for shards that are busy with other writes.
+	t.Run("overwrite", func(t *testing.T) { checkGoodput(t, clientop.Options{Overwrite: true}, 60) })
+}
+
+// checkGoodput checks that an overloaded cluster keeps at least a percentage of its peak throughput.
+func checkGoodput(t *testing.T, options clientop.Options, leastPercent int) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(e runtime.Engine) runtime.Engine { return busyEngine{e} })
 		const mostWaiting = 8192
@@ -114,13 +121,13 @@ func TestGoodputUnderOverload(t *testing.T) {
 		peak := 0
 		for _, load := range []struct {
 			percent int
-			warm    time.Duration // until the valve has found its limit
+			warm    time.Duration // until the limiter has found its limit
 		}{{100, 100 * time.Millisecond}, {300, 600 * time.Millisecond}, {500, 600 * time.Millisecond}} {
-			o := c.offer(capacity*load.percent/100, load.warm)
+			o := c.offer(capacity*load.percent/100, load.warm, options)
 			t.Logf("%3d %% of %d/s: %d/s ok, %d/s overloaded, %d other, %d requests waited at most at a node",
 				load.percent, capacity, perSecond(o.ok), perSecond(o.overloaded), o.other, o.most)
 			peak = max(peak, o.ok)
-			if load.percent > 100 && (10*o.ok < 7*peak || o.overloaded == 0) {
+			if load.percent > 100 && (100*o.ok < leastPercent*peak || o.overloaded == 0) {
 				t.Errorf("%d/s ok of a peak of %d/s, %d/s overloaded", perSecond(o.ok), perSecond(peak), perSecond(o.overloaded))
 			}
 			if o.most > mostWaiting {

@@ -247,7 +247,12 @@ func (r *request) target() time.Duration {
 	if len(r.calls.peers) == 0 || r.found.searches > 0 {
 		return 0
 	}
-	return r.c.config.PeerTimeout / fastShare
+	target := r.c.config.PeerTimeout / fastShare
+	if r.Options.Overwrite {
+		// It reads before it writes. With the target of one round trip, the limit would fall until the owners are idle.
+		return 2 * target
+	}
+	return target
 }
 
 // noteReplied counts the request as background work from here on.
