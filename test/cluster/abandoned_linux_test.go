@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
@@ -62,6 +63,15 @@ func sendFramedPut(conn net.Conn) error {
 	return framed.Send()
 }
 
+// awaitStopped waits until all threads of a suspended process have stopped. Until then, they still serve requests.
+func awaitStopped(t *testing.T, p *process) {
+	t.Helper()
+	var info unix.Siginfo
+	if err := unix.Waitid(unix.P_PID, p.Process().Pid, &info, unix.WSTOPPED|unix.WNOWAIT, nil); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestAbandonedWritesAfterShortPause pauses a node for far less than core.MinStandstill, while clients of each interface give up.
 func TestAbandonedWritesAfterShortPause(t *testing.T) {
 	t.Parallel()
@@ -82,6 +92,7 @@ func TestAbandonedWritesAfterShortPause(t *testing.T) {
 	}
 
 	suspendAll(t, nodes)
+	awaitStopped(t, p)
 	redis := sendAndClose(t, p.Addr, sendingText("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\nGET k\r\nSELECT 100\r\nSET redis v\r\n"))
 	overHTTP := sendAndClose(t, p.Addr, sendingText(fmt.Sprintf("PUT /v1/kv/http HTTP/1.1\r\nHost: %s\r\nContent-Length: 1\r\n\r\nv", p.Addr)))
 	frames := sendAndClose(t, p.Addr, sendFramedPut)
