@@ -112,22 +112,26 @@ func (f *forwarding) begin(_ core.Now, out *core.Out) outcome {
 		f.giveMoreTime(2 * r.c.longestForeignTrip())
 	}
 	if r.Options.Overwrite {
-		// The owners of this datacentre may be far apart too. The limit keeps one slow peer from delaying the change to the next owner.
-		f.giveMoreTime(min(2*f.longestOwnerTrip(), r.c.config.PeerTimeout))
+		f.giveMoreTime(f.timeBetweenOwners())
 	}
 	return then(settle)
 }
 
-// longestOwnerTrip returns the longest round trip to an owner in one of the live layouts.
-func (f *forwarding) longestOwnerTrip() (trip time.Duration) {
-	view := f.r.c.view
-	for _, l := range view.Layouts.Live {
+// timeBetweenOwners returns the time that an owner may need for the two round trips of an overwrite to the other owners.
+func (f *forwarding) timeBetweenOwners() (longest time.Duration) {
+	c := f.r.c
+	for _, l := range c.view.Layouts.Live {
 		for _, owner := range l.Owners(f.r.partition) {
-			peer, _ := view.Peer(owner)
-			trip = max(trip, peer.Trip)
+			peer, _ := c.view.Peer(owner)
+			trips := 2 * peer.Trip
+			if !peer.Remote {
+				// Within a datacentre a long trip is a fault, which must not delay the change to the next owner.
+				trips = min(trips, c.config.PeerTimeout)
+			}
+			longest = max(longest, trips)
 		}
 	}
-	return trip
+	return longest
 }
 
 // listOwners makes the other owners the peers, the fastest one first. An overwrite goes to the first one that is alive,

@@ -90,7 +90,8 @@ func (m *Machine) mayServe() bool {
 // be an old copy, to one whose program is too old, and to one whose address this node has now.
 func (m *Machine) peerView(p *roster.Peer) core.Peer {
 	v := p.Health.View()
-	v.SameZone = p.Record.Zone == m.roster.Self.Zone && p.Record.Datacentre == m.roster.Self.Datacentre
+	v.Remote = p.Record.Datacentre != m.roster.Self.Datacentre
+	v.SameZone = p.Record.Zone == m.roster.Self.Zone && !v.Remote
 	v.Filling, v.Answered = p.Record.Fill.IsFilling(), m.disk.HasAnswered(v.ID)
 	if layouts := &m.topology.Published; layouts.Phase == core.PhaseCopy {
 		v.Behind = p.Record.Stamp.Older(layouts.Stamp())
