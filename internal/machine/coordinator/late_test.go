@@ -204,6 +204,26 @@ func TestOverwriteGetsTimeForADistantOwner(t *testing.T) {
 	}
 }
 
+// A link between datacentres may be longer than the peer timeout. Within a datacentre, such a round trip is a fault.
+func TestOverwriteGetsAllTheTimeForAnOwnerInAnotherDatacentre(t *testing.T) {
+	const trip = 360 * ms
+	timeWith := func(remote bool) time.Duration {
+		b := newBench(t, "f", 6)
+		b.setTrips(trip)
+		for i := range b.Coordinator.view.Peers {
+			b.Coordinator.view.Peers[i].Remote = remote
+		}
+		r := b.put(false)
+		r.Options.Overwrite, r.Deadline = true, b.now.Mono+5*time.Second
+		b.submit(r)
+		return b.take(b.sent[0].To).Msg.(*core.Forward).BeginBy - b.peerClock()
+	}
+	const peerTimeout = 300 * ms
+	if local, remote := timeWith(false), timeWith(true); (remote - local).Round(10*ms) != 2*trip-peerTimeout {
+		t.Errorf("the owner has %v in this datacentre, and %v in another one", local, remote)
+	}
+}
+
 func TestForwardGetsOnlyWhatIsLeftOfItsTime(t *testing.T) {
 	b := newBench(t, "f", 6)
 	r := b.put(false)
