@@ -151,7 +151,7 @@
 
 - name: guarded-list-undecided
   mistake: A list shows or omits a key by its newest state, although no majority has decided that.
-  search: {plans: guarded, seeds: 40, checkers: [linearizable], first: [21]}
+  search: {plans: guarded, seeds: 100, checkers: [linearizable], first: [54]}
   edits:
     - in: machine/guarded.listing.needsDecision
       start: return false

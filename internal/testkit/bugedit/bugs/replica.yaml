@@ -73,7 +73,7 @@
 
 - name: two-hint-records
   mistake: A hint loses its siblings with one of its owners, and keeps its actor.
-  search: {seeds: 100, checkers: [equal dots], first: [42]}
+  search: {seeds: 100, checkers: [equal dots], first: [49]}
   edits:
     - in: machine/replica.Replica.reduceHint
       after: after.owners =
