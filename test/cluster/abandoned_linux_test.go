@@ -67,7 +67,7 @@ func sendFramedPut(conn net.Conn) error {
 func awaitStopped(t *testing.T, p *process) {
 	t.Helper()
 	var info unix.Siginfo
-	if err := unix.Waitid(unix.P_PID, p.Process().Pid, &info, unix.WSTOPPED|unix.WNOWAIT, nil); err != nil {
+	if err := unix.Waitid(unix.P_PID, p.Process().PID(), &info, unix.WSTOPPED|unix.WNOWAIT, nil); err != nil {
 		t.Fatal(err)
 	}
 }
