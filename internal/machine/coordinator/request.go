@@ -249,7 +249,7 @@ func (r *request) target() time.Duration {
 	}
 	target := r.c.config.PeerTimeout / fastShare
 	if r.Options.Overwrite {
-		// It reads before it writes. With the target of one round trip, the limit would fall until the owners are idle.
+		// An overwrite reads before it writes. With the target of one round trip, the limit would fall until the owners are idle.
 		return 2 * target
 	}
 	return target

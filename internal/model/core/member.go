@@ -341,7 +341,7 @@ type Peer struct {
 	Start    uint64
 	Status   Status
 	SameZone bool          // it has the datacentre and the zone of this node
-	Remote   bool          // it has another datacentre than this node, also if the cluster is not divided
+	Remote   bool          // it is in another datacentre than this node, whether or not the cluster is divided
 	Filling  bool          // see Fill.IsFilling
 	Behind   bool          // a layout change is in PhaseCopy, and its record does not show that it knows the next layout
 	Answered bool          // it has told this process which GossipState.Voted it knows, and so may get higher ones

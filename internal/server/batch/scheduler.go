@@ -156,7 +156,9 @@ func (s *Scheduler) start(candidates []*Job, previous *Across) (started []*Acros
 func (s *Scheduler) newAcross(previous *Across) *Across {
 	random := rand.New(rand.NewPCG(s.random.Uint64(), s.random.Uint64()))
 	return &Across{
-		limits: s.limits, random: random, history: previous.history,
+		limits:     s.limits,
+		random:     random,
+		history:    previous.history,
 		unused:     previous.unused,
 		dropBefore: previous.dropBefore,
 	}

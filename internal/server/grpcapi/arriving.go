@@ -20,17 +20,17 @@ import (
 // arrival is the memory of the latest large message of a connection or stream. A message reserves it after its first
 // rules.SmallBytes, so that a length alone reserves nothing.
 type arrival struct {
-	of   *rules.Memory // Service.arriving
-	held atomic.Int64  // bytes
+	arriving *rules.Memory // Service.arriving
+	held     atomic.Int64  // bytes
 }
 
 // reserve waits for the memory of a message. The node cannot refuse its requests, because it does not know their IDs
 // yet. It reserves all at once, since messages that have a part each could wait for each other.
 func (a *arrival) reserve(ctx context.Context, size int64) error {
-	if !a.of.Reserve(0, size) {
+	if !a.arriving.Reserve(0, size) {
 		ctx, cancel := context.WithTimeout(ctx, silentFor)
 		defer cancel()
-		if !a.of.Await(ctx, size) {
+		if !a.arriving.Await(ctx, size) {
 			return status.Errorf(codes.ResourceExhausted, "the node had no memory for a message of %d bytes: %v", size, ctx.Err())
 		}
 	}
@@ -41,7 +41,7 @@ func (a *arrival) reserve(ctx context.Context, size int64) error {
 // release releases the memory of the latest message.
 func (a *arrival) release() {
 	if a.held.Load() > 0 {
-		a.of.Release(a.held.Swap(0))
+		a.arriving.Release(a.held.Swap(0))
 	}
 }
 

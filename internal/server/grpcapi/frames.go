@@ -70,7 +70,7 @@ func (s *Service) serveFrames(conn net.Conn) {
 	ctx, cancel := context.WithCancel(top.WithClient(context.Background(), client))
 	defer cancel()
 	ctx = rules.WithOrigin(ctx, &rules.Origin{Conn: conn})
-	over := &framed{Conn: frame.NewConn(conn, maxFrame), of: s.arriving, ctx: ctx, cancel: cancel}
+	over := &framed{Conn: frame.NewConn(conn, maxFrame), arriving: s.arriving, ctx: ctx, cancel: cancel}
 	if err := s.handshake(over); err != nil {
 		return
 	}

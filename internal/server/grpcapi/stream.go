@@ -114,7 +114,7 @@ func (s *Service) newSession(ctx context.Context, maxReply int64, over carrier, 
 func (s *Service) Stream(stream grpc.BidiStreamingServer[dynamov1.Requests, dynamov1.Replies]) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	limited := &limitedStream{ServerStream: stream, of: s.arriving, service: s, conn: connOf(ctx)}
+	limited := &limitedStream{ServerStream: stream, arriving: s.arriving, service: s, conn: connOf(ctx)}
 	defer limited.release()
 	over := frame.NewStreamed(limited, cancel)
 	t := s.newSession(ctx, maxReply(ctx), over, s.sessionOf(ctx))

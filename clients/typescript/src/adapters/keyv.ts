@@ -147,7 +147,7 @@ export class Keyv6Store {
     await this.#claimedStore().clear();
   }
 
-  /** Returns the store for this namespace. Only the first call shows that Keyv will not set a namespace. */
+  /** Returns the store for this namespace. If Keyv has set none before the first request, it is the default one. */
   #claimedStore(): KeyvStore {
     if (!this.#hasClaimedPrefix) {
       this.#store.namespace = this.#namespace ?? DEFAULT_NAMESPACE; // throws if another store uses the default prefix
