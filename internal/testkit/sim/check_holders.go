@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -38,8 +39,17 @@ func (c holderChecker) checkHolds(p *process, k *keyHistory) {
 		return
 	}
 	hadKey := !p.latest[k.index].IsEmpty() || len(p.hints.current[k.index].owners) > 0 || !p.hints.durable[k.index].IsEmpty()
-	changing := c.now-c.changed[p] <= id.MaxMessageAge || c.hasNewerLayouts(p, p.view.Stamp())
+	changing := c.now-c.changed[p] <= id.MaxMessageAge || c.hasNewerLayouts(p, p.view.Stamp()) || c.holdsAfterDivision(p, k)
 	if !hadKey && !changing {
 		c.fail("holders", "%v stores %s, although it is neither an owner nor a fallback of its partition", p.id, k.key)
 	}
+}
+
+// holdsAfterDivision reports whether the datacentre of a node has got layouts of its own, which the node does not know yet, and in which
+// it holds a key.
+func (c holderChecker) holdsAfterDivision(p *process, k *keyHistory) bool {
+	return slices.ContainsFunc(c.nodes, func(q *process) bool {
+		hasMovedFirst := q.view != nil && q.home != p.home && !c.crossesLink(p.index, q.index) && p.view.Stamp().Older(q.stamp)
+		return hasMovedFirst && q.view.Layouts.Newest().IsHolder(p.id, c.partitionOf(k.position()))
+	})
 }

@@ -94,6 +94,8 @@ func (c lagChecker) checkLink(checker string, v *core.View, l core.Link, through
 	}
 	link, skipped := [2]string{l.Source, l.Target}, bitsOf(l.Skipped)
 	skipsSource := slices.ContainsFunc(l.Skipped, func(n id.Node) bool { return !layout.Has(n) })
+	// The skipped nodes may have added members that this node has not heard of, so its status cannot name them.
+	leftOut := skipped | c.unknownTo(v)
 	for _, a := range c.acks[l.Source][c.checked[link]:] {
 		if a.at >= through {
 			return
@@ -102,13 +104,23 @@ func (c lagChecker) checkLink(checker string, v *core.View, l core.Link, through
 			c.checked[link]++
 			c.report.Stats.Datacentres.Lags++
 		}
-		if skipsSource && a.replicas&^skipped == 0 {
+		if skipsSource && a.replicas&^leftOut == 0 {
 			continue // it may be stored only by or for the nodes that the status names
 		}
 		for owner := range c.membersIn(bitsOf(layout.Owners(layout.At(a.key.position()))) &^ skipped) {
 			c.checkStored(checker, v.Self, owner, a)
 		}
 	}
+}
+
+// unknownTo returns the members that a view lacks, as bits.
+func (c lagChecker) unknownTo(v *core.View) (nodes uint32) {
+	for p := range c.members() {
+		if _, known := v.Peer(p.id); !known && p.id != v.Self {
+			nodes |= 1 << p.index
+		}
+	}
+	return nodes
 }
 
 // checkStored checks that an owner has durably stored a version or one that replaces it. It may have lost its disk since.
