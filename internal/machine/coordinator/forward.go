@@ -123,15 +123,19 @@ func (f *forwarding) timeBetweenOwners() (longest time.Duration) {
 	for _, l := range c.view.Layouts.Live {
 		for _, owner := range l.Owners(f.r.partition) {
 			peer, _ := c.view.Peer(owner)
-			trips := 2 * peer.Trip
-			if !peer.Remote {
-				// Within a datacentre a long trip is a fault, which must not delay the change to the next owner.
-				trips = min(trips, c.config.PeerTimeout)
-			}
-			longest = max(longest, trips)
+			longest = max(longest, f.twoTrips(peer.Trip, peer.Remote))
 		}
 	}
 	return longest
+}
+
+// twoTrips returns the time that an overwrite gets for its read and its write at a peer. remote is that of a core.Peer.
+func (f *forwarding) twoTrips(trip time.Duration, remote bool) time.Duration {
+	if remote {
+		return 2 * trip
+	}
+	// Within a datacentre a long trip is a fault, which must not delay the change to the next owner.
+	return min(2*trip, f.r.c.config.PeerTimeout)
 }
 
 // listOwners makes the other owners the peers, the fastest one first. An overwrite goes to the first one that is alive,
@@ -230,7 +234,8 @@ func (f *forwarding) refused(now core.Now, p *peer, m *core.Refused) (failed boo
 	}
 	if t.asksClock && f.r.Options.Overwrite {
 		// The view may not have the round trip yet, as after a start. The owner needs two more, for its read and its write.
-		p.slack = max(p.slack, min(2*(now.Mono-p.sent), f.r.c.config.PeerTimeout))
+		owner, _ := f.r.c.view.Peer(p.Node)
+		p.slack = max(p.slack, f.twoTrips(now.Mono-p.sent, owner.Remote))
 	}
 	if t.asksClock || m.Why == core.RefusedLate && t.late <= maxLate {
 		p.State = quorum.Idle
