@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 )
@@ -115,5 +116,34 @@ func TestAbandonedWritesAfterShortPause(t *testing.T) {
 		if code, _, _, err := p.get(key, ""); code != http.StatusNotFound {
 			t.Errorf("the abandoned write of %s was executed: %d, %v", key, code, err)
 		}
+	}
+}
+
+// TestAbandonedWriteThatIsReadLate keeps a node from reaching a write until long after its pause, as a lack of CPU time would. The write
+// is behind large replies, which its client does not read at first.
+func TestAbandonedWriteThatIsReadLate(t *testing.T) {
+	t.Parallel()
+	nodes := startNodes(t, 1, "--engine", "memory", "--n", "1", "--r", "1", "--w", "1")
+	p := nodes[0]
+	const size, reads = 1 << 19, 200
+	until(t, "a large value", func() error {
+		set := fmt.Sprintf("*2\r\n$6\r\nSELECT\r\n$3\r\n100\r\n*3\r\n$3\r\nSET\r\n$5\r\nlarge\r\n$%d\r\n%s\r\n", size, strings.Repeat("v", size))
+		replies := sendAndClose(t, p.Addr, sendingText(set))()
+		return unless(replies == "+OK\r\n+OK\r\n", "the replies are %q", replies)
+	})
+
+	suspendAll(t, nodes)
+	awaitStopped(t, p)
+	pipeline := "*2\r\n$6\r\nSELECT\r\n$3\r\n100\r\n" + strings.Repeat("GET large\r\n", reads) + "SET late v\r\n"
+	readReplies := sendAndClose(t, p.Addr, sendingText(pipeline))
+	time.Sleep(2 * core.MinPause) // real time: the length of the pause
+	resumeAll(t, nodes)
+	time.Sleep(3 * clientop.BacklogTime) // real time: how late the node reads the write
+
+	if replies := readReplies(); len(replies) < reads*size {
+		t.Fatalf("the replies have only %d bytes, so the node has not reached the write", len(replies))
+	}
+	if code, _, _, err := p.get("late", ""); code != http.StatusNotFound {
+		t.Errorf("the abandoned write was executed: %d, %v", code, err)
 	}
 }

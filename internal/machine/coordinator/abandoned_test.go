@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"testing"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -10,7 +11,7 @@ import (
 // closedConnection is the origin of a client that has closed its connection.
 type closedConnection struct{}
 
-func (closedConnection) IsClosed() bool { return true }
+func (closedConnection) IsClosed(time.Duration) bool { return true }
 
 // The node pauses while an overwrite reads. Its client gives up, and may write a newer value elsewhere.
 func TestAbandonedWriteIsNotMinted(t *testing.T) {

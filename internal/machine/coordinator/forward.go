@@ -341,7 +341,7 @@ func (f *forwarding) settle(now core.Now, out *core.Out) outcome {
 		// The overloaded owner still executes other writes of the key. If the next owner tested this condition meanwhile,
 		// two clients could both win.
 		return f.fail()
-	case r.IsLate(now.Mono, now.Resumed), r.IsAbandoned(now.Paused):
+	case r.IsLate(now.Mono, now.Resumed), r.IsAbandoned(now.Mono, now.Paused):
 		return f.expire(now, out)
 	case r.c.view.ReadLayout().Name() != f.layout:
 		return then(restart)

@@ -50,7 +50,7 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 	invariant.Check(w.read == quorum.Won || !r.mustRead(), "a write that depends on what it finds has read a quorum")
 	r.countVotesAs(quorum.Write)
 	switch {
-	case r.IsLate(now.Mono, now.Resumed), r.IsAbandoned(now.Paused):
+	case r.IsLate(now.Mono, now.Resumed), r.IsAbandoned(now.Mono, now.Paused):
 		return finishWith(r.lateResult())
 	case !r.mayFit():
 		return finishWith(clientop.NotExecuted(contract.CodeStorageFull))

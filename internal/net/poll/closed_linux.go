@@ -3,12 +3,14 @@ package poll
 import (
 	"errors"
 	"net"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// IsClosed reports whether either side has closed a TCP connection, even if unread data precedes the end. It does not wait.
-func IsClosed(c net.Conn) bool {
+// IsClosed reports whether either side has closed a TCP connection, even if unread data precedes the end. It returns false if
+// data has arrived less than silence ago and this side is still open. It does not wait.
+func IsClosed(c net.Conn, silence time.Duration) bool {
 	for {
 		outer, ok := c.(interface{ NetConn() net.Conn })
 		if !ok {
@@ -23,7 +25,7 @@ func IsClosed(c net.Conn) bool {
 	hungUp := false
 	raw, err := tcp.SyscallConn()
 	if err == nil {
-		err = raw.Control(func(fd uintptr) { hungUp = hasHungUp(fd) })
+		err = raw.Control(func(fd uintptr) { hungUp = hasHungUp(fd) && sinceLastData(fd) >= silence })
 	}
 	return hungUp || err != nil // both calls fail only if this side has closed the socket
 }
@@ -36,4 +38,13 @@ func hasHungUp(fd uintptr) bool {
 			return ready > 0
 		}
 	}
+}
+
+// sinceLastData returns the time since data has last reached a socket, whether or not it was read. It returns 0 if that is unknown.
+func sinceLastData(fd uintptr) time.Duration {
+	info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err != nil {
+		return 0
+	}
+	return time.Duration(info.Last_data_recv) * time.Millisecond
 }

@@ -2,7 +2,10 @@
 
 package poll
 
-import "net"
+import (
+	"net"
+	"time"
+)
 
 // IsClosed returns false, because only Linux reports the end of a connection before its data is read.
-func IsClosed(net.Conn) bool { return false }
+func IsClosed(net.Conn, time.Duration) bool { return false }

@@ -12,20 +12,18 @@ import (
 // dropAbandoned calls DropAbandoned if the node has ever paused.
 func (k *keyRun) dropAbandoned() {
 	r := k.runner
-	if r.options.SincePause == nil {
-		return
-	}
-	if since := r.options.SincePause(); since != core.Never {
-		k.queue.DropAbandoned(time.Since(r.began) - since)
+	if since := r.options.SincePause.Time(); since != core.Never {
+		now := time.Since(r.began)
+		k.queue.DropAbandoned(now, now-since)
 	}
 }
 
 // DropAbandoned ends the writes that have waited during a pause of the node, and whose clients have closed their connections; see
 // clientop.Request.IsAbandoned. paused is the Mono at which the pause ended. No request may be in flight.
-func (q *backlog) DropAbandoned(paused time.Duration) {
-	for i := 0; i < len(q.jobs) && q.jobs[i].Arrived < paused+clientop.BacklogTime; {
+func (q *backlog) DropAbandoned(now, paused time.Duration) {
+	for i := 0; i < len(q.jobs) && q.jobs[i].Arrived < paused+clientop.CloseCheckTime; {
 		j := q.jobs[i]
-		if j.ReadOnly || j.Origin == nil || !j.Origin.IsClosed() {
+		if j.ReadOnly || !clientop.HasGivenUp(j.Origin, now-paused, now-j.Arrived) {
 			i++
 			continue
 		}

@@ -21,7 +21,7 @@ const (
 type queue interface {
 	Add(jobs ...*Job)
 	Len() int
-	DropAbandoned(paused time.Duration)
+	DropAbandoned(now, paused time.Duration)
 	Next(clock func() core.Now) (*clientop.Request, time.Duration)
 	Finish(now core.Now, r clientop.Result) time.Duration
 	isQuick() bool

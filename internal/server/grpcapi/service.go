@@ -156,7 +156,7 @@ func unaryWaiting[R any](
 	if !q.Options.WriteID.IsZero() { // a single call cannot say whether it is the first one
 		q.Options.Repeat = clientop.RepeatNamed
 	}
-	if q.Op.IsWrite() && s.SincePause.IsReadingBacklog() {
+	if q.Op.IsWrite() && s.SincePause.Time() < clientop.BacklogTime {
 		awaitCancellation(ctx)
 	}
 	s.startTrace(ctx, &o, q, traceparent)

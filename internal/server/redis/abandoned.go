@@ -1,10 +1,15 @@
 package redis
 
-import "github.com/dynamo-kv/dynamo/internal/net/poll"
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/net/poll"
+)
 
 // IsClosed implements clientop.Origin. It is called only after a pause of the node.
-func (t *session) IsClosed() bool {
-	if !t.abandoned.Load() && poll.IsClosed(t.conn.Conn) {
+func (t *session) IsClosed(silence time.Duration) bool {
+	if !t.abandoned.Load() && poll.IsClosed(t.conn.Conn, silence) {
 		t.abandoned.Store(true)
 	}
 	return t.abandoned.Load()
@@ -13,6 +18,6 @@ func (t *session) IsClosed() bool {
 // isAbandoned reports whether the next write must be refused, because the client has closed the connection during a pause of the
 // node; see clientop.Request.IsAbandoned.
 func (t *session) isAbandoned() bool {
-	// A long pipeline takes more than clientop.BacklogTime to read. Its last writes are as late as its first one.
-	return t.abandoned.Load() || t.server.SincePause.IsReadingBacklog() && t.IsClosed()
+	// A long pipeline may take more than clientop.CloseCheckTime to read. Its last writes are as late as its first one.
+	return t.abandoned.Load() || clientop.HasGivenUp(t, t.server.SincePause.Time(), 0)
 }

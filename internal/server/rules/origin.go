@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
 )
 
@@ -16,12 +17,12 @@ type Origin struct {
 }
 
 // IsClosed implements clientop.Origin.
-func (o *Origin) IsClosed() bool {
+func (o *Origin) IsClosed(silence time.Duration) bool {
 	select {
 	case <-o.Done:
 		return true
 	default:
-		return poll.IsClosed(o.Conn)
+		return poll.IsClosed(o.Conn, silence)
 	}
 }
 
@@ -42,7 +43,10 @@ func OriginOf(ctx context.Context) clientop.Origin {
 // SincePause returns the time since the node's latest pause; see core.MinPause. nil stands for a node that never pauses.
 type SincePause func() time.Duration
 
-// IsReadingBacklog reports whether the requests that arrive now may have waited in their sockets during a pause.
-func (since SincePause) IsReadingBacklog() bool {
-	return since != nil && since() < clientop.BacklogTime
+// Time returns the time since the latest pause, or core.Never.
+func (since SincePause) Time() time.Duration {
+	if since == nil {
+		return core.Never
+	}
+	return since()
 }
