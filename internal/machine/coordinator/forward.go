@@ -108,8 +108,8 @@ func (f *forwarding) begin(_ core.Now, out *core.Out) outcome {
 	}
 	if r.each {
 		// An overwrite reads in the other datacentres before it mints its version. On a long link,
-		// one owner after the other would run out of time.
-		f.giveMoreTime(2 * r.c.longestForeignTrip())
+		// one owner after the other would run out of time. After a start, this node has not measured the link yet.
+		f.giveMoreTime(cmp.Or(2*r.c.longestForeignTrip(), r.c.config.PeerTimeout))
 	}
 	if r.Options.Overwrite {
 		f.giveMoreTime(f.timeBetweenOwners())

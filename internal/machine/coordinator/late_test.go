@@ -171,8 +171,7 @@ func TestNextOwnerGetsMoreTimeAfterATimeout(t *testing.T) {
 
 // With a quorum in each datacentre, these round trips cross the link. Already the first owner gets the time for them.
 func TestForwardGetsTimeForTheOtherDatacentre(t *testing.T) {
-	const trip = 200 * ms
-	timeWith := func(q clientop.Quorum) time.Duration {
+	timeWith := func(q clientop.Quorum, trip time.Duration) time.Duration {
 		b := newBench(t, "f", 6)
 		v := *b.Coordinator.view
 		v.OtherDatacentres = []core.Datacentre{core.NewDatacentre("us", v.Layouts)}
@@ -183,8 +182,11 @@ func TestForwardGetsTimeForTheOtherDatacentre(t *testing.T) {
 		b.submit(r)
 		return b.take(b.sent[0].To).Msg.(*core.Forward).BeginBy - b.peerClock()
 	}
-	if local, each := timeWith(clientop.QuorumStrict), timeWith(clientop.QuorumEach); (each - local).Round(10*ms) != 2*trip {
-		t.Errorf("the owner has %v for its own datacentre, and %v for each one", local, each)
+	const notMeasured, peerTimeout = 0, 300 * ms
+	for trip, want := range map[time.Duration]time.Duration{200 * ms: 400 * ms, notMeasured: peerTimeout} {
+		if local, each := timeWith(clientop.QuorumStrict, trip), timeWith(clientop.QuorumEach, trip); (each - local).Round(10*ms) != want {
+			t.Errorf("with a round trip of %v, the owner has %v for its own datacentre, and %v for each one", trip, local, each)
+		}
 	}
 }
 
