@@ -181,7 +181,7 @@ func (c modelChecker) modelWrite(i int, wr *write) usermodel.Write {
 func (c modelChecker) seenBy(i int, wr *write) audit.Set {
 	k, mints := wr.key, c.due(wr.found).Clone()
 	mints.AddAll(wr.covered)
-	var unseen audit.Set
+	unseen := k.incrementsNamedByReceipt() // a clock covers them, but no node may have told this write of their amounts
 	unseen.Add(i)
 	seen := k.writesOf(mints)
 	seen.And(k.writesWithOthers(mints)).Each(func(n int) {

@@ -16,12 +16,23 @@ import (
 // noteNamedByReceipt records the increments that the latest mint covers by a receipt, and that its node has not stored.
 func (k *keyHistory) noteNamedByReceipt(stored version.Clock) {
 	wr := k.mints[len(k.mints)-1].write
-	if !k.isTyped() || !wr.overwrite || wr.update != nil || !wr.remembers || wr.receipt == nil {
+	mayHaveCounter := k.isTyped() || k.mixed != nil
+	if !mayHaveCounter || !wr.overwrite || wr.update != nil || !wr.remembers || wr.receipt == nil {
 		return
 	}
 	named, _ := k.CoveredBy(wr.receipt.ForOverwrite())
 	known, _ := k.CoveredBy(stored)
 	k.namedByReceipt.AddAll(k.Closure(named).Minus(k.Closure(known)))
+}
+
+// incrementsNamedByReceipt returns the writes of a mixed key that add to a number, and that an overwrite has covered only by a receipt.
+func (k *keyHistory) incrementsNamedByReceipt() (writes audit.Set) {
+	for i, wr := range k.mixed.writes {
+		if slices.ContainsFunc(wr.mints, k.namedByReceipt.Has) && wr.counts() {
+			writes.Add(i)
+		}
+	}
+	return writes
 }
 
 // acceptKeptTotals changes the expectation of a field to what it shows, if the increments that only receipts have named explain the difference.

@@ -74,6 +74,23 @@ func TestCounterWithoutAnIncrement(t *testing.T) {
 	s.expect("types")
 }
 
+// A clock that covers an increment by a receipt does not show that a later delete has seen its amount.
+func TestModelLeavesOutIncrementsThatOnlyAReceiptNames(t *testing.T) {
+	for _, isNamed := range []bool{true, false} {
+		s := newCounterStory(t)
+		s.add(version.Siblings{})
+		removal := &write{key: s.k}
+		removal.covered.Add(0)
+		s.k.mixed = &mixedKey{writes: []*write{s.k.mints[0].write, removal}}
+		if isNamed {
+			s.k.namedByReceipt.Add(0)
+		}
+		if seen := (modelChecker{facts: s.w.facts}).seenBy(1, removal); seen.Has(0) == isNamed {
+			t.Errorf("named by a receipt: %v; the delete has seen the increment: %v", isNamed, seen.Has(0))
+		}
+	}
+}
+
 // A delete covers the first increment without finding it, and n1 adds to its total. Only a receipt can explain such a delete.
 func TestDeleteThatLacksAnAmount(t *testing.T) {
 	for _, hasReceipt := range []bool{true, false} {
