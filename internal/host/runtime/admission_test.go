@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -67,6 +68,9 @@ func repair(t *testing.T, admit bool, target time.Duration) (alone, beside time.
 		lost := all[2]
 		lost.loseKeys(t)
 		lost.start(t, network, 2)
+		for _, m := range all[:2] { // a write with W=3 fails at once while its node takes an owner for stopped
+			await(t, m.Runtime, func(s telemetry.ClusterStatus) bool { return s.Members[2].Status == core.Alive })
+		}
 		// Wait until its hash trees are built and all pairs exchange keys.
 		held := func() int {
 			n, _ := lost.data(t)

@@ -13,6 +13,25 @@ import (
 
 // A node stops while its peers may still get its guarded write. The error waits for the limit of that write, but the stop does not.
 func TestStopDelaysTheErrorOfAGuardedWrite(t *testing.T) {
+	// In about one of five clusters the node first asks for promises, so the write itself has not left it at the stop.
+	const clusters = 20
+	for range clusters {
+		r, waited := stopDuringGuardedWrite(t)
+		if r.Code == contract.CodeStopped && r.Outcome == clientop.NotWritten && waited == 0 {
+			continue
+		}
+		if r.Code != contract.CodeStopped || r.Outcome != clientop.Unknown || waited == 0 || waited > 2*time.Second {
+			t.Errorf("the write ends with %v and the outcome %v after %v", r.Code, r.Outcome, waited)
+		}
+		return
+	}
+	t.Errorf("none of %d writes has ended with the outcome unknown", clusters)
+}
+
+// stopDuringGuardedWrite stops an isolated node of a new cluster. It returns the result of a write that was running, and how long after
+// the stop it has come.
+func stopDuringGuardedWrite(t *testing.T) (r clientop.Result, waited time.Duration) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		write := func() clientop.Result {
@@ -33,9 +52,8 @@ func TestStopDelaysTheErrorOfAGuardedWrite(t *testing.T) {
 		if err := c.nodes[0].Stop(); err != nil || time.Since(began) != 0 {
 			t.Errorf("the stop ends with %v after %v", err, time.Since(began))
 		}
-		r := <-result
-		if waited := time.Since(began); r.Code != contract.CodeStopped || r.Outcome != clientop.Unknown || waited == 0 || waited > 2*time.Second {
-			t.Errorf("the write ends with %v and the outcome %v after %v", r.Code, r.Outcome, waited)
-		}
+		r = <-result
+		waited = time.Since(began)
 	})
+	return r, waited
 }
