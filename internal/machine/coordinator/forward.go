@@ -108,34 +108,44 @@ func (f *forwarding) begin(_ core.Now, out *core.Out) outcome {
 	}
 	if r.each {
 		// An overwrite reads in the other datacentres before it mints its version. On a long link,
-		// one owner after the other would run out of time. After a start, this node has not measured the link yet.
-		f.giveMoreTime(cmp.Or(2*r.c.longestForeignTrip(), r.c.config.PeerTimeout))
+		// one owner after the other would run out of time.
+		f.giveMoreTime(f.timeAcrossLink(r.c.longestForeignTrip()))
 	}
-	if r.Options.Overwrite {
-		f.giveMoreTime(f.timeBetweenOwners())
-	}
+	f.giveMoreTime(f.timeBetweenOwners())
 	return then(settle)
 }
 
-// timeBetweenOwners returns the time that an owner may need for the two round trips of an overwrite to the other owners.
+// timeBetweenOwners returns the time that an owner may need for its round trips to the other owners.
 func (f *forwarding) timeBetweenOwners() (longest time.Duration) {
 	c := f.r.c
 	for _, l := range c.view.Layouts.Live {
 		for _, owner := range l.Owners(f.r.partition) {
 			peer, _ := c.view.Peer(owner)
-			longest = max(longest, f.twoTrips(peer.Trip, peer.Remote))
+			longest = max(longest, f.timeForTrips(peer.Trip, peer.Remote))
 		}
 	}
 	return longest
 }
 
-// twoTrips returns the time that an overwrite gets for its read and its write at a peer. remote is that of a core.Peer.
-func (f *forwarding) twoTrips(trip time.Duration, remote bool) time.Duration {
-	if remote {
-		return 2 * trip
+// timeForTrips returns the extra time that the write gets for its round trips to a peer. remote is that of a core.Peer.
+func (f *forwarding) timeForTrips(trip time.Duration, remote bool) time.Duration {
+	switch {
+	case remote:
+		return f.timeAcrossLink(trip)
+	case f.r.Options.Overwrite:
+		// Within a datacentre a long trip is a fault, which must not delay the change to the next owner.
+		return min(2*trip, f.r.c.config.PeerTimeout)
 	}
-	// Within a datacentre a long trip is a fault, which must not delay the change to the next owner.
-	return min(2*trip, f.r.c.config.PeerTimeout)
+	return 0
+}
+
+// timeAcrossLink returns the time for a read and a write in another datacentre.
+func (f *forwarding) timeAcrossLink(trip time.Duration) time.Duration {
+	if trip == 0 {
+		// A node that has just started has not measured the link yet.
+		return f.r.c.config.PeerTimeout
+	}
+	return 2 * trip
 }
 
 // listOwners makes the other owners the peers, the fastest one first. An overwrite goes to the first one that is alive,
@@ -232,10 +242,10 @@ func (f *forwarding) refused(now core.Now, p *peer, m *core.Refused) (failed boo
 	if m.Clock != 0 {
 		f.readClock(now, p, m.Clock)
 	}
-	if t.asksClock && f.r.Options.Overwrite {
-		// The view may not have the round trip yet, as after a start. The owner needs two more, for its read and its write.
+	if t.asksClock {
+		// The view may not have the round trip yet, as after a start.
 		owner, _ := f.r.c.view.Peer(p.Node)
-		p.slack = max(p.slack, f.twoTrips(now.Mono-p.sent, owner.Remote))
+		p.slack = max(p.slack, f.timeForTrips(now.Mono-p.sent, owner.Remote))
 	}
 	if t.asksClock || m.Why == core.RefusedLate && t.late <= maxLate {
 		p.State = quorum.Idle

@@ -226,6 +226,25 @@ func TestOverwriteGetsAllTheTimeForAnOwnerInAnotherDatacentre(t *testing.T) {
 	}
 }
 
+// A cluster that is not divided has owners in several datacentres, so each kind of write may cross the link.
+func TestPutGetsTimeForAnOwnerInAnotherDatacentre(t *testing.T) {
+	timeWith := func(remote bool, trip time.Duration) time.Duration {
+		b := newBench(t, "f", 6)
+		b.setTrips(trip)
+		for i := range b.Coordinator.view.Peers {
+			b.Coordinator.view.Peers[i].Remote = remote
+		}
+		b.submit(b.put(false))
+		return b.take(b.sent[0].To).Msg.(*core.Forward).BeginBy - b.peerClock()
+	}
+	const notMeasured, peerTimeout = 0, 300 * ms
+	for trip, want := range map[time.Duration]time.Duration{100 * ms: 200 * ms, notMeasured: peerTimeout} {
+		if local, remote := timeWith(false, trip), timeWith(true, trip); (remote - local).Round(10*ms) != want {
+			t.Errorf("with a round trip of %v, the owner has %v in this datacentre, and %v in another one", trip, local, remote)
+		}
+	}
+}
+
 func TestForwardGetsOnlyWhatIsLeftOfItsTime(t *testing.T) {
 	b := newBench(t, "f", 6)
 	r := b.put(false)
