@@ -120,12 +120,12 @@ func TestAbandonedWritesAfterShortPause(t *testing.T) {
 }
 
 // TestAbandonedWriteThatIsReadLate keeps a node from reaching a write until long after its pause, as a lack of CPU time would. The write
-// is behind large replies, which its client does not read at first.
+// is behind more replies than the node keeps in memory, and its client does not read them at first.
 func TestAbandonedWriteThatIsReadLate(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 1, "--engine", "memory", "--n", "1", "--r", "1", "--w", "1")
+	nodes := startNodes(t, 1, "--engine", "memory", "--n", "1", "--r", "1", "--w", "1", "--request-memory-bytes", "16MiB")
 	p := nodes[0]
-	const size, reads = 1 << 19, 200
+	const size, reads = 1 << 16, 1500
 	until(t, "a large value", func() error {
 		set := fmt.Sprintf("*2\r\n$6\r\nSELECT\r\n$3\r\n100\r\n*3\r\n$3\r\nSET\r\n$5\r\nlarge\r\n$%d\r\n%s\r\n", size, strings.Repeat("v", size))
 		replies := sendAndClose(t, p.Addr, sendingText(set))()
@@ -140,8 +140,8 @@ func TestAbandonedWriteThatIsReadLate(t *testing.T) {
 	resumeAll(t, nodes)
 	time.Sleep(3 * clientop.BacklogTime) // real time: how late the node reads the write
 
-	if replies := readReplies(); len(replies) < reads*size {
-		t.Fatalf("the replies have only %d bytes, so the node has not reached the write", len(replies))
+	if replies := readReplies(); strings.HasSuffix(replies, "+OK\r\n") {
+		t.Errorf("the last reply is OK; want the write refused")
 	}
 	if code, _, _, err := p.get("late", ""); code != http.StatusNotFound {
 		t.Errorf("the abandoned write was executed: %d, %v", code, err)
