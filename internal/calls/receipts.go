@@ -75,7 +75,7 @@ func (r *receipts) note(key uint64, before receipt, w retry.Write, quietAt time.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if other := s.find(key); other.serial != before.serial { // a concurrent write has ended
-		after.Receipt = other.Join(after.Receipt)
+		after.Receipt = other.RememberedAt(w.At).Join(after.Receipt)
 		if other.quietAt.After(after.quietAt) {
 			after.quietAt = other.quietAt
 		}

@@ -8,6 +8,19 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
+// A network partition separates two writes of a client, so the context of the second one does not cover the first one.
+func TestLongContextKeepsEarlierWrites(t *testing.T) {
+	var long version.Clock
+	for seq := range uint64(id.LongClockEntries + 1) {
+		long = long.Join(clockOf(seq + 2))
+	}
+	first := clockOf(1)
+	r := Receipt{}.After(Write{Acknowledged: true, Context: first}).After(Write{Acknowledged: true, Context: long})
+	if !r.ForOverwrite().Dominates(first) {
+		t.Error("an overwrite would leave the first write")
+	}
+}
+
 // The cluster removes entries only from long clocks, so only their receipts could bring such entries back.
 func TestLongContextIsForgottenSoon(t *testing.T) {
 	for entries, want := range map[int]int{id.ShortenClockEntries: id.ShortenClockEntries, id.ShortenClockEntries + 1: 0} {

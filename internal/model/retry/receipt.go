@@ -85,10 +85,6 @@ func (r Receipt) After(w Write) Receipt {
 // Join returns the receipt for the writes of r and of a later one.
 func (r Receipt) Join(later Receipt) Receipt {
 	written := r.written.Join(later.written)
-	if written.Len() > id.LongClockEntries && later.written.Len() > 0 {
-		// The entries that the cluster removes would pile up in the receipt of a client that never overwrites the key.
-		written = later.written.Join(r.written.OnlyCuts())
-	}
 	since := min(cmp.Or(r.since, later.since), cmp.Or(later.since, r.since))
 	return Receipt{written: written.WithLatestCuts(maxCuts), failed: r.failed.Join(later.failed).WithLatestCuts(maxCuts), since: since}
 }
