@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -70,6 +71,13 @@ func outdatedWrite(t *testing.T) string {
 	}
 	if s.w.report.Stats.Excuses[outdatedLayout] == 0 {
 		return "the single copy needs no excuse"
+	}
+	noted := func(c checker) bool {
+		missing, ok := c.(*missingChecker)
+		return ok && len(missing.fewCopies) > 0
+	}
+	if !slices.ContainsFunc(s.w.checkers, noted) {
+		return "the checker of pending hints expects reads to find the single copy"
 	}
 	return s.end()
 }

@@ -25,6 +25,8 @@ type missingChecker struct {
 	// announced has the latest record that each node has gossiped, and announcedAt when one has last changed its hints.
 	announced   [maxNodes]core.Member
 	announcedAt time.Duration
+	// fewCopies has the writes that a node has acknowledged with fewer than W copies, after it had found all voters lost.
+	fewCopies []*write
 }
 
 func (c *missingChecker) observe(e event) {
@@ -37,6 +39,15 @@ func (c *missingChecker) observe(e event) {
 			c.checkDeleteStored(e.by, o, e.result)
 			c.checkHintsRead(e.by, e.attempt, e.result)
 		}
+		c.noteFewCopies(e.by, e.attempt.operation, e.result)
+	}
+}
+
+// noteFewCopies records a write that an outdated layout has placed. Its copy may be at a node that is neither an owner nor a fallback.
+func (c *missingChecker) noteFewCopies(p *process, o *operation, r *clientop.Result) {
+	hasFewCopies := o.write != nil && r.Outcome == clientop.Written && r.Required < o.write.required
+	if hasFewCopies && len(viewsWithoutVoters(c.nodes, p, o)) > 0 {
+		c.fewCopies = append(c.fewCopies, o.write)
 	}
 }
 
@@ -125,7 +136,9 @@ func (c *missingChecker) checkHintsRead(p *process, a *attempt, r *clientop.Resu
 	c.verify(func() {
 		c.stillNeeded(k, missed).Each(func(i int) {
 			m := &k.mints[i]
-			if wr := m.write; wr.ended < knownUntil && m.home == o.answeredIn && wr.required >= c.plan.W && !o.lostBefore.Has(i) {
+			wr := m.write
+			isOwed := wr.ended < knownUntil && m.home == o.answeredIn && wr.required >= c.plan.W && !o.lostBefore.Has(i)
+			if isOwed && !c.excusedIf(slices.Contains(c.fewCopies, wr), outdatedLayout) {
 				c.fail("pending hints", "%v answers %v of %s without %v of write %d, which was acknowledged %v before, although all nodes are connected",
 					p.id, o.op, k.key, m.dot, wr.number, a.began-wr.ended)
 			}
