@@ -20,6 +20,20 @@ func (c removalChecker) observe(e event) {
 		c.checkRemovedKey(e.by, e.view, e.key)
 	case longEqual:
 		c.checkRemovedMints(e.key, e.deleted)
+	case sent:
+		if m, ok := e.envelope.Msg.(*core.Confirm); ok && !c.healing {
+			c.noteRoundDuringFaults(m)
+		}
+	}
+}
+
+// noteRoundDuringFaults records how long a round may keep its keys. The faults can make it fail, and no other round takes the keys before
+// it has ended.
+func (c removalChecker) noteRoundDuringFaults(m *core.Confirm) {
+	for _, candidate := range m.Keys {
+		if k := c.history.byKey[string(candidate.Key.Bytes())]; k != nil {
+			k.inRoundUntil = c.now + c.plan.TTL
+		}
 	}
 }
 
@@ -137,13 +151,14 @@ func (c removalChecker) checkReplacedGone(p *process, k *keyHistory, set version
 // and any other key must not have many unused clock entries. Entries may go in several steps,
 // each of which takes another removalTime. The removal of hidden lives is such a step.
 func (c removalChecker) checkRemovedMints(k *keyHistory, deleted bool) {
+	isOverdue := c.now-max(k.entryRemovedAt, k.livesRemovedAt) > c.plan.removalTime()
 	for p := range c.members() {
 		switch set := p.latest[k.index]; {
 		case deleted && !set.IsEmpty():
 			c.fail("forgetting", "%v still has %s, although all owners have long had the same tombstone: %v", p.id, k.key, set.Clock)
-		case !deleted && len(set.Clock.Cuts()) > id.ShortenCuts && c.now-max(k.entryRemovedAt, k.livesRemovedAt) > c.plan.removalTime():
+		case !deleted && len(set.Clock.Cuts()) > id.ShortenCuts && isOverdue && c.now-k.inRoundUntil > c.plan.removalTime():
 			c.fail("forgetting", "%v still has many cuts of %s, although all owners have long had the same value: %v", p.id, k.key, set.Clock)
-		case !deleted && set.Unused() > 0 && set.Clock.Len() > id.ShortenClockEntries && c.now-max(k.entryRemovedAt, k.livesRemovedAt) > c.plan.removalTime():
+		case !deleted && set.Unused() > 0 && set.Clock.Len() > id.ShortenClockEntries && isOverdue:
 			c.fail("forgetting", "%v still has unused clock entries of %s, although all owners have long had the same value: %v", p.id, k.key, set.Clock)
 		}
 	}

@@ -51,6 +51,7 @@ type keyHistory struct {
 	everRemoved      bool          // an owner has removed the key at some time
 	written          time.Duration // time of the latest mint
 	entryRemovedAt   time.Duration // when a clock entry was last removed
+	inRoundUntil     time.Duration // the latest end of a removal round that has taken the key during the faults
 
 	// lost has the mints that are on no disk any more. notRestored has those that a node has lost with its disk, until all owners
 	// have them again, and reverted those of them that an old copy of a disk lacks. See lostdisk.go.
