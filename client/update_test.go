@@ -54,7 +54,7 @@ func TestCountersLoseNothing(t *testing.T) {
 	const clients, each = 4, 60
 	nodes := startCluster(t, 3, memoryConfig())
 	cut := newCutter()
-	cfg := patient()
+	cfg := soonQuiet() // a put may lose its connection several times, and waits after each
 	cfg.Dial = cut.dial
 	key := func(i int) string { return fmt.Sprint("counter-", i%3) }
 	var counting sync.WaitGroup
