@@ -15,19 +15,18 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/auth/secret"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/testkit/conform"
+	"github.com/dynamo-kv/dynamo/internal/testkit/leaks"
 )
 
 // TestMain also compares all requests of http.DefaultClient, and their answers, with the OpenAPI description.
 func TestMain(m *testing.M) {
 	var checker conform.Checker
 	http.DefaultClient.Transport = checker.Transport(http.DefaultTransport.(*http.Transport))
-	goleak.VerifyTestMain(checker.Tests(m))
+	leaks.Main(checker.Tests(m))
 }
 
 // memoryConfig returns a fast configuration with data in memory. DYNAMO_ENGINE and DYNAMO_TRANSPORT

@@ -16,14 +16,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/ops/bench/keys"
+	"github.com/dynamo-kv/dynamo/internal/testkit/leaks"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { leaks.Main(m) }
 
 // fakeDB is a database in the virtual time of a synctest bubble. The latency and the error of
 // an operation depend on its start, which counts from the creation of the database.

@@ -5,15 +5,14 @@ import (
 	"path/filepath"
 	"testing"
 
-	"go.uber.org/goleak"
-
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/bolt"
+	"github.com/dynamo-kv/dynamo/internal/testkit/leaks"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { leaks.Main(m) }
 
 func options(dir string, create bool) bolt.Options {
 	return bolt.Options{Logger: slog.New(slog.DiscardHandler), Folder: dir, Create: create}

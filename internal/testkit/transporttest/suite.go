@@ -3,7 +3,7 @@ package transporttest
 import (
 	"testing"
 
-	"go.uber.org/goleak"
+	"github.com/dynamo-kv/dynamo/internal/testkit/leaks"
 )
 
 // Run runs the tests for a protocol. Each test checks that no goroutine is
@@ -38,8 +38,7 @@ func Run(t *testing.T, p Protocol) {
 		{"UnknownMessages", testUnknownMessages},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			before := goleak.IgnoreCurrent()
-			t.Cleanup(func() { goleak.VerifyNone(t, before) }) // runs after the cleanups of the test
+			leaks.Check(t)
 			c.test(t, &loopback{Protocol: p})
 		})
 	}
