@@ -379,11 +379,11 @@ func (f *forwarding) askNext(now core.Now, out *core.Out) outcome {
 			return o
 		}
 	}
-	if r.calls.isOpen() {
-		return then(wait)
-	}
 	if p := r.calls.inState(quorum.Skipped); p != nil {
 		r.ask(now, p, out) // there is no other node to ask, and this one may be alive
+		return then(wait)
+	}
+	if r.calls.isOpen() { // a node that has not answered in time may still do so
 		return then(wait)
 	}
 	return f.fail()
