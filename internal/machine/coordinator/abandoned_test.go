@@ -11,7 +11,7 @@ import (
 // closedConnection is the origin of a client that has closed its connection.
 type closedConnection struct{}
 
-func (closedConnection) IsClosed(time.Duration) bool { return true }
+func (closedConnection) IsClosedAndSilent(time.Duration) bool { return true }
 
 // The node pauses while an overwrite reads. Its client gives up, and may write a newer value elsewhere.
 func TestAbandonedWriteIsNotMinted(t *testing.T) {

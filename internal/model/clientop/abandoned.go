@@ -8,9 +8,9 @@ const CloseCheckTime = 10 * time.Second
 
 // Origin is the connection or call in which a request has arrived.
 type Origin interface {
-	// IsClosed reports whether the client has closed it, even if this node has not read that far. It returns false if data has
-	// reached the socket less than silence ago. It may cost system calls.
-	IsClosed(silence time.Duration) bool
+	// IsClosedAndSilent reports whether the client has closed it, and no data has reached the socket for the time silence. This node
+	// need not have read that far. It may cost system calls.
+	IsClosedAndSilent(silence time.Duration) bool
 }
 
 // IsAbandoned reports whether the request is a write that has waited during a pause of this node, and whose client has closed its
@@ -28,9 +28,9 @@ func HasGivenUp(origin Origin, sincePause, sinceRead time.Duration) bool {
 	case origin == nil || readAfter >= CloseCheckTime:
 		return false
 	case readAfter < BacklogTime:
-		return origin.IsClosed(0)
+		return origin.IsClosedAndSilent(0)
 	default:
 		// The node may have read the request late. The socket knows when it has arrived.
-		return origin.IsClosed(sincePause - BacklogTime)
+		return origin.IsClosedAndSilent(sincePause - BacklogTime)
 	}
 }

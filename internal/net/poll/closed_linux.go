@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// IsClosed reports whether either side has closed a TCP connection, even if unread data precedes the end. It returns false if
+// IsClosedAndSilent reports whether either side has closed a TCP connection, even if unread data precedes the end. It returns false if
 // data has arrived less than silence ago and this side is still open. It does not wait.
-func IsClosed(c net.Conn, silence time.Duration) bool {
+func IsClosedAndSilent(c net.Conn, silence time.Duration) bool {
 	for {
 		outer, ok := c.(interface{ NetConn() net.Conn })
 		if !ok {

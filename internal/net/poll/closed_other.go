@@ -7,5 +7,5 @@ import (
 	"time"
 )
 
-// IsClosed returns false, because only Linux reports the end of a connection before its data is read.
-func IsClosed(net.Conn, time.Duration) bool { return false }
+// IsClosedAndSilent returns false, because only Linux reports the end of a connection before its data is read.
+func IsClosedAndSilent(net.Conn, time.Duration) bool { return false }

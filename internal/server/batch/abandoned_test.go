@@ -14,7 +14,9 @@ type connection struct {
 	silence time.Duration // since its last data
 }
 
-func (c connection) IsClosed(silence time.Duration) bool { return c.closed && c.silence >= silence }
+func (c connection) IsClosedAndSilent(silence time.Duration) bool {
+	return c.closed && c.silence >= silence
+}
 
 func TestOnlyAbandonedWritesAreDropped(t *testing.T) {
 	const paused, now = time.Second, 2 * time.Second

@@ -7,9 +7,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
 )
 
-// IsClosed implements clientop.Origin. It is called only after a pause of the node.
-func (t *session) IsClosed(silence time.Duration) bool {
-	if !t.abandoned.Load() && poll.IsClosed(t.conn.Conn, silence) {
+// IsClosedAndSilent implements clientop.Origin. It is called only after a pause of the node.
+func (t *session) IsClosedAndSilent(silence time.Duration) bool {
+	if !t.abandoned.Load() && poll.IsClosedAndSilent(t.conn.Conn, silence) {
 		t.abandoned.Store(true)
 	}
 	return t.abandoned.Load()

@@ -16,13 +16,13 @@ type Origin struct {
 	Done <-chan struct{} // closed when the client cancels the call; may be nil
 }
 
-// IsClosed implements clientop.Origin.
-func (o *Origin) IsClosed(silence time.Duration) bool {
+// IsClosedAndSilent implements clientop.Origin.
+func (o *Origin) IsClosedAndSilent(silence time.Duration) bool {
 	select {
 	case <-o.Done:
 		return true
 	default:
-		return poll.IsClosed(o.Conn, silence)
+		return poll.IsClosedAndSilent(o.Conn, silence)
 	}
 }
 

@@ -31,9 +31,9 @@ func (w *workload) connect(r *clientop.Request, a *attempt) {
 	}
 }
 
-// IsClosed implements clientop.Origin. A simulated node reads each request as soon as it runs, so none that it reads after the
+// IsClosedAndSilent implements clientop.Origin. A simulated node reads each request as soon as it runs, so none that it reads after the
 // backlog has arrived earlier.
-func (a *attempt) IsClosed(silence time.Duration) bool { return a.done && silence == 0 }
+func (a *attempt) IsClosedAndSilent(silence time.Duration) bool { return a.done && silence == 0 }
 
 // abandonedChecker checks that no write begins whose client has closed its connection during a pause of the node.
 type abandonedChecker struct{ *facts }
