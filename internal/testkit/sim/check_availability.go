@@ -289,7 +289,10 @@ func (c availabilityChecker) checkReduced(p *process, a *attempt, r *clientop.Re
 	if !c.mayReduce(o) || r.Acknowledged == 0 {
 		c.fail("reduced quorum", "%v answers %v of %s with %d of %d votes", p.id, o.op, o.key.key, r.Acknowledged, r.Required)
 	}
-	if c.plan.Noise.Share == 0 && p.joinedAt+c.recoveryTime() < a.began && c.undisturbedSince(a.began-c.breakerTimeout()) {
+	// A cut between datacentres is no disturbance, but disks may remain unverified until it ends.
+	since := a.began - c.breakerTimeout()
+	avoided := slices.ContainsFunc(c.nodes, func(q *process) bool { return q.avoidsPeers() || q.lostDisk.avoidedPeersUntil > max(0, since) })
+	if c.plan.Noise.Share == 0 && p.joinedAt+c.recoveryTime() < a.began && c.undisturbedSince(since) && !avoided {
 		c.fail("reduced quorum", "%v answers %v of %s with %d of %d votes without a fault", p.id, o.op, o.key.key, r.Acknowledged, r.Required)
 	}
 }

@@ -20,6 +20,9 @@ func (c oldDiskChecker) observe(e event) {
 		if e.of.view == nil || e.of.view.Unverified {
 			e.of.lostDisk.unverifiedUntil = c.now
 		}
+		if e.of.avoidsPeers() {
+			e.of.lostDisk.avoidedPeersUntil = c.now
+		}
 		if c.now-e.of.lostDisk.unverifiedUntil > time.Minute {
 			e.of.lostDisk.showsCopy = false
 		}

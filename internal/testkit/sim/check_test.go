@@ -240,6 +240,30 @@ func TestReducedQuorums(t *testing.T) {
 	s.expect("lost write")
 }
 
+// Without a fault, a quorum is reduced only while a node that has set its disk aside avoids a peer in its datacentre.
+func TestReducedQuorumBesideAvoidedPeer(t *testing.T) {
+	for name, c := range map[string]struct {
+		peer core.Peer
+		want []string
+	}{
+		"trusted": {core.Peer{ID: "n1"}, []string{"reduced quorum"}},
+		"remote":  {core.Peer{ID: "n1", Avoided: true, Remote: true}, []string{"reduced quorum"}},
+		"avoided": {core.Peer{ID: "n1", Avoided: true}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStory(t)
+			s.w.plan.MinW, s.w.now = 1, time.Hour
+			n1, n2 := s.w.nodes[0], s.w.nodes[1]
+			n1.view, n2.view = s.view(), s.view()
+			n2.lostDisk.hasSetAside, n2.view.Peers = true, []core.Peer{c.peer}
+			o, _, _ := s.put(version.Siblings{}, nil)
+			reduced := &clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written, Acknowledged: 1, Required: 2}
+			availabilityChecker{s.w.facts}.checkReduced(n1, &attempt{operation: o, began: s.w.now}, reduced)
+			s.expect(c.want...)
+		})
+	}
+}
+
 func TestContexts(t *testing.T) {
 	s := newStory(t)
 	_, set, _ := s.put(version.Siblings{}, nil)

@@ -43,6 +43,8 @@ type lostDiskState struct {
 	revertedOld             bool // a Cluster has given the node an old copy, which others may not recognize
 	// unverifiedUntil is when the node's latest view ended in which its disk was not verified, or when it got its first view.
 	unverifiedUntil time.Duration
+	// avoidedPeersUntil is when the node's latest view ended in which avoidsPeers was true.
+	avoidedPeersUntil time.Duration
 	// showsCopy is set from the restore of a copy until a minute after its verification. The disk has the proof of its age for so long.
 	showsCopy bool
 	// onOldCopy is set while the disk is a copy that is older than id.MaxDiskAge.
@@ -50,6 +52,12 @@ type lostDiskState struct {
 	pair        int        // Fault.Pair of the node's latest old copy
 	hasSetAside bool       // the data directory has data that the node has set aside
 	firstStamp  core.Stamp // of the layouts on the disk when the process began
+}
+
+// avoidsPeers reports whether a node has set an old disk aside, and does not use a running member of its datacentre, because that
+// member's disk is not verified yet.
+func (p *process) avoidsPeers() bool {
+	return p.lostDisk.hasSetAside && p.view != nil && slices.ContainsFunc(p.view.Peers, func(q core.Peer) bool { return q.Avoided && !q.Remote })
 }
 
 // diskCopy is a copy of the disk of a running node.
