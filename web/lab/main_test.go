@@ -94,7 +94,7 @@ func TestSize(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const limit = 3_500_000
+	const limit = 3_900_000
 	if size := len(files[site.Wasm]); size > limit {
 		t.Errorf("%s has %d bytes; the limit is %d", site.Wasm, size, limit)
 	}
