@@ -199,7 +199,7 @@ func (c *fullCluster) flushAndDelete() {
 	db := redis.NewClient(&redis.Options{Addr: c.running[0].Addr, DB: guardedDatabase, ReadTimeout: spaceTimeout, MaxRetries: -1})
 	defer func() { _ = db.Close() }()
 	err := db.FlushDB(c.t.Context()).Err()
-	for try := 0; try < 3 && err != nil && strings.Contains(err.Error(), "(timeout)"); try++ { // the machine is overloaded
+	for try := 0; try < 3 && isFlushOverloaded(err); try++ {
 		err = db.FlushDB(c.t.Context()).Err()
 	}
 	must(c.t, err)
@@ -214,6 +214,12 @@ func (c *fullCluster) flushAndDelete() {
 		}
 		return nil
 	})
+}
+
+// isFlushOverloaded reports whether FLUSHDB has an error of an overloaded machine. While one node is down, the majority is
+// missing as soon as the other peer does not answer for a second.
+func isFlushOverloaded(err error) bool {
+	return err != nil && (strings.Contains(err.Error(), "(timeout)") || strings.Contains(err.Error(), "(no majority)"))
 }
 
 // awaitWrites waits until no node is full, and each one accepts large values in each kind of database.
