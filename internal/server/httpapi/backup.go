@@ -146,6 +146,11 @@ func (s *Server) parseBackup(w http.ResponseWriter, r *http.Request) (*dump.Quer
 	if err := s.parseAfter(q, values); err != nil {
 		return nil, err
 	}
+	if partial := r.Header.Get(backup.PartialHeader); partial != "" {
+		if q.Partial, err = parseBool(backup.PartialHeader, partial); err != nil {
+			return nil, err
+		}
+	}
 	skip := false
 	if values.Has("skip_guarded") {
 		skip, err = parseFlag("skip_guarded", values.Get("skip_guarded"))
@@ -153,7 +158,7 @@ func (s *Server) parseBackup(w http.ResponseWriter, r *http.Request) (*dump.Quer
 	if err == nil && r.Method == http.MethodPost {
 		q.Known, err = s.readBody(w, r)
 	}
-	q.Partial = r.Header.Get(backup.PartialHeader) == "true" && q.Known == nil
+	q.Partial = q.Partial && q.Known == nil
 	// A request for guarded keys would make a cluster that has had none decide on a guard.
 	q.Guarded = !skip && (st.Guard != nil || q.After.IsGuarded() || q.Known != nil && q.Known.HasGuarded())
 	return q, err

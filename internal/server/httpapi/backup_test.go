@@ -62,6 +62,10 @@ func TestBackupRefusals(t *testing.T) {
 	if wantStatus(t, w, 400); !strings.Contains(w.Body.String(), "web pages") {
 		t.Error(w.Body)
 	}
+	w = call(t, f, http.MethodGet, "/v1/backup?partition=0", "", backup.PartialHeader, "yes")
+	if wantStatus(t, w, 400); !strings.Contains(w.Body.String(), "must be true or false") {
+		t.Error(w.Body)
+	}
 	f.status.Layouts.Live = nil
 	wantStatus(t, call(t, f, http.MethodGet, "/v1/backup?partition=0", ""), http.StatusServiceUnavailable)
 }
