@@ -24,3 +24,12 @@ def map_case(_: schemathesis.HookContext, case: schemathesis.Case) -> schemathes
                 for name in pair[choices >> i & 1]:
                     part.pop(name, None)
     return case
+
+
+@schemathesis.hook
+def filter_case(_: schemathesis.HookContext, case: schemathesis.Case) -> bool:
+    """Leave out requests whose only mistake is an unknown header, which HTTP allows.
+
+    Schemathesis does so itself, unless the request also has a header with a number.
+    """
+    return "x-schemathesis-unknown-property" not in (case.headers or {})
