@@ -44,14 +44,14 @@ func showClock(w http.ResponseWriter, r *http.Request) {
 // parseAttempt parses the headers that single writes and batches share.
 func parseAttempt(r *http.Request) (a attempt, err error) {
 	beginBy, err := oneHeader(r.Header, HeaderBeginBy)
-	if err == nil && beginBy != "" {
+	if err == nil && len(r.Header[HeaderBeginBy]) > 0 {
 		a.limited, err = rules.WithBeginBy(r.Context(), HeaderBeginBy, beginBy)
 	}
 	if err != nil {
 		return a, err
 	}
 	text, err := oneHeader(r.Header, HeaderAttempt)
-	if err != nil || text == "" {
+	if err != nil || len(r.Header[HeaderAttempt]) == 0 {
 		return a, err
 	}
 	number, err := strconv.ParseUint(text, 10, 8)

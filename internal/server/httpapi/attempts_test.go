@@ -53,6 +53,8 @@ func TestInvalidAttempts(t *testing.T) {
 	for name, headers := range map[string][]string{
 		"a large number":      numbered(w, "256"),
 		"no deadline":         {HeaderIdempotencyKey, w.String(), HeaderAttempt, "1"},
+		"empty number":        {HeaderAttempt, ""},
+		"empty deadline":      {HeaderBeginBy, ""},
 		"no key":              {HeaderAttempt, "1", HeaderBeginBy, "1"},
 		"a malformed time":    {HeaderBeginBy, "soon"},
 		"a malformed receipt": numbered(w, "1", HeaderReceipts, "AAAA"),

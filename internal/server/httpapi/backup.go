@@ -146,8 +146,8 @@ func (s *Server) parseBackup(w http.ResponseWriter, r *http.Request) (*dump.Quer
 	if err := s.parseAfter(q, values); err != nil {
 		return nil, err
 	}
-	if partial := r.Header.Get(backup.PartialHeader); partial != "" {
-		if q.Partial, err = parseBool(backup.PartialHeader, partial); err != nil {
+	if partial := r.Header.Values(backup.PartialHeader); len(partial) > 0 {
+		if q.Partial, err = parseBool(backup.PartialHeader, partial[0]); err != nil {
 			return nil, err
 		}
 	}
