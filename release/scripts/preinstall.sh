@@ -1,7 +1,7 @@
 #!/bin/sh
 # Refuses an upgrade after which the node would not start, while the old program is still in place. Releases
-# up to 0.9 let a node listen on a network without a secret. For an upgrade dpkg passes "upgrade", and rpm
-# passes 2 or more.
+# up to 0.9 accept an empty settings file, and let a node listen on a network without a secret. For an upgrade
+# dpkg passes "upgrade", and rpm passes 2 or more.
 set -e
 
 case "$1" in
@@ -10,6 +10,11 @@ upgrade | [2-9]) ;;
 esac
 
 file=${DYNAMO_CONFIG:-/etc/dynamo.yaml}
+if [ -r "$file" ] && ! grep -q '[^[:space:]]' "$file"; then
+	echo "dynamo: not upgraded, because $file is empty. If that is intended, write the line '# end of file' into it, and repeat the upgrade." >&2
+	exit 1
+fi
+
 variables=$(systemctl show --property Environment --value dynamo 2>/dev/null | tr ' ' '\n' | grep '^DYNAMO_' || true)
 
 # The old program does not know these two settings.

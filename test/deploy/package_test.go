@@ -16,7 +16,8 @@ func TestPackageChecksTheSettings(t *testing.T) {
 	}
 	const public, certificates = "listen: 10.0.0.1:7171\n", "tls-cert: c\ntls-key: k\ntls-ca: a\n"
 	for text, starts := range map[string]bool{
-		"":                         true,
+		"":                         false,
+		"# end of file":            true,
 		"listen: '[::1]:7171'":     true,
 		"listen: localhost:7171":   true,
 		"monitor-listen: :9090":    true,
@@ -46,7 +47,7 @@ func TestPackageChecksTheSettings(t *testing.T) {
 			script := exec.CommandContext(t.Context(), "sh", "../../release/scripts/preinstall.sh", argument)
 			script.Env = []string{"DYNAMO_CONFIG=" + file, "PATH=" + bin + ":/usr/bin:/bin"}
 			said, err := script.CombinedOutput()
-			if refused := err != nil && strings.Contains(string(said), "insecure: true"); refused != (isUpgrade && !starts) {
+			if refused := err != nil && strings.Contains(string(said), "not upgraded"); refused != (isUpgrade && !starts) {
 				t.Errorf("%s with %q: %v\n%s", argument, text, err, said)
 			}
 		}
