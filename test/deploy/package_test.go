@@ -43,11 +43,15 @@ func TestPackageChecksTheSettings(t *testing.T) {
 		if said, err := exec.CommandContext(t.Context(), program, "serve", "--config", file, "--print-config").CombinedOutput(); (err == nil) != starts {
 			t.Errorf("the program with %q: %v\n%s", text, err, said[max(0, len(said)-500):])
 		}
+		advice := "insecure: true"
+		if text == "" {
+			advice = "# end of file"
+		}
 		for argument, isUpgrade := range map[string]bool{"upgrade": true, "2": true, "install": false, "1": false} {
 			script := exec.CommandContext(t.Context(), "sh", "../../release/scripts/preinstall.sh", argument)
 			script.Env = []string{"DYNAMO_CONFIG=" + file, "PATH=" + bin + ":/usr/bin:/bin"}
 			said, err := script.CombinedOutput()
-			if refused := err != nil && strings.Contains(string(said), "not upgraded"); refused != (isUpgrade && !starts) {
+			if refused := err != nil && strings.Contains(string(said), advice); refused != (isUpgrade && !starts) {
 				t.Errorf("%s with %q: %v\n%s", argument, text, err, said)
 			}
 		}
