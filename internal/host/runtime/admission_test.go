@@ -9,15 +9,14 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
-// foreground sends puts with W=3 from several callers for this length of time. It returns the
+// foreground sends puts with this W from several callers for this length of time. It returns the
 // duration of each put, sorted.
-func foreground(t *testing.T, all []*member, length time.Duration) []time.Duration {
+func foreground(t *testing.T, all []*member, w int, length time.Duration) []time.Duration {
 	t.Helper()
 	const callers, pause = 8, 2 * time.Millisecond
 	took := make([][]time.Duration, callers)
@@ -30,7 +29,7 @@ func foreground(t *testing.T, all []*member, length time.Duration) []time.Durati
 				began := time.Now()
 				r := all[c%2].Do(t.Context(), &clientop.Request{
 					Op: clientop.OpPut, Key: kvstore.NewKey(fmt.Appendf(nil, "foreground-%d", i%997)), Value: []byte("v"),
-					Options: clientop.Options{Overwrite: true, W: 3},
+					Options: clientop.Options{Overwrite: true, W: w},
 				}, 2*time.Second)
 				if r.Outcome != clientop.Written {
 					t.Errorf("put: %v", r.Code)
@@ -64,23 +63,21 @@ func repair(t *testing.T, admit bool, target time.Duration) (alone, beside time.
 		for i := range keys {
 			all[i%3].put(t, i)
 		}
-		alone = p99(foreground(t, all, length))
+		alone = p99(foreground(t, all, len(all), length))
 		lost := all[2]
 		lost.loseKeys(t)
 		lost.start(t, network, 2)
-		for _, m := range all[:2] { // a write with W=3 fails at once while its node takes an owner for stopped
-			await(t, m.Runtime, func(s telemetry.ClusterStatus) bool { return s.Members[2].Status == core.Alive })
-		}
 		// Wait until its hash trees are built and all pairs exchange keys.
 		held := func() int {
 			n, _ := lost.data(t)
 			return n
 		}
 		for held() < keys/10 {
-			foreground(t, all, 10*time.Millisecond) // the nodes know that they have clients
+			// The nodes know that they have clients. The third node may not serve yet, so the puts do not wait for it.
+			foreground(t, all, 2, 10*time.Millisecond)
 		}
 		before := held()
-		took := foreground(t, all, length)
+		took := foreground(t, all, len(all), length)
 		beside = p99(took)
 		moved := held() - before
 		b := all[0].Status().Background
