@@ -146,10 +146,9 @@ func (s *Server) parseBackup(w http.ResponseWriter, r *http.Request) (*dump.Quer
 	if err := s.parseAfter(q, values); err != nil {
 		return nil, err
 	}
-	if partial := r.Header.Values(backup.PartialHeader); len(partial) > 0 {
-		if q.Partial, err = parseBool(backup.PartialHeader, partial[0]); err != nil {
-			return nil, err
-		}
+	partial, err := allowsPartial(r.Header)
+	if err != nil {
+		return nil, err
 	}
 	skip := false
 	if values.Has("skip_guarded") {
@@ -158,10 +157,19 @@ func (s *Server) parseBackup(w http.ResponseWriter, r *http.Request) (*dump.Quer
 	if err == nil && r.Method == http.MethodPost {
 		q.Known, err = s.readBody(w, r)
 	}
-	q.Partial = q.Partial && q.Known == nil
+	q.Partial = partial && q.Known == nil
 	// A request for guarded keys would make a cluster that has had none decide on a guard.
 	q.Guarded = !skip && (st.Guard != nil || q.After.IsGuarded() || q.Known != nil && q.Known.HasGuarded())
 	return q, err
+}
+
+// allowsPartial reports whether the client accepts a backup that may lack keys.
+func allowsPartial(h http.Header) (bool, error) {
+	value, err := oneHeader(h, backup.PartialHeader)
+	if err != nil || h[backup.PartialHeader] == nil {
+		return false, err
+	}
+	return parseBool(backup.PartialHeader, value)
 }
 
 // transferPrefix returns the prefix of the keys that a request backs up or restores.

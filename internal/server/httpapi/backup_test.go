@@ -66,6 +66,10 @@ func TestBackupRefusals(t *testing.T) {
 	if wantStatus(t, w, 400); !strings.Contains(w.Body.String(), "must be true or false") {
 		t.Error(w.Body)
 	}
+	w = call(t, f, http.MethodGet, "/v1/backup?partition=0", "", backup.PartialHeader, "true", backup.PartialHeader, "false")
+	if wantStatus(t, w, 400); !strings.Contains(w.Body.String(), "send it once") {
+		t.Error(w.Body)
+	}
 	f.status.Layouts.Live = nil
 	wantStatus(t, call(t, f, http.MethodGet, "/v1/backup?partition=0", ""), http.StatusServiceUnavailable)
 }
