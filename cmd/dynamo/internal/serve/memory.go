@@ -20,10 +20,12 @@ const (
 	cacheShare        = 8
 	recordShare       = 32
 	pebbleRecordShare = 8
-	// With little memory the caches keep their default sizes, because the memory tables of pebble are part of its
-	// cache. But they never use more than a quarter and an eighth.
-	maxCacheShare  = 4
-	maxRecordShare = 8
+	// With little memory the engine's cache keeps its default size, because the memory tables of pebble are part of it.
+	// But it never uses more than a quarter.
+	maxCacheShare = 4
+	// Below littleMemory the cache of records uses a 16th. The garbage collector needs the rest during bursts of large reads.
+	littleMemory      = 512 << 20
+	littleRecordShare = 16
 	// minCacheBytes is the lowest value of both settings, and of max-memory-bytes.
 	minCacheBytes = 1 << 20
 
@@ -63,11 +65,14 @@ func (s *nodeSettings) sizeCaches(memory int64) {
 		s.config.CacheBytes = max(minCacheBytes, min(s.config.CacheBytes, memory/maxCacheShare), memory/cacheShare)
 	}
 	if !s.given["record-cache-bytes"] {
-		share := memory / recordShare
-		if s.config.StorageEngine == "pebble" {
-			share = memory / pebbleRecordShare
+		switch {
+		case memory < littleMemory:
+			s.config.RecordCacheBytes = max(minCacheBytes, memory/littleRecordShare)
+		case s.config.StorageEngine == "pebble":
+			s.config.RecordCacheBytes = memory / pebbleRecordShare
+		default:
+			s.config.RecordCacheBytes = max(s.config.RecordCacheBytes, memory/recordShare)
 		}
-		s.config.RecordCacheBytes = max(minCacheBytes, min(s.config.RecordCacheBytes, memory/maxRecordShare), share)
 	}
 }
 

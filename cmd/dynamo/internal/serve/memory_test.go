@@ -23,8 +23,10 @@ func TestCachesGrowWithTheMemory(t *testing.T) {
 	}{
 		"much":             {nil, 64 << 30, 8 << 30, 8 << 30},
 		"another engine":   {[]string{"--engine", "lss"}, 64 << 30, 8 << 30, 2 << 30},
-		"little":           {nil, 256 * mib, 64 * mib, 32 * mib},
-		"less":             {nil, 128 * mib, 32 * mib, 16 * mib},
+		"enough":           {nil, 512 * mib, 64 * mib, 64 * mib},
+		"enough for lss":   {[]string{"--engine", "lss"}, 512 * mib, 64 * mib, 32 * mib},
+		"little":           {nil, 256 * mib, 64 * mib, 16 * mib},
+		"less":             {nil, 128 * mib, 32 * mib, 8 * mib},
 		"hardly any":       {nil, 4 * mib, mib, mib},
 		"nobody knows":     {nil, 0, 64 * mib, 32 * mib},
 		"one is set":       {[]string{"--cache-bytes", "2097152"}, 16 << 30, 2 * mib, 2 << 30},
