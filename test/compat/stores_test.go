@@ -151,12 +151,30 @@ func (s *openedStore) test() {
 func (s *openedStore) compareAllOwners() {
 	s.t.Helper()
 	for i := range s.keys {
-		if k := &s.keys[i]; k.IsRow() {
+		k := &s.keys[i]
+		// A node may get a hint after the test has seen its status, and must then hand the key over if it is no longer an owner.
+		s.await(k.String()+" to be only on its owners", func() bool { return s.countCopies(k) <= s.replicas() })
+		if k.IsRow() {
 			s.compareRowOwners(k)
 		} else {
 			s.compareOwners(k)
 		}
 	}
+}
+
+// countCopies returns the number of nodes that have a replica of a key or row.
+func (s *openedStore) countCopies(k *released.Key) (copies int) {
+	s.t.Helper()
+	for _, n := range s.nodes {
+		own, err := released.Own(s.t.Context(), n.Addr(), k.Name)
+		s.fatal(err)
+		var replica struct{ Siblings []json.RawMessage }
+		s.fatal(json.Unmarshal(own, &replica))
+		if len(replica.Siblings) > 0 {
+			copies++
+		}
+	}
+	return copies
 }
 
 // testKeys checks that clients get the recorded keys and rows, and then changes them.
