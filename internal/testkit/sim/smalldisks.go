@@ -136,12 +136,17 @@ func (w *world) measureSmallDisk(p *process) {
 // tombstone is removed until it has.
 func (w *world) enlargeStuckDisks() {
 	for _, p := range w.nodes {
-		if spaceOf(p) == core.SpaceFull && p.view.Stamp().Phase != core.PhaseDone {
+		if spaceOf(p) == core.SpaceFull && movesKeys(p.view) {
 			w.trace.printf(w.now, "the operator enlarges the disk of %v", p.id)
 			p.smallDisk.added += smallDiskBytes
 			w.measureSmallDisk(p)
 		}
 	}
+}
+
+// movesKeys reports whether the layout changes. Guarded keys move after the others.
+func movesKeys(v *core.View) bool {
+	return v.Stamp().Phase != core.PhaseDone || v.Guard != nil && v.Guard.IsChanging()
 }
 
 // spaceOf returns the state of a node's space. A node that is off has plenty.
