@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // TestAvailabilityIsJudgedBesideFaults lets a write fail in eu, because the test loses its messages unknown to the checker. That is a
@@ -125,5 +126,41 @@ func TestFullNodeWorksAfterItsLastRefusal(t *testing.T) {
 	s.w.trouble.note(s.w.nodes[0])
 	if until := s.w.trouble.node[0]; until < s.w.now+catchUpTime+s.w.plan.Link.Latency {
 		t.Errorf("the node works after %v", until-s.w.now)
+	}
+}
+
+// TestWriteNeedsTimeToSearch gives the checker a write that returns the previous value, with a timeout of two trips across the link.
+// That is too little if its client knows a version that no owner has.
+func TestWriteNeedsTimeToSearch(t *testing.T) {
+	s := newPlaces(t)
+	o := s.eu.overwrite(s.world, s.key, true)
+	o.timeout, o.options.Previous = 4*s.plan.Link.Latency, true
+	c, p := availabilityChecker{s.facts}, s.nodes[0]
+	a := s.load.newAttempt(o, p, s.now)
+	a.view = p.view
+	if !c.mustSucceed(a, c.reachOf(p, a)) {
+		t.Error("a write that need not search may fail")
+	}
+	a.known = version.DotClock(version.Dot{Actor: version.Actor{Node: "gone", Epoch: version.Epoch{Start: 1, Seq: 1}}, Counter: 1})
+	if c.mustSucceed(a, c.reachOf(p, a)) {
+		t.Error("a write must succeed, although it has no time to search")
+	}
+}
+
+// TestForwardedWriteNeedsNewerLayout checks that a new owner counts for a write if only the node that executes it knows that owner.
+func TestForwardedWriteNeedsNewerLayout(t *testing.T) {
+	s := newGrowingStage(t)
+	s.mustDo(Request{Node: s.b, Op: clientop.OpPut, Key: "k", Value: "x"})
+	p := s.w.nodes[s.c]
+	before := p.view
+	s.must(s.Kill(s.b)) // so that the change does not end
+	s.startD()
+	p.view = before
+	o := s.w.clients[0].overwrite(s.w, s.w.history.byKey["k"], false)
+	c, a := availabilityChecker{s.w.facts}, s.w.load.newAttempt(o, p, s.w.now)
+	old := c.reachOf(p, a).owners
+	o.write.forwardedTo = 1 << s.a
+	if all := c.reachOf(p, a).owners; all == old || all&old != old {
+		t.Errorf("the owners are %04b, and %04b without the forward", all, old)
 	}
 }

@@ -36,7 +36,8 @@ const clockComparison = 15 * time.Second
 type reach struct {
 	coordinator     *process
 	partition       ring.Partition
-	owners, members uint32 // in all live layouts, and in the whole cluster
+	layouts         []*ring.Layout // that are live at its node, or at one to which it was forwarded
+	owners, members uint32         // in these layouts, and in the whole cluster
 	working         uint32
 	stopped         uint32 // an owner that has only stopped in order, so it has answered each forward
 }
@@ -75,7 +76,13 @@ func (c availabilityChecker) checkAvailable(p *process, a *attempt, r *clientop.
 
 func (c availabilityChecker) reachOf(p *process, a *attempt) reach {
 	at := reach{coordinator: p, partition: c.partitionOf(a.operation.key.position())}
-	for _, l := range p.view.Layouts.Live {
+	for _, q := range c.nodes {
+		// The node that executes a write may already have a newer layout, whose owners must also vote.
+		if wr := a.operation.write; q == p || wr != nil && q.isIn(wr.forwardedTo) && q.view != nil && q.view.Stamp().Compare(p.view.Stamp()) > 0 {
+			at.layouts = append(at.layouts, q.view.Layouts.Live...)
+		}
+	}
+	for _, l := range at.layouts {
 		at.owners |= bitsOf(l.Owners(at.partition))
 	}
 	for i := range p.view.Peers {
@@ -121,7 +128,7 @@ func (c availabilityChecker) mustSucceed(a *attempt, at reach) bool {
 	case slices.ContainsFunc(viewsWithoutVoters(c.nodes, p, o), func(v *core.View) bool { return knowsTooFewMembers(v, o) }):
 		return false // the coordinator does not reach W nodes, and cannot know that the cluster has fewer
 	}
-	for _, l := range p.view.Layouts.Live {
+	for _, l := range at.layouts {
 		voters := bitsOf(l.Owners(at.partition))
 		need := min(c.votesFor(o), l.OwnerCount())
 		if bits.OnesCount32(voters&at.working) < need && !o.needsOwners() && c.plan.HintBytes == unlimitedHints {
@@ -184,7 +191,7 @@ func (c availabilityChecker) timeNeeded(a *attempt, at reach, failed uint32) tim
 	for q := range c.membersIn(failed) {
 		step += longestTrip(views, q.id)
 	}
-	if o.isEach() || o.seen != nil || !c.isApart(at.coordinator) {
+	if o.isEach() || o.seen != nil || c.writeSearches(a, at) || !c.isApart(at.coordinator) {
 		step += 6 * c.plan.Link.Latency
 	}
 	if o.write == nil && o.options.Repair != clientop.RepairBlocking {
@@ -194,6 +201,21 @@ func (c availabilityChecker) timeNeeded(a *attempt, at reach, failed uint32) tim
 		return 3*step + time.Duration(bits.OnesCount32(o.write.forwardedTo&at.working))*c.plan.PeerTimeout
 	}
 	return 3 * step
+}
+
+// writeSearches reports whether a write answers with what it finds, and no working owner has all that its client has seen or written.
+// It then asks all members, as a get with a context does.
+func (c availabilityChecker) writeSearches(a *attempt, at reach) bool {
+	o := a.operation
+	if o.op != clientop.OpUpdate && !o.options.Previous {
+		return false
+	}
+	for p := range c.membersIn(at.owners & at.working) {
+		if p.durableClock(o.key.index).Dominates(a.known) {
+			return false
+		}
+	}
+	return true
 }
 
 // longestTrip returns the longest round trip that some nodes have measured to a peer. They add it to their timeouts.

@@ -107,6 +107,7 @@ type attempt struct {
 	done      bool          // the client no longer waits for it
 	view      *core.View    // of its node when it arrived; may be nil
 	seenAt    uint32        // the nodes that had all that it must cover when it arrived, as bits
+	known     version.Clock // the context of a write, with the earlier writes of its client
 	slice     []*attempt    // of the first key of a slice or a range: those of all its keys
 }
 
@@ -460,6 +461,7 @@ func (w *workload) submit(a *attempt) {
 		if c := o.write.context; c != nil {
 			r.Context, r.HasContext, r.Counts = c.clock, true, c.counts
 		}
+		a.known = r.Context.Join(r.Earlier)
 	}
 	if o.seen != nil {
 		a.seenAt = w.holdersOfSeen(o)
