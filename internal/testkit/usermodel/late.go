@@ -21,7 +21,9 @@ func (v verdicts) survives(i, n int, at time.Duration) bool {
 	}
 	// "A late increment whose node knew no TTL lasts for the length of the TTL that it has missed."
 	from := w.Began
-	if w.Seen.Has(n) { // its node knew the TTL, so it may have taken the expiry that an earlier late increment shows
+	// A node that knew the TTL may have taken the expiry that an earlier late increment shows. That is then the key's new deadline.
+	mayTakeLateExpiry := func(_ int, o *Write) bool { return o.counts() && o.Seen.Has(n) && v.MayHavePassed(e, o.Ended) }
+	if v.Any(mayTakeLateExpiry) {
 		v.Any(func(k int, late *Write) bool {
 			if late.counts() && v.mayBeLate(k) {
 				from = min(from, late.Began)
