@@ -198,5 +198,6 @@ func addNodeWithSlowDisk(t *testing.T, c *cluster) *coldDisk {
 		return disk
 	})
 	await(t, c.nodes[0], func(s telemetry.ClusterStatus) bool { return s.Serving })
+	synctest.Sleep(5500 * time.Millisecond) // after its start, each loop reads a record for each of its partitions
 	return disk
 }
