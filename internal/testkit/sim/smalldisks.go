@@ -146,7 +146,7 @@ func (w *world) enlargeStuckDisks() {
 
 // movesKeys reports whether the layout changes. Guarded keys move after the others.
 func movesKeys(v *core.View) bool {
-	return v.Stamp().Phase != core.PhaseDone || v.Guard != nil && v.Guard.IsChanging()
+	return v.Stamp().Phase != core.PhaseDone || v.Guard.IsChanging()
 }
 
 // spaceOf returns the state of a node's space. A node that is off has plenty.
