@@ -78,7 +78,7 @@ func (c availabilityChecker) reachOf(p *process, a *attempt) reach {
 	at := reach{coordinator: p, partition: c.partitionOf(a.operation.key.position())}
 	for _, q := range c.nodes {
 		// The node that executes a write may already have a newer layout, whose owners must also vote.
-		if wr := a.operation.write; q == p || wr != nil && q.isIn(wr.forwardedTo) && q.view != nil && q.view.Stamp().Compare(p.view.Stamp()) > 0 {
+		if wr := a.operation.write; q == p || wr != nil && q.isIn(wr.forwardedTo) && q.view != nil && p.view.Stamp().Older(q.view.Stamp()) {
 			at.layouts = append(at.layouts, q.view.Layouts.Live...)
 		}
 	}

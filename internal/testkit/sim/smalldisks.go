@@ -144,7 +144,7 @@ func (w *world) enlargeStuckDisks() {
 	}
 }
 
-// movesKeys reports whether the layout changes. Guarded keys move after the others.
+// movesKeys reports whether ordinary or guarded keys are moving to new owners. Guarded keys move when the layout is stable again.
 func movesKeys(v *core.View) bool {
 	return v.Stamp().Phase != core.PhaseDone || v.Guard.IsChanging()
 }
