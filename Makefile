@@ -94,8 +94,8 @@ lint-modules: ## run these linters on the other Go modules; the first run compil
 fmt: ## format the code
 	@$(LINT) fmt ./...
 
-# The suites below take longer or need more than Go and git. .ci/run lists those that each change must pass, and
-# test/all those that a release must also pass.
+# The suites below take longer or need more than Go and git. .ci/run and the workflow ci.yml list those that each
+# change must pass, and test/all those that a release must also pass.
 
 .PHONY: long
 long: ## the quick tests at their full size, and the long tests

@@ -13,8 +13,6 @@ jobs:
     timeout-minutes: 100
     steps:
       - uses: actions/checkout@v4
-        with:
-          fetch-depth: 0 # the upgrade tests build earlier releases
       - uses: actions/setup-go@v5
         with:
           go-version: 1.27.x
@@ -29,6 +27,19 @@ jobs:
           distribution: temurin
           java-version: 25
       - run: .ci/run
+
+  # The suites that each change must also pass, and for which .ci/run has no time.
+  long:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the upgrade tests build earlier releases
+      - uses: actions/setup-go@v5
+        with:
+          go-version: 1.27.x
+      - run: test/run sim-bugs upgrade
 
   # The README's test command, with the latest patch of the oldest supported Go and with the latest Go.
   quick:
