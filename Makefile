@@ -111,7 +111,7 @@ PURE := model|calc|machine
 
 # Long computations in few goroutines. The race detector would make them ten times slower, and other
 # tests of their packages cover the same goroutines.
-COMPUTED := Everywhere$$|^TestEveryByte$$|^TestCheck|^TestReadOnlyDisk$$|^TestRefused$$|^TestMemory|^TestBounded$$|^TestEngine$$/^memory$$/^LargeValues$$|^TestConformance$$/^OutboxIsBounded$$|^TestFiguresOf|^TestAdmissionKeepsRequestsFast$$|^TestGoodputUnderOverload$$|^TestCallersThatWaitAreServed$$|^TestEveryMetricMoves$$|^TestKeptTables$$|^TestSalvageOf
+COMPUTED := Everywhere$$|^TestEveryByte$$|^TestCheck|^TestReadOnlyDisk$$|^TestRefused$$|^TestMemory|^TestBounded$$|^TestEngine$$/^memory$$/^LargeValues$$|^TestConformance$$/^OutboxIsBounded$$|^TestFiguresOf|^TestAdmissionKeepsRequestsFast$$|^TestGoodputUnderOverload$$|^TestCallersThatWaitAreServed$$|^TestEveryMetricMoves$$|^TestKeptTables$$|^TestHugeLinesAreNotReadWhole$$|^TestSalvageOf
 
 .PHONY: race race-long
 race: ## run the quick tests of packages with goroutines in random order, with the race detector; needs a C compiler
