@@ -4,7 +4,6 @@ package compat
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,27 +13,6 @@ import (
 
 // exists reports whether a key was neither deleted nor expired when it was recorded.
 func exists(k *released.Key) bool { return len(k.Values)+len(k.Fields) > 0 }
-
-// compareRowOwners checks that all owners of a row have the same versions, now that the hints are delivered.
-func (s *openedStore) compareRowOwners(k *released.Key) {
-	s.t.Helper()
-	var digests []string
-	for _, n := range s.nodes {
-		own, err := released.Own(s.t.Context(), n.Addr(), k.Name)
-		s.fatal(err)
-		var replica struct {
-			Siblings []json.RawMessage
-			Digest   string
-		}
-		s.fatal(json.Unmarshal(own, &replica))
-		if len(replica.Siblings) > 0 {
-			digests = append(digests, replica.Digest)
-		}
-	}
-	if len(digests) != s.replicas() || slices.Min(digests) != slices.Max(digests) {
-		s.errorf("the replicas of %s have the digests %q; want %d equal ones", k, digests, s.replicas())
-	}
-}
 
 // compareCollections checks that ranges and watches find the recorded rows. Unlike gets, they need the index of rows.
 func compareCollections(ctx context.Context, release, addr string, keys []released.Key) error {

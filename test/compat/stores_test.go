@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
-	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/doctor"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -145,36 +144,6 @@ func (s *openedStore) test() {
 	s.testGuarded()
 	s.stop()
 	s.examine("n1", "n2", "n3")
-}
-
-// compareAllOwners checks that each key and row is complete on all its owners. It sends no read that could repair one.
-func (s *openedStore) compareAllOwners() {
-	s.t.Helper()
-	for i := range s.keys {
-		k := &s.keys[i]
-		// A node may get a hint after the test has seen its status, and must then hand the key over if it is no longer an owner.
-		s.await(k.String()+" to be only on its owners", func() bool { return s.countCopies(k) <= s.replicas() })
-		if k.IsRow() {
-			s.compareRowOwners(k)
-		} else {
-			s.compareOwners(k)
-		}
-	}
-}
-
-// countCopies returns the number of nodes that have a replica of a key or row.
-func (s *openedStore) countCopies(k *released.Key) (copies int) {
-	s.t.Helper()
-	for _, n := range s.nodes {
-		own, err := released.Own(s.t.Context(), n.Addr(), k.Name)
-		s.fatal(err)
-		var replica struct{ Siblings []json.RawMessage }
-		s.fatal(json.Unmarshal(own, &replica))
-		if len(replica.Siblings) > 0 {
-			copies++
-		}
-	}
-	return copies
 }
 
 // testKeys checks that clients get the recorded keys and rows, and then changes them.
@@ -400,31 +369,6 @@ func (s *openedStore) compareContent(n *dynamo.Node, k *released.Key, replica js
 		s.errorf("%s on %s: %s", k, n.ID(), changed)
 	}
 	return changed == ""
-}
-
-// compareOwners checks that all owners of a key have all of it, now that the hints are delivered.
-func (s *openedStore) compareOwners(k *released.Key) {
-	s.t.Helper()
-	var owners []string
-	var first version.Siblings
-	for _, n := range s.nodes {
-		own, err := released.Own(s.t.Context(), n.Addr(), k.Name)
-		s.fatal(err)
-		set, err := setOf(own)
-		s.fatal(err)
-		if set.IsEmpty() || !s.compareContent(n, k, own) {
-			continue
-		}
-		set = expiry.Drop(set, time.Now().UnixNano()) // nodes do that at different times
-		if owners = append(owners, n.ID()); len(owners) == 1 {
-			first = set
-		} else if !first.Equal(set) {
-			s.errorf("%s has other versions on %s than on %s", k, n.ID(), owners[0])
-		}
-	}
-	if want := s.replicas(); len(owners) != want {
-		s.errorf("%s is complete on %q, and not on %d nodes", k, owners, want)
-	}
 }
 
 // replicas returns the number of owners of each key.
