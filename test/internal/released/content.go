@@ -16,7 +16,6 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
-	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
 // The types of keys.
@@ -130,7 +129,7 @@ func quote(text []byte) string {
 
 // Read reads a key through the API for clients.
 func Read(ctx context.Context, addr, typ string, key Name) (c Content, err error) {
-	a, err := testclient.At(addr).Do(ctx, http.MethodGet, key.Path(typ, "timeout=1m"), nil, nil)
+	a, err := Do(ctx, addr, http.MethodGet, key.Path(typ, "timeout=1m"), nil, nil)
 	if err != nil {
 		return c, err
 	}
@@ -224,10 +223,13 @@ func send(ctx context.Context, addr string, status int, method, path string, bod
 		header["Dynamo-Context"] = token
 	}
 	for range attempts {
-		a, err = testclient.At(addr).Want(ctx, status, method, path, body, header)
+		a, err = Do(ctx, addr, method, path, body, header)
 		if a.Status != http.StatusGatewayTimeout && a.Status != http.StatusServiceUnavailable {
 			break
 		}
+	}
+	if err == nil && a.Status != status {
+		err = fmt.Errorf("%s %s at %s: status %d: %s", method, path, addr, a.Status, a.Body)
 	}
 	return a, err
 }
