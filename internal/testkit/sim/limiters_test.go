@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"flag"
 	"fmt"
 	"slices"
 	"testing"
@@ -14,6 +15,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
+
+// The default is more than ten times the number of lives that a key may have. An hour of short windows takes minutes to simulate.
+var limiterWindows = flag.Int("limiters.windows", 3600, "TestRateLimitersStayBounded ends after this many windows, or after an hour")
 
 // rateLimiter is a client that counts in windows, through one running node after the other. Each of its increments
 // begins a window, which makes the most lives.
@@ -127,15 +131,16 @@ func TestRateLimitersStayBounded(t *testing.T) {
 		{short, false, fallback},
 	} {
 		window := test.window
+		length := min(time.Hour, time.Duration(*limiterWindows)*window)
 		t.Run(fmt.Sprintf("window=%v/hits=%v/dead=%d", window, test.hits, test.dead), func(t *testing.T) {
 			l := &rateLimiter{window: window, hits: test.hits}
-			runLimiter(t, l, test.dead, time.Hour)
+			runLimiter(t, l, test.dead, length)
 			t.Logf("%d requests in %d windows; at most %d lives, and %d at the end", l.requests, l.windows, l.mostLives, l.lives)
 			limit := 20
 			if test.dead >= 0 {
 				limit += int(30 * time.Second / window) // the time to notice the death, and twice the clock error
 			}
-			if len(l.failures) > 0 || l.mostLives > limit || l.windows < int(time.Hour/window/2) {
+			if len(l.failures) > 0 || l.mostLives > limit || l.windows < int(length/window/2) {
 				t.Errorf("the failures are %q, and the key had %d lives; want none, and at most %d lives", l.failures, l.mostLives, limit)
 			}
 		})
