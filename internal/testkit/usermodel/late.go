@@ -37,7 +37,7 @@ func (v verdicts) survives(i, n int, at time.Duration) bool {
 // mayBeLate reports whether write i may have added something after a deadline that it had not heard of.
 func (v verdicts) mayBeLate(i int) bool {
 	w := &v.Writes[i]
-	if len(w.Adds) == 0 || w.RemovesAll {
+	if !w.isAddition() {
 		return false
 	}
 	return v.Any(func(n int, e *Write) bool { return n != i && !w.Seen.Has(n) && v.MayHavePassed(e, w.Ended) })
@@ -46,7 +46,7 @@ func (v verdicts) mayBeLate(i int) bool {
 // mayFollowLate reports whether write i may be a late addition, or an addition that has taken its expiry from a late one.
 func (v verdicts) mayFollowLate(i int) bool {
 	w := &v.Writes[i]
-	if len(w.Adds) == 0 || w.RemovesAll {
+	if !w.isAddition() {
 		return false
 	}
 	return v.Any(func(n int, late *Write) bool { return !w.precedes(late) && v.mayBeLate(n) })
@@ -54,7 +54,12 @@ func (v verdicts) mayFollowLate(i int) bool {
 
 // mayMissLate reports whether write n has not seen such an addition, whose life may then outlast the TTL of write n.
 func (v verdicts) mayMissLate(n int) bool {
-	return v.Any(func(i int, _ *Write) bool { return i != n && !v.Writes[n].Seen.Has(i) && v.mayFollowLate(i) })
+	// Calling mayFollowLate for each unseen write would ask about the same late additions again and again.
+	return v.Any(func(l int, late *Write) bool {
+		return v.mayBeLate(l) && v.Any(func(i int, w *Write) bool {
+			return i != n && !v.Writes[n].Seen.Has(i) && w.isAddition() && !w.precedes(late)
+		})
+	})
 }
 
 // lastExpiry returns the latest expiry that a late addition can give to content that has a TTL. An expired count may come back with
@@ -76,3 +81,6 @@ func (v verdicts) lastExpiry() (last time.Duration) {
 	})
 	return last
 }
+
+// isAddition reports whether the write adds something, and does not replace the whole key.
+func (w *Write) isAddition() bool { return len(w.Adds) > 0 && !w.RemovesAll }
