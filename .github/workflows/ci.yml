@@ -31,7 +31,7 @@ jobs:
   # The suites that each change must also pass, and for which .ci/run has no time.
   long:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
         with:
@@ -39,7 +39,7 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version: 1.27.x
-      - run: test/run sim-bugs upgrade
+      - run: test/run race sim-bugs upgrade
 
   # The README's test command, with the latest patch of the oldest supported Go and with the latest Go.
   quick:
