@@ -1,6 +1,6 @@
 package metrics
 
-import "github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
+import "github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 
 func redisFamilies(r *Reading) []family {
 	c := &r.Channels

@@ -8,13 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // trust lets a node take its peers for healthy. It then runs short rounds, and its reads ask only a majority.
@@ -224,15 +224,15 @@ func readOwnVolatile(t *testing.T) string {
 }
 
 // runCommands executes commands as one transaction on the cluster's key at a node, as the Redis server does. It returns their replies.
-func (c *cluster) runCommands(at string, commands ...string) (replies []onekey.Reply) {
-	var parsed []onekey.Command
+func (c *cluster) runCommands(at string, commands ...string) (replies []exec.Reply) {
+	var parsed []exec.Command
 	for _, command := range commands {
 		args := bytes.Fields([]byte(command + " " + c.key))
-		one, _ := onekey.NewTable()[string(args[0])].Parse(args)
+		one, _ := exec.NewTable()[string(args[0])].Parse(args)
 		parsed = append(parsed, one)
 	}
 	queue := batch.NewQueue(batch.Limits{Timeout: time.Second, MaxBytes: 100}, c.database, kvstore.NewKey(c.key), rand.New(rand.NewPCG(1, 0)))
-	queue.Add(&batch.Job{Command: onekey.Transaction(parsed, nil), Done: func(r batch.Result) { replies = r.Reply.Items }})
+	queue.Add(&batch.Job{Command: exec.Transaction(parsed, nil), Done: func(r batch.Result) { replies = r.Reply.Items }})
 	clock := func() core.Now { return core.Now{Wall: c.Now} }
 	for q, _ := queue.Next(clock); q != nil; q, _ = queue.Next(clock) {
 		r := c.submit(id.Node(at), q)

@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
 )
 
@@ -50,7 +50,7 @@ func (c *cluster) beginWith(source string, keys ...string) *transaction {
 
 // add gives the scheduler a further script.
 func (x *transaction) add(source string, names ...string) {
-	s, line := script.NewEngine(onekey.NewTable()).Load([]byte(source))
+	s, line := script.NewEngine(exec.NewTable()).Load([]byte(source))
 	if line != "" {
 		x.c.t.Fatal(line)
 	}

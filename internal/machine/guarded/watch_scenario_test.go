@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -33,17 +33,17 @@ func (c *cluster) agreedLimits() batch.Limits {
 	return batch.Limits{Timeout: time.Minute, MaxBytes: 100, Agreed: func() core.Format { return c.nodes["a"].view.Agreed }}
 }
 
-func parseAll(commands ...string) (parsed []onekey.Command) {
+func parseAll(commands ...string) (parsed []exec.Command) {
 	for _, command := range commands {
 		args := bytes.Fields([]byte(command))
-		one, _ := onekey.NewTable()[string(args[0])].Parse(args)
+		one, _ := exec.NewTable()[string(args[0])].Parse(args)
 		parsed = append(parsed, one)
 	}
 	return parsed
 }
 
 // runBatch executes commands for one key in the shipped queue at node a.
-func (c *cluster) runBatch(commands ...onekey.Command) {
+func (c *cluster) runBatch(commands ...exec.Command) {
 	key := commands[0].Key
 	queue := batch.NewQueue(c.agreedLimits(), c.database, kvstore.NewKey(key), rand.New(rand.NewPCG(1, 0)))
 	for _, command := range commands {
@@ -55,21 +55,21 @@ func (c *cluster) runBatch(commands ...onekey.Command) {
 	}
 }
 
-func (c *cluster) watch(key string) *onekey.Watch {
-	w := &onekey.Watch{Key: []byte(key)}
+func (c *cluster) watch(key string) *exec.Watch {
+	w := &exec.Watch{Key: []byte(key)}
 	c.runBatch(w.Begin())
 	return w
 }
 
 // exec begins a transaction. w may be nil.
-func (c *cluster) exec(w *onekey.Watch, commands ...string) *transaction {
-	var watches []*onekey.Watch
+func (c *cluster) exec(w *exec.Watch, commands ...string) *transaction {
+	var watches []*exec.Watch
 	if w != nil {
 		watches = append(watches, w)
 	}
 	c.starts++
 	x := &transaction{c: c, mono: c.Now, scheduler: batch.NewScheduler(c.agreedLimits(), rand.New(rand.NewPCG(c.starts, 0)))}
-	job := &batch.Job{Command: onekey.Transaction(parseAll(commands...), watches), Database: c.database, Arrived: c.Now}
+	job := &batch.Job{Command: exec.Transaction(parseAll(commands...), watches), Database: c.database, Arrived: c.Now}
 	job.Done = func(r batch.Result) { x.result = r }
 	x.attempts = x.scheduler.Add(job)
 	x.next()
@@ -78,14 +78,14 @@ func (c *cluster) exec(w *onekey.Watch, commands ...string) *transaction {
 
 // mustAbort returns a failure if a transaction commits, although its watched key was written in some way.
 func (x *transaction) mustAbort(how string) string {
-	if r := x.finish(); r.Code == contract.CodeOK && r.Reply.Kind != onekey.KindNullArray {
+	if r := x.finish(); r.Code == contract.CodeOK && r.Reply.Kind != exec.KindNullArray {
 		return "EXEC commits after " + how
 	}
 	return ""
 }
 
 func (x *transaction) mustCommit(how string) string {
-	if r := x.finish(); r.Code != contract.CodeOK || r.Reply.Kind != onekey.KindArray {
+	if r := x.finish(); r.Code != contract.CodeOK || r.Reply.Kind != exec.KindArray {
 		return fmt.Sprintf("EXEC ends with %v and no replies after %s", r.Code, how)
 	}
 	return ""

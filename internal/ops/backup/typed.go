@@ -17,7 +17,7 @@ func contentOf(set version.Siblings, at int64, typ types.Type) (_ Value, exists 
 	return Value{Type: typ, Data: appendFields(nil, s.Fields), Timestamp: types.LatestWrite(set, typ), Expires: s.Expires}, true
 }
 
-// guardedFields is the first byte of a guarded set or hash, as package onekey stores it. The rest is as for an ordinary one.
+// guardedFields is the first byte of a guarded set or hash, as package exec stores it. The rest is as for an ordinary one.
 const guardedFields = 1
 
 // EncodeFields returns the Value.Data of a set or map in a database. The fields must be sorted by name.

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // maxSharedReceipt is the largest receipt that goes to a shared key, which must also store those of the following attempts.
@@ -311,10 +311,10 @@ const (
 )
 
 // runJob runs a job on its own keys alone. The keys of other jobs must not count for its limits, nor for the TIME of its scripts.
-func (q *Across) runJob(j *Job, env onekey.Env) runOutcome {
+func (q *Across) runJob(j *Job, env exec.Env) runOutcome {
 	j.needs = needs{space: !j.ReadOnly} // each hold needs space
 	queues := j.present()
-	own := make(onekey.Values, len(queues))
+	own := make(exec.Values, len(queues))
 	for i, k := range queues {
 		own[i] = q.attempt.values[q.indexes[k]]
 		own[i].Used = false // by this job
@@ -329,7 +329,7 @@ func (q *Across) runJob(j *Job, env onekey.Env) runOutcome {
 	env.Previews = true
 	j.reply = own.Run(&j.Command, env)
 	outcome := replied
-	if j.reply.Kind == onekey.KindDiscarded {
+	if j.reply.Kind == exec.KindDiscarded {
 		outcome = q.findKeys(j, own)
 		if outcome != previewed { // nothing depends on its keys, so the attempt need not hold or check them
 			j.noteIdleKeys(own)
@@ -431,7 +431,7 @@ func (q *Across) reply(r clientop.Result) {
 }
 
 // refuseAll ends the attempt, and all jobs with one reply.
-func (q *Across) refuseAll(reply onekey.Reply) {
+func (q *Across) refuseAll(reply exec.Reply) {
 	for _, j := range q.jobs {
 		j.reply = reply
 	}

@@ -4,12 +4,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 const (
@@ -50,8 +50,8 @@ type attempt struct {
 	sent      []*clientop.Request // the latest requests
 
 	read      []clientop.GuardedValue // with their stamps
-	readSizes onekey.Tally            // of their data
-	values    onekey.Values           // after the jobs
+	readSizes exec.Tally              // of their data
+	values    exec.Values             // after the jobs
 
 	fetchedBytes int   // of the values that it has read a second time
 	oversized    []int // the keys with values above clientop.MaxTransactionBytes that the jobs work on
@@ -94,7 +94,7 @@ func (a *attempt) isLarge() bool { return len(a.keys) > clientop.SmallTransactio
 
 func (a *attempt) last() int { return a.used[len(a.used)-1] }
 
-func (a *attempt) writes(i int) bool { return !onekey.Same(a.read[i], a.values[i].GuardedValue) }
+func (a *attempt) writes(i int) bool { return !exec.Same(a.read[i], a.values[i].GuardedValue) }
 
 func (a *attempt) isReserved(i int) bool {
 	_, found := slices.BinarySearch(a.reserved, i)
@@ -139,7 +139,7 @@ func (a *attempt) prepareValues(now core.Now) {
 		if v.Left != 0 {
 			v.Left = max(1, v.Left-(now.Mono-a.began))
 		}
-		a.values = append(a.values, onekey.Value{GuardedValue: v, Key: a.keys[i].Bytes(), Used: a.isReserved(i), LeftWhenRead: a.read[i].Left})
+		a.values = append(a.values, exec.Value{GuardedValue: v, Key: a.keys[i].Bytes(), Used: a.isReserved(i), LeftWhenRead: a.read[i].Left})
 	}
 }
 

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 const (
@@ -44,8 +44,8 @@ type Limits struct {
 }
 
 // env returns an environment that has only the limits.
-func (l *Limits) env() onekey.Env {
-	env := onekey.Env{MaxBytes: l.MaxBytes}
+func (l *Limits) env() exec.Env {
+	env := exec.Env{MaxBytes: l.MaxBytes}
 	if l.Agreed != nil {
 		env.Agreed = l.Agreed()
 	}

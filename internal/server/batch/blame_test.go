@@ -5,12 +5,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -70,7 +70,7 @@ func TestExpiryAtAWrongClockFailsOnlyItsTransaction(t *testing.T) {
 			return l.do(q, left)
 		})
 		var code contract.Code
-		expiring := onekey.Transaction([]onekey.Command{parse("set a 1 ex 9"), parse("incr c")}, nil)
+		expiring := exec.Transaction([]exec.Command{parse("set a 1 ex 9"), parse("incr c")}, nil)
 		l.add("incr", "a b")
 		l.runner.Add(&Job{Command: expiring, Database: 1, Connection: 1, Done: func(r Result) { code = r.Code }})
 		l.run("incr", "a d")

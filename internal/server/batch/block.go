@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // A block runs consecutive jobs of a Pipeline, its members, as one transaction. They take effect at one moment, so nobody sees a later
@@ -130,7 +130,7 @@ func (q *Across) block() *block {
 }
 
 // runOrFetchBlock runs a block, unless its attempt must first fetch large values.
-func (q *Across) runOrFetchBlock(b *block, env onekey.Env, clock func() core.Now) {
+func (q *Across) runOrFetchBlock(b *block, env exec.Env, clock func() core.Now) {
 	for _, m := range b.members {
 		m.queues = nil
 		for _, key := range m.Keys() {
@@ -149,7 +149,7 @@ func (q *Across) runOrFetchBlock(b *block, env onekey.Env, clock func() core.Now
 }
 
 // runBlock runs members of a block on what the attempt has read, until one must run again or they have reached a limit.
-func (q *Across) runBlock(b *block, members []*Job, env onekey.Env, clock func() core.Now) {
+func (q *Across) runBlock(b *block, members []*Job, env exec.Env, clock func() core.Now) {
 	began := clock().Mono
 	bytes := 0
 	b.readBytes = q.attempt.readSizes.Total() + q.attempt.fetchedBytes
@@ -158,7 +158,7 @@ func (q *Across) runBlock(b *block, members []*Job, env onekey.Env, clock func()
 			return
 		}
 		b.ran++
-		if m.reply.Kind == onekey.KindDiscarded || m.reply.Aborts && m.Divide != nil {
+		if m.reply.Kind == exec.KindDiscarded || m.reply.Aborts && m.Divide != nil {
 			return // the later members would overtake its next run
 		}
 		bytes += m.reply.Size() + q.writtenBy(m)

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
-// A job whose script has used unread keys ends with a reply of onekey.KindDiscarded, and has changed nothing. Its user calls Extend, and
+// A job whose script has used unread keys ends with a reply of exec.KindDiscarded, and has changed nothing. Its user calls Extend, and
 // adds the job again. Only the last run counts, and that is an ordinary transaction on all keys that it uses.
 
 // Extend gives a job the keys that its discarded run has not found. It returns an error line if not even the first of them fits.
@@ -20,7 +20,7 @@ func (j *Job) Extend(unread [][]byte) string {
 	// An earlier run may have collected keys that the real values do not lead to. They must not use up the limits.
 	keys := j.declared.Keys()
 	for _, key := range j.Keys()[len(keys):] {
-		if !onekey.Contains(j.idle, key) {
+		if !exec.Contains(j.idle, key) {
 			keys = append(keys, key)
 		}
 	}
@@ -47,7 +47,7 @@ func (j *Job) wasRerunTooOften(timeout time.Duration) bool {
 }
 
 // noteIdleKeys remembers which keys a discarded run has not used.
-func (j *Job) noteIdleKeys(values onekey.Values) {
+func (j *Job) noteIdleKeys(values exec.Values) {
 	j.idle = nil
 	for i := range values {
 		if !values[i].Used {
@@ -59,7 +59,7 @@ func (j *Job) noteIdleKeys(values onekey.Values) {
 // CheckKeys returns an error line if one job cannot have all these keys. It would otherwise hold them all before its commit fails.
 func CheckKeys(keys [][]byte) string {
 	if len(keys) > clientop.MaxTransactionKeys {
-		return onekey.TooManyKeys()
+		return exec.TooManyKeys()
 	}
 	receipt := 0 // the last key of a transaction stores the names of the others
 	for _, key := range keys {

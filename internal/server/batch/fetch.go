@@ -3,9 +3,9 @@ package batch
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // The first read of a key gets a small value, or only the size of a large one. The jobs may not need its data at all. Otherwise a second
@@ -116,7 +116,7 @@ func (q *Across) omittedKeysOf(j *Job) (keys []int) {
 	if j.onlyPeeks() {
 		return nil
 	}
-	var sizes onekey.Tally
+	var sizes exec.Tally
 	for _, k := range j.present() {
 		i := q.indexes[k]
 		sizes.Add(q.attempt.read[i].Size())
@@ -151,6 +151,6 @@ func (q *Across) refuseJobsWith(keys []int) {
 }
 
 // lacksData reports whether a job needs data that one of its values lacks.
-func lacksData(j *Job, own onekey.Values) bool {
-	return needsData(j) && slices.ContainsFunc(own, func(v onekey.Value) bool { return v.Omitted > 0 })
+func lacksData(j *Job, own exec.Values) bool {
+	return needsData(j) && slices.ContainsFunc(own, func(v exec.Value) bool { return v.Omitted > 0 })
 }

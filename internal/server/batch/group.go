@@ -5,9 +5,9 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // group has the jobs that a Pipeline runs at present, and takes their results. Several goroutines may end its jobs.
@@ -45,13 +45,13 @@ func newGroup(jobs []*Job, ended func()) *group {
 }
 
 // inTurn returns the Apply of the job at a position, with a step that discards its run if an earlier job must run again.
-func (g *group) inTurn(position int32, apply onekey.Apply) onekey.Apply {
-	return func(v clientop.GuardedValue, env onekey.Env) (clientop.GuardedValue, onekey.Reply) {
+func (g *group) inTurn(position int32, apply exec.Apply) exec.Apply {
+	return func(v clientop.GuardedValue, env exec.Env) (clientop.GuardedValue, exec.Reply) {
 		if g.firstDiscarded.Load() < position {
-			return v, onekey.Unread(nil)
+			return v, exec.Unread(nil)
 		}
 		v, reply := apply(v, env)
-		if reply.Kind == onekey.KindDiscarded {
+		if reply.Kind == exec.KindDiscarded {
 			g.firstDiscarded.Store(position)
 		} else {
 			g.firstDiscarded.CompareAndSwap(position, math.MaxInt32)
@@ -84,7 +84,7 @@ func (j *Job) endOrRepeat(r Result) []*Job {
 	switch {
 	case j.needsDividing(&r):
 		return j.Divide()
-	case r.Code == contract.CodeOK && r.Reply.Kind == onekey.KindDiscarded:
+	case r.Code == contract.CodeOK && r.Reply.Kind == exec.KindDiscarded:
 		unread := r.Reply.UnreadKeys()
 		if len(unread) == 0 { // it has only followed a discarded job
 			return []*Job{j}
@@ -93,7 +93,7 @@ func (j *Job) endOrRepeat(r Result) []*Job {
 		if line == "" {
 			return []*Job{j}
 		}
-		r = Result{Reply: onekey.Abort(line), Result: clientop.NotExecuted(contract.CodeOK)}
+		r = Result{Reply: exec.Abort(line), Result: clientop.NotExecuted(contract.CodeOK)}
 	}
 	j.Done(r)
 	return nil

@@ -5,14 +5,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // Job is a command that a client waits for.
 type Job struct {
-	onekey.Command
+	exec.Command
 	Database   uint8
 	Seen       version.Clock       // in database 100: the writes that the job must find
 	Connection clientop.Connection // a request for several jobs runs in the turn of the first one
@@ -34,17 +34,17 @@ type Job struct {
 	delayed bool
 	block   *block // nil unless it is the job of a block
 
-	reply   onekey.Reply // of the latest try
-	needs   needs        // of the latest try
-	losses  uint32       // tries whose write has lost
-	refused bool         // it has shared a request that an overloaded node has refused
-	lap     lap          // the Runner sets it
-	run     *keyRun      // the same, if the job has one key
+	reply   exec.Reply // of the latest try
+	needs   needs      // of the latest try
+	losses  uint32     // tries whose write has lost
+	refused bool       // it has shared a request that an overloaded node has refused
+	lap     lap        // the Runner sets it
+	run     *keyRun    // the same, if the job has one key
 
-	declared *onekey.Command // the command as it was before Extend; nil: it still is
-	idle     [][]byte        // the keys that the latest discarded run has not used
-	reruns   int             // the calls of Extend
-	found    []*keyQueue     // after a preview: the undeclared keys on which it runs in its present attempt; otherwise nil
+	declared *exec.Command // the command as it was before Extend; nil: it still is
+	idle     [][]byte      // the keys that the latest discarded run has not used
+	reruns   int           // the calls of Extend
+	found    []*keyQueue   // after a preview: the undeclared keys on which it runs in its present attempt; otherwise nil
 
 	// The Scheduler sets these fields of a job with several keys.
 	serial        uint64      // grows with each job
@@ -67,8 +67,8 @@ func byArrival(a, b *Job) int { return cmp.Compare(a.serial, b.serial) }
 
 // Result is how a job has ended.
 type Result struct {
-	Reply onekey.Reply // if Code is contract.CodeOK
-	Delay Delay        // if Code is contract.CodeTimeout
+	Reply exec.Reply // if Code is contract.CodeOK
+	Delay Delay      // if Code is contract.CodeTimeout
 	// Result is that of the write or of the request that has failed. Its outcome is clientop.Written only after a write.
 	clientop.Result
 }

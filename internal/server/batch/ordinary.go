@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 const (
@@ -138,7 +138,7 @@ func (q *Ordinary) record(clock func() core.Now, began core.Now) (steps []types.
 	var v clientop.GuardedValue
 	if readsFirst {
 		q.chooseType()
-		v = onekey.ValueOf(q.known)
+		v = exec.ValueOf(q.known)
 		env.Clock, q.usesTime = q.clock, false
 	}
 	for _, j := range q.sharing() {
@@ -153,7 +153,7 @@ func (q *Ordinary) record(clock func() core.Now, began core.Now) (steps []types.
 		}
 		r := env.Recording
 		if r.Full {
-			j.reply = onekey.TooManyWrites()
+			j.reply = exec.TooManyWrites()
 		}
 		tooLargeToShare := len(r.Steps) > maxSharedSteps || r.Bytes > maxSharedBytes
 		if r.Full || n > 0 && tooLargeToShare {
@@ -172,15 +172,15 @@ func (q *Ordinary) chooseType() {
 		q.known = candidate
 		env := q.newEnv()
 		env.Clock = q.clock
-		if _, reply := q.jobs[0].Apply(onekey.ValueOf(candidate), env); !reply.HasWrongType() {
+		if _, reply := q.jobs[0].Apply(exec.ValueOf(candidate), env); !reply.HasWrongType() {
 			return
 		}
 	}
 }
 
 // newEnv returns the environment of the latest write. The owner limits the size of the whole key.
-func (q *Ordinary) newEnv() onekey.Env {
-	return onekey.Env{Now: int64(q.wall), MaxBytes: math.MaxInt, Random: q.random, Recording: &onekey.Recording{MaxBytes: q.limits.MaxBytes}}
+func (q *Ordinary) newEnv() exec.Env {
+	return exec.Env{Now: int64(q.wall), MaxBytes: math.MaxInt, Random: q.random, Recording: &exec.Recording{MaxBytes: q.limits.MaxBytes}}
 }
 
 // send returns the request for the first n jobs: a transaction, or a read if t is nil.
@@ -284,7 +284,7 @@ func dependsOnSteps(code contract.Code) bool {
 func (q *Ordinary) computeReplies(found *types.Snapshot) {
 	jobs := q.jobs[:q.sentFor]
 	if found != nil {
-		v, env := onekey.ValueOf(found), q.newEnv()
+		v, env := exec.ValueOf(found), q.newEnv()
 		for ; len(jobs) > 0; jobs = jobs[1:] {
 			if v, jobs[0].reply = jobs[0].Apply(v, env); jobs[0].reply.Aborts {
 				break // v lacks the changes of this job
@@ -292,7 +292,7 @@ func (q *Ordinary) computeReplies(found *types.Snapshot) {
 		}
 	}
 	for _, j := range jobs {
-		j.reply = onekey.Error(ErrReplyLost)
+		j.reply = exec.Error(ErrReplyLost)
 	}
 }
 

@@ -7,13 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 func TestOrdinary(t *testing.T) {
@@ -34,14 +34,14 @@ func TestOrdinary(t *testing.T) {
 	guessed := exchange{-1, clientop.Result{Code: contract.CodeOK, Incomplete: true}}
 	incr, script := parse("incr k"), parse("incr k")
 	script.Branches = true
-	script.Apply = func(v clientop.GuardedValue, env onekey.Env) (clientop.GuardedValue, onekey.Reply) {
+	script.Apply = func(v clientop.GuardedValue, env exec.Env) (clientop.GuardedValue, exec.Reply) {
 		if v.Exists() {
-			return v, onekey.Status("exists")
+			return v, exec.Status("exists")
 		}
 		return incr.Apply(v, env)
 	}
 	for name, tt := range map[string]struct {
-		command   onekey.Command // of two jobs
+		command   exec.Command // of two jobs
 		exchanges []exchange
 		want      []string
 	}{
@@ -90,7 +90,7 @@ func describeResult(r Result) string {
 	switch {
 	case r.Code != contract.CodeOK:
 		return r.Code.String()
-	case r.Reply.Kind == onekey.KindInteger:
+	case r.Reply.Kind == exec.KindInteger:
 		return strconv.FormatInt(r.Reply.Number, 10)
 	}
 	return string(r.Reply.Data)

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // A Pipeline runs one group of jobs at a time, so they take effect in the order of their connection. A group is one of these:
@@ -247,5 +247,5 @@ func hasCommonKey(a, b *Job) bool {
 }
 
 func (j *Job) hasKey(key []byte) bool {
-	return slices.Equal(j.Key, key) || onekey.Contains(j.Others, key)
+	return slices.Equal(j.Key, key) || exec.Contains(j.Others, key)
 }

@@ -3,10 +3,10 @@ package batch
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // A script may name a key after a counter, or after the head of a queue. Extend alone would give all waiting scripts the same key. One of
@@ -52,7 +52,7 @@ func (q *Across) leavesSpaceForPreviews(j *Job, keys int) bool {
 
 // findKeys decides whether the discarded run of a job is a preview, and then adds its unread keys to the job and to the attempt. own has
 // the values of that run.
-func (q *Across) findKeys(j *Job, own onekey.Values) runOutcome {
+func (q *Across) findKeys(j *Job, own exec.Values) runOutcome {
 	present := j.present()
 	var found []*keyQueue
 	for i := len(j.declaredQueues()); i < len(present); i++ {
@@ -124,7 +124,7 @@ func (q *Across) loseFoundKeys() {
 			// That key was reserved, so others compete for the found key itself. The job must wait for it like for any other key.
 			j.keepFoundKeys()
 			j.idle = nil
-			j.reply = onekey.Unread([][]byte{[]byte(j.found[i].name.key)})
+			j.reply = exec.Unread([][]byte{[]byte(j.found[i].name.key)})
 			returning = append(returning, j)
 		}
 	}

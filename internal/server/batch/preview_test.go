@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
 )
 
@@ -20,7 +20,7 @@ const numberScript = "local n = redis.call('incr', KEYS[1]) redis.call('set', 'j
 // A stepLog stores nothing, so each attempt counts from 1. The result of call i has the name i.
 func (l *stepLog) runScripts(t *testing.T, source string, calls int) {
 	t.Helper()
-	s, line := script.NewEngine(onekey.NewTable()).Load([]byte(source))
+	s, line := script.NewEngine(exec.NewTable()).Load([]byte(source))
 	if line != "" {
 		t.Fatal(line)
 	}
@@ -85,7 +85,7 @@ func TestPreviewsKeepAnAttemptSmall(t *testing.T) {
 		const calls = 150
 		l.runScripts(t, "local n = redis.call('incr', KEYS[1]) for i = 1, 3 do redis.call('set', n .. '/' .. i, 1) end return n", calls)
 		for i := range calls {
-			if r := l.results[strconv.Itoa(i)]; r.Outcome != clientop.Written || r.Reply.Kind != onekey.KindInteger {
+			if r := l.results[strconv.Itoa(i)]; r.Outcome != clientop.Written || r.Reply.Kind != exec.KindInteger {
 				t.Fatalf("call %d ends with %v and %+v", i, r.Code, r.Reply)
 			}
 		}
@@ -119,7 +119,7 @@ func TestLossAtAFoundKey(t *testing.T) {
 				t.Errorf("after %d losses the job has waited at %q", losses, waits)
 			}
 			r := l.results["0"]
-			if isRerun := onekey.Contains(r.Reply.UnreadKeys(), []byte("job1")); r.Code != contract.CodeOK || isRerun != wantsRerun {
+			if isRerun := exec.Contains(r.Reply.UnreadKeys(), []byte("job1")); r.Code != contract.CodeOK || isRerun != wantsRerun {
 				t.Errorf("after %d losses the job ends with %v and %+v", losses, r.Code, r.Reply)
 			}
 			if released := l.steps[clientop.ReleaseStep]; wantsRerun && !slices.Contains(released, "counter") {

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // Queue has the jobs of a key, and what is known about its value. It is a state machine without IO. Its user calls Next,
@@ -68,7 +68,7 @@ func (q *Queue) Next(clock func() core.Now) (*clientop.Request, time.Duration) {
 		q.end(unchanged, Result{Result: clientop.NotExecuted(contract.CodeOK)})
 		switch now = clock(); {
 		case len(q.jobs) == 0, q.isLate(now):
-		case !onekey.Same(start, v):
+		case !exec.Same(start, v):
 			w := clientop.GuardedWrite{If: condition, Value: forWrite(start, v), Losses: q.jobs[0].losses} // no later job has lost more often
 			if condition == clientop.IfVersion {
 				w.Version = start.Version
@@ -112,7 +112,7 @@ func (q *Queue) apply(clock func() core.Now, began core.Now, start clientop.Guar
 	var spares spareValues
 	blind := condition == clientop.Always || condition == clientop.IfExists
 	for _, j := range q.sharing() {
-		needsStored := j.Versioned && !onekey.Same(start, v) || j.Branches && blind // a script needs the time of the key
+		needsStored := j.Versioned && !exec.Same(start, v) || j.Branches && blind // a script needs the time of the key
 		lacksData := v.Omitted > 0 && !j.HeadOnly
 		// A guess may lack the latest write of a missing key. The renewal of a WATCH would then overlook that write.
 		lacksRead := j.Versioned && !v.Exists() && applied >= q.fresh
@@ -126,7 +126,7 @@ func (q *Queue) apply(clock func() core.Now, began core.Now, start clientop.Guar
 		j.needs.add(&before, &v)
 		applied++
 		switch {
-		case !onekey.Same(start, v):
+		case !exec.Same(start, v):
 		case applied <= q.fresh:
 			unchanged = applied
 		case blind:
@@ -148,7 +148,7 @@ func forWrite(stored, v clientop.GuardedValue) clientop.GuardedValue {
 
 // newEnv returns the environment for commands that run at a time. Redis counts whole milliseconds. The
 // time is rounded up, so that no value expires earlier than its client expects.
-func newEnv(now core.Now, l *Limits, random *rand.Rand) onekey.Env {
+func newEnv(now core.Now, l *Limits, random *rand.Rand) exec.Env {
 	env := l.env()
 	env.Mono = now.Mono
 	env.Now = int64((now.Wall + time.Millisecond - 1).Truncate(time.Millisecond))
@@ -198,7 +198,7 @@ func (q *Queue) finishWrite(now core.Now, r clientop.Result) time.Duration {
 	switch r.Code {
 	case contract.CodeOK:
 		q.writeTime = now.Mono - q.sent.began
-		v := onekey.Visible(q.sent.value)
+		v := exec.Visible(q.sent.value)
 		if v.Exists() {
 			v.Version, v.Time = r.Guarded.Version, r.Guarded.Time
 		} else {

@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
 )
 
@@ -34,9 +34,9 @@ func newDriver() *driver {
 // add adds commands, which commas separate. "eval" is followed by a script without spaces.
 func (d *driver) add(commands string) {
 	for text := range strings.SplitSeq(commands, ", ") {
-		var c onekey.Command
+		var c exec.Command
 		if source, ok := strings.CutPrefix(text, "eval "); ok {
-			s, _ := script.NewEngine(onekey.NewTable()).Load([]byte(source))
+			s, _ := script.NewEngine(exec.NewTable()).Load([]byte(source))
 			c = s.Command(script.Call{Keys: [][]byte{[]byte("k")}})
 		} else {
 			c = parse(text)

@@ -5,17 +5,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // The owners may have measured the time left at the very end of a slow read, so RENAME must not subtract the read's duration.
 func TestSlowRenameKeepsTheTTL(t *testing.T) {
 	const left = 2 * time.Second
-	rename, _ := onekey.NewTable()["rename"].Parse(bytes.Fields([]byte("rename old new")))
+	rename, _ := exec.NewTable()["rename"].Parse(bytes.Fields([]byte("rename old new")))
 	job := &Job{Command: rename, Done: func(Result) {}}
 	q := NewScheduler(Limits{Timeout: time.Minute, MaxBytes: 100}, newRandom()).Add(job)[0]
 	for now := (core.Now{}); now.Mono < 5*time.Second; {

@@ -7,11 +7,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -128,7 +128,7 @@ func (r *Runner) Go(added Added) {
 }
 
 // ApplyWithoutKey executes a command that has no key, and returns its reply.
-func (r *Runner) ApplyWithoutKey(c onekey.Command) onekey.Reply {
+func (r *Runner) ApplyWithoutKey(c exec.Command) exec.Reply {
 	_, reply := c.Apply(clientop.GuardedValue{}, newEnv(r.now(), &r.options.Limits, r.random))
 	return reply
 }

@@ -11,10 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -108,17 +108,17 @@ func (r *register) add(command string) {
 	synctest.Wait()
 }
 
-func parse(command string) onekey.Command {
+func parse(command string) exec.Command {
 	args := bytes.Fields([]byte(command))
-	c, _ := onekey.NewTable()[string(args[0])].Parse(args)
+	c, _ := exec.NewTable()[string(args[0])].Parse(args)
 	return c
 }
 
-func show(r onekey.Reply) string {
+func show(r exec.Reply) string {
 	switch r.Kind {
-	case onekey.KindInteger:
+	case exec.KindInteger:
 		return fmt.Sprint(r.Number)
-	case onekey.KindArray:
+	case exec.KindArray:
 		return show(r.Items[0]) + "@" + show(r.Items[1])
 	default:
 		return cmp.Or(string(r.Data), "nil")

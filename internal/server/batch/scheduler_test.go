@@ -11,11 +11,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -64,14 +64,14 @@ func (l *stepLog) do(q *clientop.Request, left time.Duration) clientop.Result {
 
 // add adds a transaction for each list of keys, which runs a command for each key.
 func (l *stepLog) add(command string, lists ...string) {
-	spec := onekey.NewTable()[command]
+	spec := exec.NewTable()[command]
 	for _, keys := range lists {
-		var commands []onekey.Command
+		var commands []exec.Command
 		for key := range strings.FieldsSeq(keys) {
 			c, _ := spec.Parse([][]byte{[]byte(command), []byte(key)})
 			commands = append(commands, c)
 		}
-		added := l.runner.Add(&Job{Command: onekey.Transaction(commands, nil), Database: 1, Patient: l.patient, Done: func(r Result) {
+		added := l.runner.Add(&Job{Command: exec.Transaction(commands, nil), Database: 1, Patient: l.patient, Done: func(r Result) {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			l.ended = append(l.ended, keys)

@@ -1,9 +1,9 @@
 package batch
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // spareValues lets the commands of one batch alternate between two buffers. Each change of a hash or set copies all of it, so a pipeline
@@ -14,15 +14,15 @@ type spareValues struct {
 }
 
 // apply applies a job, and sets its reply.
-func (s *spareValues) apply(j *Job, before clientop.GuardedValue, env onekey.Env) (after clientop.GuardedValue) {
+func (s *spareValues) apply(j *Job, before clientop.GuardedValue, env exec.Env) (after clientop.GuardedValue) {
 	if j.Quick { // a script would write into the buffer from which it reads
 		env.Spare = s.spare
 	}
 	after, j.reply = j.Apply(before, env)
-	onekey.NoteRemoval(&before, &after)
+	exec.NoteRemoval(&before, &after)
 	isCollection := after.Type == types.Map || after.Type == types.Set
 	switch {
-	case !j.Quick || j.reply.Kind != onekey.KindInteger || !isCollection || len(after.Data) == 0:
+	case !j.Quick || j.reply.Kind != exec.KindInteger || !isCollection || len(after.Data) == 0:
 		// The reply may refer to the data, or the value to the arguments.
 		*s = spareValues{}
 	case len(before.Data) == 0 || &before.Data[0] != &after.Data[0]:

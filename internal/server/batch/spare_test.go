@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 func TestBatchReusesOnlyBuffersThatNoReplyHas(t *testing.T) {
@@ -15,7 +15,7 @@ func TestBatchReusesOnlyBuffersThatNoReplyHas(t *testing.T) {
 		v       clientop.GuardedValue
 		buffers []*byte
 	)
-	table := onekey.NewTable()
+	table := exec.NewTable()
 	run := func(args ...string) *Job {
 		var words [][]byte
 		for _, arg := range args {
@@ -23,7 +23,7 @@ func TestBatchReusesOnlyBuffersThatNoReplyHas(t *testing.T) {
 		}
 		c, _ := table[args[0]].Parse(words)
 		j := &Job{Command: c, Quick: true}
-		if v = spares.apply(j, v, onekey.Env{MaxBytes: 1 << 20}); !slices.Contains(buffers, &v.Data[0]) {
+		if v = spares.apply(j, v, exec.Env{MaxBytes: 1 << 20}); !slices.Contains(buffers, &v.Data[0]) {
 			buffers = append(buffers, &v.Data[0])
 		}
 		return j

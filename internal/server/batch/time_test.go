@@ -4,18 +4,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
 )
 
 // storeTime returns a job that stores the seconds of TIME.
 func storeTime() *Job {
-	s, _ := script.NewEngine(onekey.NewTable()).Load([]byte("redis.call('set', KEYS[1], redis.call('time')[1])"))
+	s, _ := script.NewEngine(exec.NewTable()).Load([]byte("redis.call('set', KEYS[1], redis.call('time')[1])"))
 	return &Job{Command: s.Command(script.Call{Keys: [][]byte{[]byte("k")}}), Done: func(Result) {}}
 }
 

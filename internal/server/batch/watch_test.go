@@ -6,10 +6,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -35,16 +35,17 @@ func TestKeepWatching(t *testing.T) {
 			r := &register{}
 			limits := Limits{Timeout: timeout, Agreed: func() core.Format { return core.FormatNewest }}
 			r.runner = New(Options{Backend: coretest.Backend(r.do), Limits: limits})
-			w := &onekey.Watch{Key: []byte("k")}
+			w := &exec.Watch{Key: []byte("k")}
 			r.runner.Go(r.runner.Add(&Job{Command: w.Begin(), Database: database, Done: func(Result) {}}))
 			r.runner.Wait()
 			tt.meanwhile(r)
 
-			stop := r.runner.KeepWatching(database, 0, []*onekey.Watch{w})
+			renewal := r.runner.KeepWatching(database, 0, []*exec.Watch{w})
 			time.Sleep(lasts)
 			synctest.Wait()
-			stop()
+			renewal.Stop()
 			r.runner.Wait()
+			w = renewal.Watches()[0]
 			if holds := w.Until() > lasts; holds != tt.holds || len(r.events) > tt.maxReads {
 				t.Errorf("%s: the WATCH lasts until %v, after %d reads", tt.name, w.Until(), len(r.events))
 			}
@@ -54,7 +55,7 @@ func TestKeepWatching(t *testing.T) {
 
 func TestWatchOfMissingKeyKeepsItsPlaceInAPipeline(t *testing.T) {
 	set := &Job{Command: parse("set k 1")}
-	exec := &Job{Command: onekey.Transaction([]onekey.Command{parse("set k 2")}, []*onekey.Watch{{Key: []byte("k")}})}
+	exec := &Job{Command: exec.Transaction([]exec.Command{parse("set k 2")}, []*exec.Watch{{Key: []byte("k")}})}
 	if !exec.NeedsAttempt() || sharesRequest(exec, set) || sharesRequest(set, exec) {
 		t.Error("the transaction starts together with a command that runs in the queue of its key")
 	}

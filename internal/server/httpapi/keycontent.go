@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -14,7 +15,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -134,7 +134,7 @@ func guardedContentOf(v *clientop.GuardedValue) (keyContentJSON, error) {
 	case contentSortedSet:
 		members, err := sortedset.Decode(v.Data)
 		for _, m := range members {
-			out.Entries = append(out.Entries, keyEntryJSON{Name: m.Name, Value: onekey.Double(m.Score).Data})
+			out.Entries = append(out.Entries, keyEntryJSON{Name: m.Name, Value: exec.Double(m.Score).Data})
 		}
 		return out, err
 	}

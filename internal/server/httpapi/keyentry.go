@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -78,12 +78,12 @@ func (s *Server) applyEntryChange(key []byte, v *clientop.GuardedValue, change *
 	if name == "" {
 		return none, &rules.Refused{Code: contract.CodeWrongType, Message: "the guarded key is a value, which has no members or fields"}
 	}
-	command, line := onekey.NewTable()[name].Parse(append([][]byte{[]byte(name), key}, args...))
+	command, line := exec.NewTable()[name].Parse(append([][]byte{[]byte(name), key}, args...))
 	if line != "" {
 		return none, rules.Invalidf("%s", strings.TrimPrefix(line, "ERR "))
 	}
-	changed, reply := command.Apply(*v, onekey.Env{Now: time.Now().UnixNano(), MaxBytes: s.Limits.MaxValueBytes, Agreed: s.Limits.Agreed()})
-	if reply.Kind == onekey.KindError {
+	changed, reply := command.Apply(*v, exec.Env{Now: time.Now().UnixNano(), MaxBytes: s.Limits.MaxValueBytes, Agreed: s.Limits.Agreed()})
+	if reply.Kind == exec.KindError {
 		return none, rules.Invalidf("%s", strings.TrimPrefix(string(reply.Data), "ERR "))
 	}
 	return clientop.GuardedValue{Type: changed.Type, Data: changed.Data, Expires: changed.Expires}, nil

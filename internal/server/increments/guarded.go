@@ -6,12 +6,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // Addition is a clientop.OpGuardedAdd as a command for package batch. The simulator runs it too.
@@ -32,11 +32,11 @@ func NewAddition(q *clientop.Request) *Addition {
 }
 
 // Command returns the command for one job. Its reply is the new number, or null if it has changed nothing.
-func (a *Addition) Command() onekey.Command {
-	return onekey.Command{Key: a.key.Bytes(), Apply: a.apply, If: clientop.IfVersion}
+func (a *Addition) Command() exec.Command {
+	return exec.Command{Key: a.key.Bytes(), Apply: a.apply, If: clientop.IfVersion}
 }
 
-func (a *Addition) apply(v clientop.GuardedValue, _ onekey.Env) (clientop.GuardedValue, onekey.Reply) {
+func (a *Addition) apply(v clientop.GuardedValue, _ exec.Env) (clientop.GuardedValue, exec.Reply) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	number, code := sum(v.Type, v.Data, a.amount)
@@ -45,7 +45,7 @@ func (a *Addition) apply(v clientop.GuardedValue, _ onekey.Env) (clientop.Guarde
 	}
 	a.code = code
 	if code != contract.CodeOK || a.abandoned {
-		return v, onekey.Reply{}
+		return v, exec.Reply{}
 	}
 	a.applied = true
 	v.Type = types.Value
@@ -56,7 +56,7 @@ func (a *Addition) apply(v clientop.GuardedValue, _ onekey.Env) (clientop.Guarde
 		v.TTL = lifetime.TTL
 		v.Left = lifetime.TTL
 	}
-	return v, onekey.Integer(number)
+	return v, exec.Integer(number)
 }
 
 // withdraw keeps the addition out of all writes. It reports false if a write may already have it.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
@@ -46,7 +46,7 @@ func TestMessagesReachAllNodesInOrder(t *testing.T) {
 	nodes := startCluster(t)
 	c, reader := connectGuarded(t, nodes[0]), connectGuarded(t, nodes[1])
 	near, far := connect(t, nodes[0].Addr()).subscribe("news"), connect(t, nodes[1].Addr()).subscribe("news")
-	largest := strings.Repeat("x", onekey.MaxMessageBytes)
+	largest := strings.Repeat("x", exec.MaxMessageBytes)
 	c.want(":1", "PUBLISH", "news", largest)
 	const messages = 100
 	for i := range messages {
@@ -90,7 +90,7 @@ func TestOnlyCommittedWorkPublishes(t *testing.T) {
 			{"MULTI", "+OK"},
 			{"PUBLISH news aborted", "+QUEUED"},
 			{"INCR k", "+QUEUED"},
-			{"PUBLISH news " + strings.Repeat("x", onekey.MaxMessageBytes+1), "+QUEUED"},
+			{"PUBLISH news " + strings.Repeat("x", exec.MaxMessageBytes+1), "+QUEUED"},
 			{"EXEC", "-ERR a message can have 2 MiB…"},
 			{"MULTI", "+OK"},
 			{"PUBLISH news transaction", "+QUEUED"},
@@ -138,7 +138,7 @@ func TestSlowSubscriberIsClosed(t *testing.T) {
 	c.want(":1", "PUBLISH", "news", "a")
 	wantInPage(t, n, "/metrics", "dynamo_redis_subscribers 1", "dynamo_redis_published_total 1")
 	for reply := ""; reply != ":0"; { // the connection has a deadline
-		reply = c.do("PUBLISH", "news", strings.Repeat("x", onekey.MaxMessageBytes))
+		reply = c.do("PUBLISH", "news", strings.Repeat("x", exec.MaxMessageBytes))
 	}
 	if _, err := io.Copy(io.Discard, s.in); os.IsTimeout(err) {
 		t.Error("the subscriber is still open")

@@ -8,17 +8,17 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/monitor"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -272,7 +272,7 @@ func (k *Checker) judge(c *seenCommand, t *Target) (string, refusal.Reason) {
 func (c *seenCommand) exceedsLimit() bool {
 	switch c.name {
 	case "publish": // Add has checked the number of arguments
-		return onekey.IsTooLarge(core.Publication{Channel: c.Args[1], Data: c.Args[2]})
+		return exec.IsTooLarge(core.Publication{Channel: c.Args[1], Data: c.Args[2]})
 	case "subscribe", "psubscribe":
 		return longest(c.Args) > id.MaxKeyBytes
 	}

@@ -5,33 +5,33 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 )
 
 // trial executes one command, script or transaction of a recording with the server's own code, so that a Checker meets the same
 // limits as a node. A recording does not show what the keys had before, so they begin as missing.
 type trial struct {
-	env       onekey.Env
-	values    onekey.Values // at most clientop.MaxTransactionKeys
-	keys      [][]byte      // of values
-	published int           // bytes of all messages
+	env       exec.Env
+	values    exec.Values // at most clientop.MaxTransactionKeys
+	keys      [][]byte    // of values
+	published int         // bytes of all messages
 }
 
 // newOrdinaryTrial returns a trial for the ordinary keys of a node with the highest MaxValueBytes.
 func newOrdinaryTrial() *trial {
-	return &trial{env: onekey.Env{Now: now(), MaxBytes: math.MaxInt, Recording: &onekey.Recording{MaxBytes: id.MaxValueBytes}}}
+	return &trial{env: exec.Env{Now: now(), MaxBytes: math.MaxInt, Recording: &exec.Recording{MaxBytes: id.MaxValueBytes}}}
 }
 
 // newGuardedTrial returns a trial for guarded keys.
 func newGuardedTrial() *trial {
-	return &trial{env: onekey.Env{Now: now(), MaxBytes: clientop.MaxGuardedBytes, Agreed: core.FormatNewest, Random: rand.New(rand.NewPCG(0, 0))}}
+	return &trial{env: exec.Env{Now: now(), MaxBytes: clientop.MaxGuardedBytes, Agreed: core.FormatNewest, Random: rand.New(rand.NewPCG(0, 0))}}
 }
 
 // largestString returns the size of the largest string that the commands have left. MaxValueBytes does not limit guarded collections.
@@ -44,14 +44,14 @@ func (t *trial) largestString() (size int) {
 	return size
 }
 
-// run executes a command, and returns which kind of limit it exceeds. spec is nil unless package onekey has the command.
-func (t *trial) run(c *seenCommand, spec *onekey.Spec) refusal.Reason {
+// run executes a command, and returns which kind of limit it exceeds. spec is nil unless package exec has the command.
+func (t *trial) run(c *seenCommand, spec *exec.Spec) refusal.Reason {
 	writes := spec != nil && spec.Has(commands.Writes)
 	switch {
 	case c.name == "publish":
 		m := core.Publication{Channel: c.Args[1], Data: c.Args[2]}
 		t.published += m.Size()
-		if onekey.IsTooLargeTotal(t.published) {
+		if exec.IsTooLargeTotal(t.published) {
 			return refusal.Limit
 		}
 	case c.isAlone() && spec != nil && spec.Step() > 0 && !spec.Has(commands.Atomic):
@@ -67,7 +67,7 @@ func (t *trial) run(c *seenCommand, spec *onekey.Spec) refusal.Reason {
 	return refusal.None
 }
 
-func (t *trial) runForEachKey(spec *onekey.Spec, database uint8, args [][]byte) refusal.Reason {
+func (t *trial) runForEachKey(spec *exec.Spec, database uint8, args [][]byte) refusal.Reason {
 	for part := range slices.Chunk(args[1:], spec.Step()) {
 		undo := t.env.Recording.Mark()
 		if why := t.runTogether(spec, database, slices.Concat(args[:1], part)); why != refusal.None {
@@ -81,7 +81,7 @@ func (t *trial) runForEachKey(spec *onekey.Spec, database uint8, args [][]byte) 
 }
 
 // runTogether executes a command on the values that the earlier ones have left.
-func (t *trial) runTogether(spec *onekey.Spec, database uint8, args [][]byte) refusal.Reason {
+func (t *trial) runTogether(spec *exec.Spec, database uint8, args [][]byte) refusal.Reason {
 	cmd, line := spec.ParseIn(database, args)
 	if line != "" || len(cmd.Key) == 0 { // Redis refuses wrong arguments too, and exceedsLimit finds an empty key
 		return refusal.None
@@ -100,12 +100,12 @@ func (t *trial) runTogether(spec *onekey.Spec, database uint8, args [][]byte) re
 func (t *trial) addKeys(keys [][]byte) bool {
 	for _, key := range keys {
 		switch {
-		case len(key) == 0, onekey.Contains(t.keys, key): // an empty key is a placeholder of a script
+		case len(key) == 0, exec.Contains(t.keys, key): // an empty key is a placeholder of a script
 		case len(t.keys) == clientop.MaxTransactionKeys:
 			return false
 		default:
 			t.keys = append(t.keys, key)
-			t.values = append(t.values, onekey.Value{Key: key})
+			t.values = append(t.values, exec.Value{Key: key})
 		}
 	}
 	needsReceipt := t.env.Recording == nil

@@ -11,11 +11,11 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -39,7 +39,7 @@ func ping(c *call, args [][]byte) {
 	case len(args) == 2:
 		echo(c, args)
 	case c.session.transaction != nil:
-		c.queue(args, func() onekey.Reply { return onekey.Status("PONG") })
+		c.queue(args, func() exec.Reply { return exec.Status("PONG") })
 	default:
 		c.text = "PONG"
 	}
@@ -48,7 +48,7 @@ func ping(c *call, args [][]byte) {
 func echo(c *call, args [][]byte) {
 	text := bytes.Clone(args[1])
 	if c.session.transaction != nil {
-		c.queue(args, func() onekey.Reply { return onekey.Bulk(text) })
+		c.queue(args, func() exec.Reply { return exec.Bulk(text) })
 	} else if c.reserve(clientop.OpGet, int64(len(text))) {
 		c.reply = func(_ *call, w *writer) { w.bulk(text) }
 	}

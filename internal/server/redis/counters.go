@@ -1,9 +1,9 @@
 package redis
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
 // explainNotNumber fails the call after an addition was refused. Nodes have one code for a value that is no integer and for a

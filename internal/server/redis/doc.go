@@ -17,11 +17,11 @@
 //	recent.go      the latest writes of a connection, which its requests must see
 //	table.go       joins the rows of package commands with their handlers, for each kind of database
 //	describe.go    COMMAND, which describes these tables
-//	reading.go     fetches keys for the commands that only read; package onekey has their replies, for all databases
+//	reading.go     fetches keys for the commands that only read; package exec has their replies, for all databases
 //	writing.go     starts the writes that package syntax has parsed
 //	strings.go …   the requests of these writes, one file for each group
 //	databases.go   which stored database a client's number stands for
-//	guarded.go     the commands of guarded keys, which are in package onekey and run in package batch
+//	guarded.go     the commands of guarded keys, which are in package exec and run in package batch
 //	manykeys.go    MGET, MSET, DEL and EXISTS with several guarded keys
 //	ordinary.go    transactions, conditions and scripts for ordinary keys, which use these packages too
 //	scripts.go     EVAL and SCRIPT; package script runs them
@@ -35,7 +35,7 @@
 //	check.go       judges the commands that package monitor has read, for dynamo check-redis
 //	check_trial.go executes their writes, to meet the limits
 //
-// A new command needs a row in package commands. If it only reads, its code goes into onekey.Readers, and if it changes a key, into
+// A new command needs a row in package commands. If it only reads, its code goes into exec.Readers, and if it changes a key, into
 // syntax.Writers. Any other needs an entry in directHandlers. The handler checks the arguments, starts requests with call.get and its
 // like, and sets call.reply, which writes the reply when all requests have ended.
 //

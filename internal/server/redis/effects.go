@@ -4,17 +4,17 @@ import (
 	"fmt"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/sentinel"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // effects collects what the latest run of a call does beside changing keys. One goroutine at a time runs a call.
 type effects struct {
-	onekey.Effects
+	exec.Effects
 	call     *call
 	access   *users.Session // a copy, because the connection goes on with its next command
 	reserved int            // bytes for messages
@@ -22,13 +22,13 @@ type effects struct {
 }
 
 // collectEffects returns where the call records its effects. They take place when it ends.
-func (c *call) collectEffects() *onekey.Effects {
+func (c *call) collectEffects() *exec.Effects {
 	c.effects = &effects{call: c, access: c.session.access.Clone()}
 	c.effects.Client = c.effects
 	return &c.effects.Effects
 }
 
-// MayUse implements onekey.Client.
+// MayUse implements exec.Client.
 func (e *effects) MayUse(database uint8, name []byte, readOnly bool) string {
 	t := e.call.session
 	if database != e.call.database {
@@ -50,17 +50,17 @@ func (e *effects) MayUse(database uint8, name []byte, readOnly bool) string {
 	return ""
 }
 
-// Admit implements onekey.Client. A further run gets the same answers about the state of the node, because database 100 runs a
+// Admit implements exec.Client. A further run gets the same answers about the state of the node, because database 100 runs a
 // transaction once before its write, and again afterwards for the reply.
-func (e *effects) Admit(m core.Publication, totalBytes int) onekey.Reply {
+func (e *effects) Admit(m core.Publication, totalBytes int) exec.Reply {
 	receivers, hasSpace := e.call.session.server.broker.Admit(m.Channel)
 	if e.refused == "" {
 		e.refused = e.check(m, totalBytes, hasSpace)
 	}
 	if e.refused != "" {
-		return onekey.Abort(e.refused)
+		return exec.Abort(e.refused)
 	}
-	return onekey.Integer(int64(receivers))
+	return exec.Integer(int64(receivers))
 }
 
 // check reserves the memory for a message, or returns an error line.

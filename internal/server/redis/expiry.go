@@ -1,11 +1,11 @@
 package redis
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
 // removeAt deletes the key because an expiry is past. It is for then. A node with a wrong clock refuses that.

@@ -4,18 +4,18 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
 // runAsJob returns a handler that passes its command to package batch, or queues it in the transaction.
-func runAsJob(spec *onekey.Spec) handler {
+func runAsJob(spec *exec.Spec) handler {
 	return func(c *call, args [][]byte) {
 		if c.keys > 1 && c.session.transaction == nil && !spec.Has(commands.Atomic) {
 			c.runWithManyKeys(spec, args)
@@ -59,7 +59,7 @@ func bytesOf(args [][]byte) (n int64) {
 }
 
 // submit is start outside of a transaction. In one, it queues the command.
-func (c *call) submit(cmd onekey.Command, size int64) {
+func (c *call) submit(cmd exec.Command, size int64) {
 	if t := c.session.transaction; t != nil {
 		t.add(c, cmd, size)
 	} else {
@@ -68,21 +68,21 @@ func (c *call) submit(cmd onekey.Command, size int64) {
 }
 
 // start executes a command that needs size bytes, and makes its reply that of the call. It returns where that reply will be.
-func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
-	var reply onekey.Reply
+func (c *call) start(cmd exec.Command, size int64) *exec.Reply {
+	var reply exec.Reply
 	c.reply = func(_ *call, w *writer) { w.reply(reply) }
 	c.atomic = true
 	if cmd.Branches || c.command.Name == "exec" {
 		cmd = c.collectEffects().Collect(cmd.Repeatable())
 		cmd.Apply = c.timed(cmd.Apply)
 	}
-	keep := func(r onekey.Reply) {
+	keep := func(r exec.Reply) {
 		reply = r
 		c.countIfAtLimit(r)
 	}
 	switch {
 	case len(cmd.Others) >= clientop.MaxTransactionKeys:
-		c.unsupported(refusal.Limit, onekey.TooManyKeys())
+		c.unsupported(refusal.Limit, exec.TooManyKeys())
 	case len(cmd.Others) > 0 && c.database == 0:
 		c.startWithOthers(cmd, size, keep)
 	case len(cmd.Others) > 0 && batch.CheckKeys(cmd.Keys()) != "":
@@ -98,9 +98,9 @@ func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 }
 
 // runWithoutKey is startJob for a script or transaction that names no key.
-func (c *call) runWithoutKey(cmd onekey.Command, size int64, then func(onekey.Reply)) {
+func (c *call) runWithoutKey(cmd exec.Command, size int64, then func(exec.Reply)) {
 	reply := c.session.server.Batches.ApplyWithoutKey(cmd)
-	if reply.Kind != onekey.KindDiscarded {
+	if reply.Kind != exec.KindDiscarded {
 		then(reply)
 		c.awaitTurnToPublish()
 		c.reserve(clientop.OpGuardedGet, int64(reply.Size()))
@@ -114,12 +114,12 @@ func (c *call) runWithoutKey(cmd onekey.Command, size int64, then func(onekey.Re
 
 // startJob starts a command that needs size bytes, and passes its reply to then unless the job fails. It returns false if the
 // call has failed already. Only a handler may call it.
-func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply)) bool {
+func (c *call) startJob(cmd exec.Command, size int64, then func(exec.Reply)) bool {
 	return c.startJobWith(cmd, nil, size, then)
 }
 
 // startJobWith is startJob for a command that is known to need some keys which it has not declared.
-func (c *call) startJobWith(cmd onekey.Command, unread [][]byte, size int64, then func(onekey.Reply)) bool {
+func (c *call) startJobWith(cmd exec.Command, unread [][]byte, size int64, then func(exec.Reply)) bool {
 	if !c.await(maxKeysAtOnce - 1) {
 		return false
 	}
@@ -136,7 +136,7 @@ func (c *call) startJobWith(cmd onekey.Command, unread [][]byte, size int64, the
 
 // newJob returns the job of a guarded command that needs size bytes, which the caller must run. It passes its reply to then unless it
 // fails. newJob does not wait. It returns nil if the call has failed for lack of memory.
-func (c *call) newJob(cmd onekey.Command, size int64, then func(onekey.Reply)) *batch.Job {
+func (c *call) newJob(cmd exec.Command, size int64, then func(exec.Reply)) *batch.Job {
 	op := clientop.OpGuardedWrite
 	if cmd.ReadOnly {
 		op = clientop.OpGuardedGet
@@ -187,7 +187,7 @@ func (c *call) addJob(j *batch.Job, done func(batch.Result)) {
 func (c *call) expect(j *batch.Job, done func(batch.Result)) {
 	j.Database, j.Patient = c.database, c.pipelined || c.keys > 1
 	j.Connection, j.Origin = c.connection(), c.session
-	var lookups onekey.Lookups
+	var lookups exec.Lookups
 	j.Apply = lookups.Count(j.Apply)
 	j.Done = func(r batch.Result) {
 		c.session.server.lookups.addJob(lookups, r.Code)
@@ -214,15 +214,15 @@ func (c *call) queueJob(j *batch.Job) {
 
 // reserving returns apply with a step that reserves the memory for its reply. That must happen before the write: without the
 // memory the call fails, and then it must change nothing.
-func (c *call) reserving(op clientop.Op, apply onekey.Apply) onekey.Apply {
+func (c *call) reserving(op clientop.Op, apply exec.Apply) exec.Apply {
 	reserved, failed := int64(0), false
-	return func(before clientop.GuardedValue, env onekey.Env) (clientop.GuardedValue, onekey.Reply) {
+	return func(before clientop.GuardedValue, env exec.Env) (clientop.GuardedValue, exec.Reply) {
 		others := slices.Clone(env.Values)
 		v, reply := apply(before, env)
 		more := max(0, int64(reply.Size())-reserved)
 		if failed = failed || !c.reserve(op, more); failed {
 			copy(env.Values, others)
-			return before, onekey.Reply{}
+			return before, exec.Reply{}
 		}
 		reserved += more
 		return v, reply

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
@@ -29,9 +29,9 @@ func tell(c *call, args [][]byte) {
 	c.reply = func(_ *call, w *writer) { w.reply(reply) }
 }
 
-func timeReply() onekey.Reply {
+func timeReply() exec.Reply {
 	at := time.Now()
-	return onekey.Array(onekey.Bulk(fmt.Append(nil, at.Unix())), onekey.Bulk(fmt.Append(nil, at.Nanosecond()/1000)))
+	return exec.Array(exec.Bulk(fmt.Append(nil, at.Unix())), exec.Bulk(fmt.Append(nil, at.Nanosecond()/1000)))
 }
 
 // cluster has the text by which clients know a server that needs no slots.

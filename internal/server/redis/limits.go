@@ -89,7 +89,7 @@ const (
 	maxQuickJobBytes = jobBytes + 8<<10
 
 	// maxTransactionBytes limits the memory of the commands in a transaction.
-	// With guarded keys, the limit has space for onekey.MaxValuesBytes, and for three commands for each key.
+	// With guarded keys, the limit has space for exec.MaxValuesBytes, and for three commands for each key.
 	maxTransactionBytes        = 4 << 20
 	maxGuardedTransactionBytes = 12 << 20
 

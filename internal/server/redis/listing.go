@@ -9,13 +9,13 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -198,7 +198,7 @@ func (l *listing) typeOf(key []byte) (name string, ok bool) {
 	r := l.backend.Do(l.call.session.ctx, q, s.Limits.DefaultTimeout(q))
 	switch {
 	case r.Guarded != nil:
-		return onekey.TypeName(r.Guarded), true
+		return exec.TypeName(r.Guarded), true
 	case r.Code != contract.CodeOK && r.Code != contract.CodeNotFound:
 		l.call.failRequest(q.Op, &r) // otherwise the scan would end without this key, as if it were complete
 		return "", false

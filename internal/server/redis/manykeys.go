@@ -4,17 +4,17 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
 // MGET, MSET, DEL and EXISTS with several guarded keys are transactions. Above the limits of a transaction, and with Options.Unordered,
 // they are divided into parts: one job for each key. A batch.Pipeline runs these in blocks.
 
 // runWithManyKeys executes such a command.
-func (c *call) runWithManyKeys(spec *onekey.Spec, args [][]byte) {
+func (c *call) runWithManyKeys(spec *exec.Spec, args [][]byte) {
 	if (len(args)-1)%spec.Step() != 0 {
 		c.fail(syntax.WrongArity(spec.Name))
 		return
@@ -33,13 +33,13 @@ func (c *call) runWithManyKeys(spec *onekey.Spec, args [][]byte) {
 }
 
 // runAtomically starts the command as one job, which is divided if its values turn out to be too large.
-func (c *call) runAtomically(spec *onekey.Spec, args [][]byte) {
+func (c *call) runAtomically(spec *exec.Spec, args [][]byte) {
 	cmd, _ := spec.Parse(args) // its keys and the number of its arguments were checked
 	size := sizeOf(args)
-	var reply onekey.Reply
+	var reply exec.Reply
 	c.reply = func(_ *call, w *writer) { w.reply(reply) }
 	c.atomic = true
-	whole := c.newJob(cmd, size, func(r onekey.Reply) {
+	whole := c.newJob(cmd, size, func(r exec.Reply) {
 		reply = r
 		c.countIfAtLimit(r)
 	})
@@ -65,32 +65,32 @@ func (c *call) runAtomically(spec *onekey.Spec, args [][]byte) {
 }
 
 // partOf returns the arguments of the command for its key at a position.
-func partOf(spec *onekey.Spec, args [][]byte, position int) [][]byte {
+func partOf(spec *exec.Spec, args [][]byte, position int) [][]byte {
 	return slices.Concat(args[:1], args[1+position*spec.Step():][:spec.Step()])
 }
 
 // divide makes the reply of the call that of its parts. It returns a function like newJob for the part at a position.
-func (c *call) divide(spec *onekey.Spec) func(args [][]byte, position int) *batch.Job {
-	var then func(position int, r onekey.Reply)
+func (c *call) divide(spec *exec.Spec) func(args [][]byte, position int) *batch.Job {
+	var then func(position int, r exec.Reply)
 	switch spec.Name {
 	case "mset":
 		c.reply = nil
-		then = func(int, onekey.Reply) {}
+		then = func(int, exec.Reply) {}
 	case "mget":
-		if !c.reserve(clientop.OpGuardedGet, int64(c.keys)*onekey.ItemBytes) {
+		if !c.reserve(clientop.OpGuardedGet, int64(c.keys)*exec.ItemBytes) {
 			return func([][]byte, int) *batch.Job { return nil }
 		}
-		values := make([]onekey.Reply, c.keys)
-		c.reply = func(_ *call, w *writer) { w.reply(onekey.Array(values...)) }
-		then = func(position int, r onekey.Reply) { copy(values[position:], r.Items) }
+		values := make([]exec.Reply, c.keys)
+		c.reply = func(_ *call, w *writer) { w.reply(exec.Array(values...)) }
+		then = func(position int, r exec.Reply) { copy(values[position:], r.Items) }
 	default:
 		var sum atomic.Int64
 		c.reply = func(_ *call, w *writer) { w.integer(sum.Load()) }
-		then = func(_ int, r onekey.Reply) { sum.Add(r.Number) }
+		then = func(_ int, r exec.Reply) { sum.Add(r.Number) }
 	}
 	return func(args [][]byte, position int) *batch.Job {
 		cmd, _ := spec.Parse(args) // it has one key and the right number of arguments
-		j := c.newJob(cmd, sizeOf(args), func(r onekey.Reply) { then(position, r) })
+		j := c.newJob(cmd, sizeOf(args), func(r exec.Reply) { then(position, r) })
 		if j != nil {
 			j.PartOf = c
 		}

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
@@ -109,8 +109,8 @@ func (c *call) count(q *top.Request) {
 }
 
 // timed returns apply with a step that counts its running time for the call.
-func (c *call) timed(apply onekey.Apply) onekey.Apply {
-	return func(before clientop.GuardedValue, env onekey.Env) (clientop.GuardedValue, onekey.Reply) {
+func (c *call) timed(apply exec.Apply) exec.Apply {
+	return func(before clientop.GuardedValue, env exec.Env) (clientop.GuardedValue, exec.Reply) {
 		began := time.Now()
 		after, reply := apply(before, env)
 		c.observed.cpu.Add(int64(time.Since(began)))

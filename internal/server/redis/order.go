@@ -3,8 +3,8 @@ package redis
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
 )
 
 // The commands of a connection run at the same time wherever the order that their database promises allows it. A command that

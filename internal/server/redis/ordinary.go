@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
 // In database 100, transactions, conditions and scripts are jobs of a batch.Ordinary. Other commands ask the runtime directly.
@@ -19,7 +19,7 @@ import (
 const noConditions = "ERR NX and XX are not supported: two nodes could fulfil the condition at the same time, so it would not work as a lock"
 
 // directlyOrAsJob returns a handler that calls directly, unless the command has a condition or is part of a transaction.
-func directlyOrAsJob(spec *onekey.Spec, directly handler, conditions bool) handler {
+func directlyOrAsJob(spec *exec.Spec, directly handler, conditions bool) handler {
 	asJob, isSet := runAsJob(spec), spec.Name == "set"
 	return func(c *call, args [][]byte) {
 		switch conditional := isSet && hasCondition(args[3:]); {
@@ -44,12 +44,12 @@ func hasCondition(options [][]byte) bool {
 }
 
 // startWithOthers is startOrdinary for a script with several keys. It first reads all keys but the first one.
-func (c *call) startWithOthers(cmd onekey.Command, size int64, then func(onekey.Reply)) {
+func (c *call) startWithOthers(cmd exec.Command, size int64, then func(exec.Reply)) {
 	others := make([]clientop.GuardedValue, len(cmd.Others))
 	for i, key := range cmd.Others {
 		if r := c.next(key); r != nil {
 			r.read(func(r *request) {
-				others[i] = onekey.ValueOf(types.SnapshotOf(r.result.Set, now()))
+				others[i] = exec.ValueOf(types.SnapshotOf(r.result.Set, now()))
 				r.keep()
 			})
 		}
@@ -60,7 +60,7 @@ func (c *call) startWithOthers(cmd onekey.Command, size int64, then func(onekey.
 }
 
 // startOrdinary is startJob for database 100.
-func (c *call) startOrdinary(cmd onekey.Command, size int64, then func(onekey.Reply)) {
+func (c *call) startOrdinary(cmd exec.Command, size int64, then func(exec.Reply)) {
 	op := clientop.OpUpdate
 	if cmd.ReadOnly {
 		op = clientop.OpGet
@@ -80,7 +80,7 @@ func (c *call) startOrdinary(cmd onekey.Command, size int64, then func(onekey.Re
 		case r.Outcome == clientop.Written && !cmd.ReadOnly:
 			c.session.wrote(c.key, began, false, &r.Result)
 			if !c.tryReserve(int64(r.Reply.Size())) { // after TRYAGAIN the client would repeat the write
-				r.Reply = onekey.Error(batch.ErrReplyLost)
+				r.Reply = exec.Error(batch.ErrReplyLost)
 			}
 			then(r.Reply)
 		case c.reserve(op, int64(r.Reply.Size())):

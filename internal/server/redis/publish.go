@@ -3,10 +3,10 @@ package redis
 import (
 	"bytes"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // publish begins when the earlier commands of its connection have ended, so that subscribers find what these have written.
@@ -18,7 +18,7 @@ func publish(c *call, args [][]byte) {
 	}
 	m := core.Publication{Channel: bytes.Clone(args[1]), Data: bytes.Clone(args[2])}
 	if t.transaction != nil {
-		c.submit(onekey.Publish(m), sizeOf(args))
+		c.submit(exec.Publish(m), sizeOf(args))
 		return
 	}
 	reply := c.collectEffects().Publish(m)

@@ -1,24 +1,24 @@
 package redis
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
 // fewNames is for how many names it is faster not to read all fields.
 const fewNames = 16
 
 // readingHandlers returns the handlers of database 100 for the commands that only read. They fetch the keys, and leave arguments
-// and replies to a onekey.Reader.
+// and replies to a exec.Reader.
 func readingHandlers() map[string]handler {
 	all := map[string]handler{}
-	for _, reader := range onekey.Readers() {
+	for _, reader := range exec.Readers() {
 		switch {
-		case reader.Form == onekey.KeyList:
+		case reader.Form == exec.KeyList:
 			all[reader.Name] = readValues(&reader)
-		case reader.Form == onekey.KeyCount:
+		case reader.Form == exec.KeyCount:
 			all[reader.Name] = countExisting
 		case reader.Type == types.Set || reader.Type == types.Map:
 			all[reader.Name] = readFields(&reader)
@@ -30,15 +30,15 @@ func readingHandlers() map[string]handler {
 }
 
 // readKey returns the handler of a command that needs a string, or the type and TTL of any key.
-func readKey(reader *onekey.Reader) handler {
-	replyTo := func(q onekey.Query) func(*call, *writer) {
+func readKey(reader *exec.Reader) handler {
+	replyTo := func(q exec.Query) func(*call, *writer) {
 		return func(c *call, w *writer) {
 			v := c.first.view(reader)
 			c.countLookup(v.Type != types.None)
 			reader.Answer(output{w}, v, q)
 		}
 	}
-	withoutArgs := replyTo(onekey.Query{}) // saves GET an allocation
+	withoutArgs := replyTo(exec.Query{}) // saves GET an allocation
 	return func(c *call, args [][]byte) {
 		c.reply = withoutArgs
 		if len(args) > 2 {
@@ -58,21 +58,21 @@ func readKey(reader *onekey.Reader) handler {
 }
 
 // view returns what a reader needs of the key that readKey has fetched.
-func (r *request) view(reader *onekey.Reader) onekey.View {
+func (r *request) view(reader *exec.Reader) exec.View {
 	switch {
-	case reader.Form == onekey.Expiry:
-		return onekey.View{Type: r.typ(), Expires: types.ExpiryOf(r.result.Set, now()), Now: now()}
+	case reader.Form == exec.Expiry:
+		return exec.View{Type: r.typ(), Expires: types.ExpiryOf(r.result.Set, now()), Now: now()}
 	case reader.Type == types.None:
-		return onekey.View{Type: r.typ()}
+		return exec.View{Type: r.typ()}
 	}
 	if v := r.value(); v != nil {
-		return onekey.View{Type: types.Value, Data: v.Data}
+		return exec.View{Type: types.Value, Data: v.Data}
 	}
-	return onekey.View{}
+	return exec.View{}
 }
 
 // readFields returns the handler of a command for a set or hash.
-func readFields(reader *onekey.Reader) handler {
+func readFields(reader *exec.Reader) handler {
 	return func(c *call, args [][]byte) {
 		q, line := reader.Parse(args[2:])
 		if line != "" {
@@ -87,14 +87,14 @@ func readFields(reader *onekey.Reader) handler {
 }
 
 // answerFromFields starts to read a set or hash, and replies with the reader's answer.
-func (c *call) answerFromFields(reader *onekey.Reader, q onekey.Query) {
+func (c *call) answerFromFields(reader *exec.Reader, q exec.Query) {
 	c.add(c.key).readOnly(types.NamesOf(q.Names...), func(r *request) {
 		typ, fields := r.fields(reader.Type, q.Names)
 		c.countLookup(typ != types.None)
 		if len(q.Names) > 1 { // a name may be repeated, and then its value is too
 			c.reserve(clientop.OpGet, replySize(fields, q.Names))
 		}
-		c.reply = func(_ *call, w *writer) { reader.Answer(output{w}, onekey.View{Type: typ, Fields: fields}, q) }
+		c.reply = func(_ *call, w *writer) { reader.Answer(output{w}, exec.View{Type: typ, Fields: fields}, q) }
 	})
 }
 
@@ -115,7 +115,7 @@ func replySize(fields []types.Field, names [][]byte) (n int64) {
 }
 
 // readValues returns the handler of MGET. It keeps only strings, so the reader sees a set or hash as a missing key.
-func readValues(reader *onekey.Reader) handler {
+func readValues(reader *exec.Reader) handler {
 	return func(c *call, args [][]byte) {
 		if !c.reserve(clientop.OpGet, int64(c.keys)*replyEntryBytes) {
 			return
@@ -124,11 +124,11 @@ func readValues(reader *onekey.Reader) handler {
 		c.reply = func(_ *call, w *writer) {
 			w.array(len(values))
 			for _, value := range values {
-				v := onekey.View{Data: value}
+				v := exec.View{Data: value}
 				if value != nil {
 					v.Type = types.Value
 				}
-				reader.Answer(output{w}, v, onekey.Query{})
+				reader.Answer(output{w}, v, exec.Query{})
 			}
 		}
 		for i, key := range args[1:] {

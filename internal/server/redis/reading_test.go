@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -32,7 +32,7 @@ func fillForReading(c *client) (keys []string) {
 // them changes a key.
 func readingCommands(keys []string) (commands [][]string) {
 	names := []string{"getex"}
-	for _, r := range onekey.Readers() {
+	for _, r := range exec.Readers() {
 		names = append(names, r.Name)
 	}
 	for _, name := range names {

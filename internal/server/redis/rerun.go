@@ -1,10 +1,10 @@
 package redis
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // A script that has used an unread key is discarded, and runs again with that key. It then has other keys than its group, so the
@@ -15,15 +15,15 @@ import (
 //  3. When the script has ended, the other jobs of the group run again.
 
 // inTurn returns apply with a step that discards the run if an earlier job of the group must run again.
-func (o *keyOrder) inTurn(j *orderedJob, apply onekey.Apply) onekey.Apply {
-	return func(v clientop.GuardedValue, env onekey.Env) (clientop.GuardedValue, onekey.Reply) {
-		reply := onekey.Unread(nil)
+func (o *keyOrder) inTurn(j *orderedJob, apply exec.Apply) exec.Apply {
+	return func(v clientop.GuardedValue, env exec.Env) (clientop.GuardedValue, exec.Reply) {
+		reply := exec.Unread(nil)
 		if !o.followsDiscarded(j) {
 			v, reply = apply(v, env)
 		}
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		j.discarded = reply.Kind == onekey.KindDiscarded
+		j.discarded = reply.Kind == exec.KindDiscarded
 		return v, reply
 	}
 }
@@ -44,7 +44,7 @@ func (o *keyOrder) followsDiscarded(j *orderedJob) bool {
 
 // keepForRerun reports whether a job that the runner has ended will run again. If it needs too many keys, r gets that error.
 func (o *keyOrder) keepForRerun(j *orderedJob, r *batch.Result) bool {
-	if r.Code != contract.CodeOK || r.Reply.Kind != onekey.KindDiscarded {
+	if r.Code != contract.CodeOK || r.Reply.Kind != exec.KindDiscarded {
 		return false
 	}
 	unread := r.Reply.UnreadKeys()
@@ -52,7 +52,7 @@ func (o *keyOrder) keepForRerun(j *orderedJob, r *batch.Result) bool {
 		// All runs share one timeout, or a script that finds one further key in each run could go on for minutes.
 		j.Spent = j.Measure().Took
 		if line := j.Extend(unread); line != "" {
-			*r = batch.Result{Reply: onekey.Abort(line), Result: clientop.NotExecuted(contract.CodeOK)}
+			*r = batch.Result{Reply: exec.Abort(line), Result: clientop.NotExecuted(contract.CodeOK)}
 			return false
 		}
 	}

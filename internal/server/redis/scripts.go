@@ -3,13 +3,13 @@ package redis
 import (
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
 // countKeys returns the number of keys of EVAL, or an error line.
@@ -54,7 +54,7 @@ func eval(find func(*session, []byte) (*script.Script, string)) handler {
 		keys, line := countKeys(args)
 		if keys > clientop.MaxTransactionKeys {
 			c.countRefusal(c.command.Name, refusal.Limit)
-			line = onekey.TooManyKeys()
+			line = exec.TooManyKeys()
 		}
 		if line != "" {
 			c.refuse(line)
@@ -110,15 +110,15 @@ func manageScripts(c *call, args [][]byte) {
 }
 
 // scriptText writes a reply that has a type of its own in RESP3, and is a bulk string in RESP2.
-func (w *writer) scriptText(r onekey.Reply) {
+func (w *writer) scriptText(r exec.Reply) {
 	switch {
-	case w.resp < 3 && r.Kind == onekey.KindVerbatim:
+	case w.resp < 3 && r.Kind == exec.KindVerbatim:
 		w.bulk(r.Data[len("txt:"):])
 	case w.resp < 3:
 		w.bulk(r.Data)
-	case r.Kind == onekey.KindDouble:
+	case r.Kind == exec.KindDouble:
 		w.line(',', string(r.Data))
-	case r.Kind == onekey.KindBigNumber:
+	case r.Kind == exec.KindBigNumber:
 		w.line('(', string(r.Data))
 	default:
 		w.head('=', int64(len(r.Data)))

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/sentinel"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
 // sentinelClientName is the name with which a client says that a connection is only for Sentinel.
@@ -58,7 +58,7 @@ func (c *call) answerAboutName(d *sentinel.Directory, question, name string) {
 		c.silent = true
 		c.session.ends = errQuit
 	case question == "get-master-addr-by-name":
-		c.reply = func(_ *call, w *writer) { w.reply(onekey.Reply{Kind: onekey.KindNullArray}) }
+		c.reply = func(_ *call, w *writer) { w.reply(exec.Reply{Kind: exec.KindNullArray}) }
 	case len(d.Masters) == 0:
 		c.fail("IDONTKNOW this node knows of no serving node; ask another one")
 	case !found:

@@ -18,7 +18,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
@@ -63,7 +62,7 @@ type Server struct {
 	began time.Time
 
 	catalogue catalogue
-	refusals  refusal.Counts
+	refusals  refusalCounts
 	waits     orderWaits
 	broker    *pubsub.Broker
 	failover  *failover

@@ -3,10 +3,10 @@ package redis
 import (
 	"bytes"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
 // value returns the value that a request has read, or nil if there is none.

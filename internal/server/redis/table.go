@@ -3,8 +3,8 @@ package redis
 import (
 	"maps"
 
-	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 )
 
@@ -20,12 +20,12 @@ type command struct {
 
 // catalogue has the commands of all databases and settings.
 type catalogue struct {
-	specs  onekey.Table
+	specs  exec.Table
 	tables [commands.Nowhere]map[string]*command // by the kind of database; each has all names
 }
 
 func newCatalogue() catalogue {
-	k := catalogue{specs: onekey.NewTable()}
+	k := catalogue{specs: exec.NewTable()}
 	all, direct := commands.All(), directHandlers()
 	for where := range commands.Nowhere {
 		table := map[string]*command{}
@@ -71,14 +71,14 @@ func (k *catalogue) tableOf(database uint8, localConditions bool) map[string]*co
 // find returns a command as the databases with the most commands have it, or nil.
 func (k *catalogue) find(name string) *command { return k.tables[commands.Caches][name] }
 
-// directHandlers returns the handlers of the commands that package onekey lacks, and of those that database 100 runs without a job.
+// directHandlers returns the handlers of the commands that package exec lacks, and of those that database 100 runs without a job.
 func directHandlers() map[string]handler {
 	all := map[string]handler{
 		"auth": auth, "hello": hello, "ping": ping, "echo": echo, "select": selectDB, "client": client, "reset": reset, "quit": quit,
 		"sentinel": askSentinel, "wait": wait,
 		"info": info, "config": config, "command": describeCommands, "role": role, "time": tell, "acl": acl, "cluster": cluster,
 		"memory": memoryUsage, "readonly": ignore, "readwrite": ignore, "slowlog": slowlog,
-		"multi": multi, "exec": exec, "discard": discard, "watch": watchKeys, "unwatch": unwatch,
+		"multi": multi, "exec": execTransaction, "discard": discard, "watch": watchKeys, "unwatch": unwatch,
 		"eval": eval(loadScript), "eval_ro": eval(loadScript), "evalsha": eval(findScript), "evalsha_ro": eval(findScript), "script": manageScripts,
 		"scan": scan, "keys": keys, "dbsize": dbsize, "randomkey": randomKey, "flushdb": flushDB, "rename": rename,
 		"publish": publish, "subscribe": subscribe(pubsub.Channel), "psubscribe": subscribe(pubsub.Pattern),

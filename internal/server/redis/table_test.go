@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
 )
 
 func TestRefusalsSayWhereCommandsWork(t *testing.T) {
@@ -34,7 +34,7 @@ func TestEachHandlerHasARow(t *testing.T) {
 	}
 	for name, spec := range k.specs {
 		if spec.Name != name || spec.Where == commands.Nowhere {
-			t.Errorf("no database has the command %s of package onekey", name)
+			t.Errorf("no database has the command %s of package exec", name)
 		}
 	}
 }

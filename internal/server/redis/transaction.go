@@ -7,11 +7,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -26,7 +27,7 @@ type transaction struct {
 	keys     [][]byte // of the commands and of WATCH, each once
 	database uint8    // of the keys, or else of the latest command
 	selected uint8    // the client's number for the database of the next command, and of the connection after EXEC
-	commands []onekey.Command
+	commands []exec.Command
 	uses     map[use]bool // EXEC checks the rights for them again
 	size     int64        // their memory, in bytes
 	held     int64        // the part of size that is reserved from Server.arriving
@@ -42,12 +43,18 @@ type use struct {
 // watch is what WATCH has read.
 type watch struct {
 	database uint8
-	watches  []*onekey.Watch
-	stop     func() // ends the reads that keep it valid
+	renewal  *batch.Renewal // nil: no key is watched
+}
+
+func (w *watch) watches() []*exec.Watch {
+	if w.renewal == nil {
+		return nil
+	}
+	return w.renewal.Watches()
 }
 
 func (w *watch) keys() (keys [][]byte) {
-	for _, one := range w.watches {
+	for _, one := range w.watches() {
 		keys = append(keys, one.Key)
 	}
 	return keys
@@ -95,7 +102,7 @@ func (t *session) endTransaction() {
 // endWatch ends the WATCH of the connection, if it has one.
 func (t *session) endWatch() {
 	if t.watch != nil {
-		t.watch.stop()
+		t.watch.renewal.Stop()
 		t.watch = nil
 	}
 }
@@ -113,8 +120,8 @@ func (c *call) refuse(line string) {
 }
 
 // add queues the command of a call.
-func (t *transaction) add(c *call, cmd onekey.Command, size int64) {
-	added := slices.DeleteFunc(cmd.Keys(), func(key []byte) bool { return onekey.Contains(t.keys, key) })
+func (t *transaction) add(c *call, cmd exec.Command, size int64) {
+	added := slices.DeleteFunc(cmd.Keys(), func(key []byte) bool { return exec.Contains(t.keys, key) })
 	if len(t.keys) == 0 {
 		t.database = c.database
 	}
@@ -125,7 +132,7 @@ func (t *transaction) add(c *call, cmd onekey.Command, size int64) {
 		c.countRefusal("multi", refusal.NeedsGuarded)
 		c.refuse(errSecondKey)
 	case len(t.keys)+len(added) > clientop.MaxTransactionKeys:
-		c.unsupported(refusal.Limit, onekey.TooManyKeys())
+		c.unsupported(refusal.Limit, exec.TooManyKeys())
 	case cmd.Versioned:
 		c.refuse("ERR a key gets its version after the transaction; send " + strings.ToUpper(c.command.Name) + " after EXEC")
 	case t.size > transactionLimit(t.database):
@@ -161,12 +168,12 @@ func (t *transaction) reserve(from *rules.Memory) bool {
 }
 
 // queue adds a command that uses no key to the transaction. EXEC calls reply.
-func (c *call) queue(args [][]byte, reply func() onekey.Reply) {
-	apply := func(v clientop.GuardedValue, _ onekey.Env) (clientop.GuardedValue, onekey.Reply) { return v, reply() }
-	c.session.transaction.add(c, onekey.Command{Apply: apply, ReadOnly: true, If: clientop.IfVersion}, sizeOf(args))
+func (c *call) queue(args [][]byte, reply func() exec.Reply) {
+	apply := func(v clientop.GuardedValue, _ exec.Env) (clientop.GuardedValue, exec.Reply) { return v, reply() }
+	c.session.transaction.add(c, exec.Command{Apply: apply, ReadOnly: true, If: clientop.IfVersion}, sizeOf(args))
 }
 
-func replyOK() onekey.Reply { return onekey.Status("OK") }
+func replyOK() exec.Reply { return exec.Status("OK") }
 
 func multi(c *call, _ [][]byte) {
 	t := c.session
@@ -176,11 +183,11 @@ func multi(c *call, _ [][]byte) {
 	}
 }
 
-func exec(c *call, _ [][]byte) {
+func execTransaction(c *call, _ [][]byte) {
 	t := c.session.transaction
-	var watches []*onekey.Watch
+	var watches []*exec.Watch
 	if w := c.session.watch; w != nil {
-		watches = w.watches
+		watches = w.watches()
 	}
 	if t == nil {
 		c.fail("ERR EXEC without MULTI")
@@ -191,8 +198,8 @@ func exec(c *call, _ [][]byte) {
 	case t.aborted:
 		c.fail("EXECABORT Transaction discarded because of previous errors.")
 	default:
-		reply := c.start(onekey.Transaction(t.commands, watches), t.size)
-		if t.selected != c.session.selected && c.await(0) && reply.Kind == onekey.KindArray { // SELECT was executed
+		reply := c.start(exec.Transaction(t.commands, watches), t.size)
+		if t.selected != c.session.selected && c.await(0) && reply.Kind == exec.KindArray { // SELECT was executed
 			c.session.use(t.selected)
 		}
 	}
@@ -218,26 +225,27 @@ func unwatch(c *call, args [][]byte) {
 // watchKeys reads the versions of keys. It waits for them, because MULTI needs them. If it fails, it changes nothing.
 func watchKeys(c *call, args [][]byte) {
 	before := cmp.Or(c.session.watch, &watch{database: c.database})
-	keys := onekey.Distinct(append(before.keys(), args[1:]...))
+	keys := exec.Distinct(append(before.keys(), args[1:]...))
 	switch {
 	case before.database != c.database:
 		c.unsupported(refusal.InTransaction, errSecondDatabase)
 		return
 	case len(keys) > clientop.MaxTransactionKeys:
-		c.unsupported(refusal.Limit, onekey.TooManyKeys())
+		c.unsupported(refusal.Limit, exec.TooManyKeys())
 		return
 	}
-	watches := slices.Clone(before.watches)
-	for _, key := range keys[len(watches):] {
-		w := &onekey.Watch{Key: bytes.Clone(key)}
-		watches = append(watches, w)
-		if !c.startJob(w.Begin(), jobBytes, func(onekey.Reply) {}) {
+	var added []*exec.Watch
+	for _, key := range keys[len(before.watches()):] {
+		w := &exec.Watch{Key: bytes.Clone(key)}
+		added = append(added, w)
+		if !c.startJob(w.Begin(), jobBytes, func(exec.Reply) {}) {
 			return
 		}
 	}
 	if c.await(0) {
 		t := c.session
+		watches := slices.Concat(before.watches(), added)
 		t.endWatch()
-		t.watch = &watch{c.database, watches, t.server.Batches.KeepWatching(c.database, c.connection(), watches)}
+		t.watch = &watch{c.database, t.server.Batches.KeepWatching(c.database, c.connection(), watches)}
 	}
 }

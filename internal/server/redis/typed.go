@@ -1,9 +1,9 @@
 package redis
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 )
 
 // read reads the key of the call, which may have any type, and then calls then unless it is nil.

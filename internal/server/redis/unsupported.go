@@ -4,14 +4,15 @@ import (
 	"bytes"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/commands"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
 // whyRefused returns the reason for a command that some table refuses or lacks, or for an entry of refusedSubcommands.
@@ -113,7 +114,17 @@ func hasTooLongScript(name string, args [][]byte) bool {
 func lowerName(arg []byte) string { return strings.ToLower(string(syntax.Shorten(arg))) }
 
 // Refusals returns the counts of the commands that the node has refused as unsupported.
-func (s *Server) Refusals() []nodestatus.RedisRefusal { return s.refusals.List() }
+func (s *Server) Refusals() []nodestatus.RedisRefusal {
+	s.refusals.mu.Lock()
+	defer s.refusals.mu.Unlock()
+	return s.refusals.counts.List()
+}
+
+// refusalCounts has the refusals of all connections.
+type refusalCounts struct {
+	mu     sync.Mutex
+	counts refusal.Counts
+}
 
 // countIfMissing counts a command that no handler of the selected database can execute. Clients that have not said who they are cannot
 // raise the alert.
@@ -139,7 +150,7 @@ func (c *call) unsupported(why refusal.Reason, line string) {
 }
 
 // countIfAtLimit counts a command, script or transaction whose reply says that it has reached a limit.
-func (c *call) countIfAtLimit(r onekey.Reply) {
+func (c *call) countIfAtLimit(r exec.Reply) {
 	why := r.Refused
 	if r.Aborts && bytes.HasPrefix(r.Data, []byte("ERR")) {
 		why = refusal.Limit
@@ -154,5 +165,7 @@ func (c *call) countIfAtLimit(r onekey.Reply) {
 func (c *call) countRefusal(name string, why refusal.Reason) {
 	s := c.session.server
 	kind := refusal.Kind{Command: s.catalogue.shownName(name), Reason: why}
-	s.refusals.Add(time.Now(), kind, s.reportedNumber(c.database), c.session.conn.RemoteAddr().String())
+	s.refusals.mu.Lock()
+	defer s.refusals.mu.Unlock()
+	s.refusals.counts.Add(time.Now(), kind, s.reportedNumber(c.database), c.session.conn.RemoteAddr().String())
 }

@@ -1,10 +1,10 @@
 package redis
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
 // memoryUsage implements MEMORY USAGE key [SAMPLES count]. It replies with the bytes that dynamo keys --sizes counts.
@@ -17,11 +17,11 @@ func memoryUsage(c *call, args [][]byte) {
 		c.start(guardedUsage(c.key.Bytes()), sizeOf(args))
 		return
 	}
-	var reply onekey.Reply // null for a missing key
+	var reply exec.Reply // null for a missing key
 	c.reply = func(_ *call, w *writer) { w.reply(reply) }
 	c.add(c.key).read(func(r *request) {
 		if r.typ() != types.None {
-			reply = onekey.Integer(int64(c.key.Len() + r.result.Set.Size()))
+			reply = exec.Integer(int64(c.key.Len() + r.result.Set.Size()))
 		}
 		r.release() // tools ask for many large keys in one pipeline
 	})
@@ -50,12 +50,12 @@ func checkMemoryUsage(args [][]byte) string {
 }
 
 // guardedUsage returns MEMORY USAGE for a guarded key.
-func guardedUsage(key []byte) onekey.Command {
-	measure := func(v clientop.GuardedValue, _ onekey.Env) (clientop.GuardedValue, onekey.Reply) {
-		if visible := onekey.Visible(v); !visible.Exists() {
-			return v, onekey.Reply{}
+func guardedUsage(key []byte) exec.Command {
+	measure := func(v clientop.GuardedValue, _ exec.Env) (clientop.GuardedValue, exec.Reply) {
+		if visible := exec.Visible(v); !visible.Exists() {
+			return v, exec.Reply{}
 		}
-		return v, onekey.Integer(int64(len(key) + len(v.Data)))
+		return v, exec.Integer(int64(len(key) + len(v.Data)))
 	}
-	return onekey.Command{Key: key, Apply: measure, ReadOnly: true, If: clientop.IfVersion}
+	return exec.Command{Key: key, Apply: measure, ReadOnly: true, If: clientop.IfVersion}
 }

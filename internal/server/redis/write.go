@@ -3,7 +3,7 @@ package redis
 import (
 	"strconv"
 
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 )
 
 // writer appends replies to a buffer, in the version of the protocol that their client has chosen.
@@ -104,32 +104,32 @@ func (w *writer) mapping(n int) {
 }
 
 // reply writes the reply of a command for a guarded key.
-func (w *writer) reply(r onekey.Reply) {
+func (w *writer) reply(r exec.Reply) {
 	switch r.Kind {
-	case onekey.KindNull:
+	case exec.KindNull:
 		w.null()
-	case onekey.KindNullArray:
+	case exec.KindNullArray:
 		if w.resp < 3 {
 			w.array(-1)
 		} else {
 			w.null()
 		}
-	case onekey.KindStatus:
+	case exec.KindStatus:
 		w.status(clean(string(r.Data))) // a script may have chosen it
-	case onekey.KindError:
+	case exec.KindError:
 		w.fail(string(r.Data))
-	case onekey.KindInteger:
+	case exec.KindInteger:
 		w.integer(r.Number)
-	case onekey.KindBulk:
+	case exec.KindBulk:
 		w.bulk(r.Data)
-	case onekey.KindArray, onekey.KindSet, onekey.KindMap:
+	case exec.KindArray, exec.KindSet, exec.KindMap:
 		output{w}.Begin(r.Kind, len(r.Items))
-	case onekey.KindPairs:
+	case exec.KindPairs:
 		w.pairs(r.Items)
 		return
-	case onekey.KindDouble, onekey.KindBigNumber, onekey.KindVerbatim:
+	case exec.KindDouble, exec.KindBigNumber, exec.KindVerbatim:
 		w.scriptText(r)
-	case onekey.KindDiscarded:
+	case exec.KindDiscarded:
 		panic("redis: a discarded run has ended its call")
 	}
 	for _, item := range r.Items {
@@ -138,18 +138,18 @@ func (w *writer) reply(r onekey.Reply) {
 }
 
 // pairs writes members with their scores. Only RESP3 has an array for each pair.
-func (w *writer) pairs(items []onekey.Reply) {
+func (w *writer) pairs(items []exec.Reply) {
 	if w.resp < 3 {
-		w.reply(onekey.Array(items...))
+		w.reply(exec.Array(items...))
 		return
 	}
 	w.array(len(items) / 2)
 	for i := 0; i < len(items); i += 2 {
-		w.reply(onekey.Array(items[i : i+2]...))
+		w.reply(exec.Array(items[i : i+2]...))
 	}
 }
 
-// output adapts a writer to onekey.Output.
+// output adapts a writer to exec.Output.
 type output struct{ w *writer }
 
 func (o output) Null()              { o.w.null() }
@@ -158,11 +158,11 @@ func (o output) Error(line string)  { o.w.fail(line) }
 func (o output) Integer(n int64)    { o.w.integer(n) }
 func (o output) Bulk(data []byte)   { o.w.bulk(data) }
 
-func (o output) Begin(kind onekey.Kind, items int) {
+func (o output) Begin(kind exec.Kind, items int) {
 	switch kind {
-	case onekey.KindSet:
+	case exec.KindSet:
 		o.w.set(items)
-	case onekey.KindMap:
+	case exec.KindMap:
 		o.w.mapping(items / 2)
 	default:
 		o.w.array(items)

@@ -1,6 +1,6 @@
 package redis
 
-import "github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
+import "github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 
 // writingHandlers returns the handlers of database 100 for the commands that change keys. Package syntax parses them.
 func writingHandlers() map[string]handler {

@@ -23,6 +23,7 @@ func groups() [][]string {
 		{"internal/model"},
 		{"internal/calc"},
 		{lastWithoutIO},
+		{"internal/lua"},
 		{"internal/request"},
 		{"store"},
 		{"internal/calls"},

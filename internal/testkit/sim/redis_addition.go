@@ -6,17 +6,17 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/increments"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // The command "add" stands for the guarded increment of HTTP, gRPC and Go, which runs in the same queues as the commands of Redis.
 // It adds 1. With "xx" the key must exist, and "px" is followed by a TTL.
 
 // guardedAddition returns the command "add" with its options, as a node makes it at a time since the Unix epoch.
-func guardedAddition(key []byte, options []string, wall time.Duration) onekey.Command {
+func guardedAddition(key []byte, options []string, wall time.Duration) exec.Command {
 	var w clientop.GuardedWrite
 	if slices.Contains(options, "xx") {
 		w.If = clientop.IfExists

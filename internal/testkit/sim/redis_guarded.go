@@ -11,16 +11,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
 )
 
-// Clients of Redis use guarded keys of their own. The shipped code executes their commands: packages onekey and script, and
+// Clients of Redis use guarded keys of their own. The shipped code executes their commands: packages exec and script, and
 // in each process a batch.Scheduler, and a batch.Queue for each key. redis_model.go judges the replies.
 
 const (
@@ -56,7 +56,7 @@ type redisRun struct {
 	send     guardedSender
 	rng      *rand.Rand
 	stats    *RedisStats
-	commands onekey.Table
+	commands exec.Table
 	scripts  *script.Engine
 
 	keys      [4]*redisKey // in use; every second one has several members
@@ -170,7 +170,7 @@ const (
 )
 
 func newRedisRun(w *world, send guardedSender, stats *RedisStats) *redisRun {
-	commands := onekey.NewTable()
+	commands := exec.NewTable()
 	r := &redisRun{
 		w: w, send: send, rng: core.Stream(w.plan.Seed, "sim/guarded/redis"), stats: stats,
 		commands: commands, scripts: script.NewEngine(commands), nodes: map[redisServer]*redisNode{},
@@ -319,8 +319,8 @@ func (r *redisRun) drawWords(k *redisKey) []string {
 }
 
 // parse returns what the server for Redis makes of a call.
-func (r *redisRun) parse(k *redisKey, call *redisCall) onekey.Command {
-	var commands []onekey.Command
+func (r *redisRun) parse(k *redisKey, call *redisCall) exec.Command {
+	var commands []exec.Command
 	for _, c := range call.commands {
 		commands = append(commands, r.parseCommand(k, c))
 	}
@@ -328,14 +328,14 @@ func (r *redisRun) parse(k *redisKey, call *redisCall) onekey.Command {
 	case len(commands) == 0:
 		return call.watched.Begin()
 	case call.watch != 0:
-		return onekey.Transaction(commands, []*onekey.Watch{&call.watched.Watch})
+		return exec.Transaction(commands, []*exec.Watch{&call.watched.Watch})
 	case call.multi:
-		return onekey.Transaction(commands, nil)
+		return exec.Transaction(commands, nil)
 	}
 	return commands[0]
 }
 
-func (r *redisRun) parseCommand(k *redisKey, c redisCommand) onekey.Command {
+func (r *redisRun) parseCommand(k *redisKey, c redisCommand) exec.Command {
 	key, other := k.member(c.on), k.member(c.other)
 	args := [][]byte{[]byte(c.words[0]), key}
 	for _, word := range c.words[1:] {
@@ -384,7 +384,7 @@ func argumentsWithTwoKeys(words []string, key, other string) []string {
 	return append([]string{key, other}, words[1:]...)
 }
 
-func (r *redisRun) script(k *redisKey, source string, keys, args [][]byte) onekey.Command {
+func (r *redisRun) script(k *redisKey, source string, keys, args [][]byte) exec.Command {
 	s, _ := r.scripts.Load([]byte(source))
 	return s.Command(script.Call{Keys: keys, Args: args, Database: k.database()})
 }
@@ -405,7 +405,7 @@ func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) 
 		}
 	}
 	job.Done = func(result batch.Result) {
-		if result.Code == contract.CodeOK && result.Reply.Kind == onekey.KindDiscarded {
+		if result.Code == contract.CodeOK && result.Reply.Kind == exec.KindDiscarded {
 			r.runAgain(redisServer{p, k.pace}, job, result.Reply.UnreadKeys())
 			return
 		}
@@ -454,7 +454,7 @@ func (r *redisRun) finish(k *redisKey, call *redisCall, readOnly bool, result *b
 		r.stats.Unknown++
 	case result.Code != contract.CodeOK, reply.Aborts: // scripts have a limit in real time
 		call.outcome = redisFailed
-	case reply.Kind == onekey.KindNullArray && call.multi:
+	case reply.Kind == exec.KindNullArray && call.multi:
 		call.outcome = redisReplied
 		r.stats.Aborted++
 	default:

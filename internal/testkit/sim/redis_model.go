@@ -13,8 +13,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // redisFields is the number of fields that a hash or set can have. Their names are "0", "1" and so on.
@@ -410,7 +410,7 @@ func milliseconds(number string) time.Duration {
 }
 
 // showReplies returns the text of a reply, or of each reply of a transaction. Of an error it has only the code.
-func showReplies(r onekey.Reply, multi bool) (texts []string) {
+func showReplies(r exec.Reply, multi bool) (texts []string) {
 	if multi {
 		for _, item := range r.Items {
 			texts = append(texts, showReplies(item, false)...)
@@ -419,13 +419,13 @@ func showReplies(r onekey.Reply, multi bool) (texts []string) {
 	}
 	text := string(r.Data)
 	switch r.Kind {
-	case onekey.KindNull, onekey.KindNullArray:
+	case exec.KindNull, exec.KindNullArray:
 		text = redisNull
-	case onekey.KindInteger:
+	case exec.KindInteger:
 		text = fmt.Sprint(r.Number)
-	case onekey.KindError:
+	case exec.KindError:
 		text, _, _ = strings.Cut(text, " ")
-	case onekey.KindMap, onekey.KindSet, onekey.KindPairs, onekey.KindArray:
+	case exec.KindMap, exec.KindSet, exec.KindPairs, exec.KindArray:
 		text = fmt.Sprint(showReplies(r, true))
 	default:
 	}

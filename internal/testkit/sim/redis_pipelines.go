@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // Some clients send pipelines, which a batch.Pipeline runs. Their commands only increment and read counters, so each reply has a place in
@@ -133,14 +133,14 @@ func (r *redisRun) runPipeline(c *redisConnection) {
 func (r *redisRun) newDividedJob(c *redisConnection) *batch.Job {
 	whole := &batch.Job{Database: c.keys.database(), Connection: c.id, Patient: true}
 	parts := make([]*batch.Job, pick(r.rng, 2, 10))
-	commands := make([]onekey.Command, len(parts))
+	commands := make([]exec.Command, len(parts))
 	for i := range parts {
 		parts[i] = r.newCounterJob(c, r.rng.IntN(oneKeyKinds), whole)
 		commands[i] = parts[i].Command
 	}
 	c.open += len(parts) - 1
-	whole.Command = onekey.Transaction(commands, nil)
-	whole.Apply = func(v clientop.GuardedValue, env onekey.Env) (clientop.GuardedValue, onekey.Reply) {
+	whole.Command = exec.Transaction(commands, nil)
+	whole.Apply = func(v clientop.GuardedValue, env exec.Env) (clientop.GuardedValue, exec.Reply) {
 		return v, env.TooLargeValues()
 	}
 	whole.Divide = func() []*batch.Job {
@@ -176,7 +176,7 @@ func (r *redisRun) newCounterJob(c *redisConnection, kind int, partOf any) *batc
 }
 
 // drawCounterCommand returns a command, script or transaction, and notes its keys in call.
-func (r *redisRun) drawCounterCommand(c *redisConnection, kind int, call *counterCall) onekey.Command {
+func (r *redisRun) drawCounterCommand(c *redisConnection, kind int, call *counterCall) exec.Command {
 	k := c.keys.redisKey
 	members := r.rng.Perm(k.members)
 	if increments := kind < 13 || kind >= 35; increments && c.keys.oneWriter {
@@ -184,7 +184,7 @@ func (r *redisRun) drawCounterCommand(c *redisConnection, kind int, call *counte
 	}
 	first, second := members[0], members[1]
 	x, y := k.member(first), k.member(second)
-	parse := func(name string, keys ...[]byte) onekey.Command {
+	parse := func(name string, keys ...[]byte) exec.Command {
 		parsed, _ := r.commands[name].Parse(append([][]byte{[]byte(name)}, keys...))
 		return parsed
 	}
@@ -201,7 +201,7 @@ func (r *redisRun) drawCounterCommand(c *redisConnection, kind int, call *counte
 		return parse("mget", x, y)
 	case kind < 37:
 		call.uses = []counterUse{both[0], {member: second}}
-		return onekey.Transaction([]onekey.Command{parse("incr", x), parse("get", y)}, nil)
+		return exec.Transaction([]exec.Command{parse("incr", x), parse("get", y)}, nil)
 	case kind < 39, c.keys.oneWriter: // an undeclared key would end its block early
 		call.uses = both
 		return r.script(k, declaredScript, [][]byte{x, y}, nil)

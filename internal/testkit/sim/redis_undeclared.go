@@ -5,8 +5,8 @@ package sim
 import (
 	"strconv"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // These scripts use keys that they do not declare. ARGV[1] is a new value, and the further arguments are the members of a redisKey.
@@ -55,13 +55,13 @@ func (r *redisRun) drawUndeclared(k *redisKey, on int, value string) redisComman
 }
 
 // parseUndeclared is parseCommand for these scripts.
-func (r *redisRun) parseUndeclared(k *redisKey, c redisCommand) onekey.Command {
+func (r *redisRun) parseUndeclared(k *redisKey, c redisCommand) exec.Command {
 	args := [][]byte{[]byte(c.words[1])}
 	for i := range c.among {
 		args = append(args, k.member(i))
 	}
 	source := map[string]string{"follow": followScript, "number": numberScript, "take": takeScript, "draw": drawScript}[c.words[0]]
-	effects := &onekey.Effects{Client: c.choice}
+	effects := &exec.Effects{Client: c.choice}
 	return effects.Collect(r.script(k, source, [][]byte{k.member(c.on)}, args))
 }
 
@@ -71,16 +71,16 @@ type firstChoice struct {
 	isKnown bool
 }
 
-// MayUse implements onekey.Client.
+// MayUse implements exec.Client.
 func (*firstChoice) MayUse(uint8, []byte, bool) string { return "" }
 
-// Admit implements onekey.Client.
-func (c *firstChoice) Admit(m core.Publication, _ int) onekey.Reply {
+// Admit implements exec.Client.
+func (c *firstChoice) Admit(m core.Publication, _ int) exec.Reply {
 	if !c.isKnown {
 		c.member, _ = strconv.Atoi(string(m.Data))
 		c.isKnown = true
 	}
-	return onekey.Integer(0)
+	return exec.Integer(0)
 }
 
 // crowdSlots is the number of keys that countScript uses in turn.

@@ -5,8 +5,8 @@ package sim
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/server/batch"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 // longWatch is the longest time between a WATCH and its transaction. The owners of a cache forget a write sooner.
@@ -14,7 +14,7 @@ const longWatch = 30 * time.Second
 
 // redisWatch is what the transaction of a client needs of its WATCH.
 type redisWatch struct {
-	onekey.Watch
+	exec.Watch
 	gen uint32 // of the process to which the client is connected
 }
 

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 )
 
 // maxTailBytes limits the tails of a node's different patterns together. If these patterns have the same head, the node must compare

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 

@@ -1,4 +1,4 @@
-// Package script runs the Lua scripts of EVAL. A script is a onekey.Command like any other: it gets the values of its keys,
+// Package script runs the Lua scripts of EVAL. A script is a exec.Command like any other: it gets the values of its keys,
 // and returns the new ones and a reply.
 //
 // Package lua has the interpreter, and enforces the limits of a run. This package adds the commands and replies of Redis.

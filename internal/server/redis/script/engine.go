@@ -13,9 +13,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/lua"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
 )
 
 const (
@@ -42,7 +42,7 @@ const (
 
 // Engine compiles scripts, and keeps those that were used last. It is safe for concurrent use.
 type Engine struct {
-	commands    onekey.Table
+	commands    exec.Table
 	limits      lua.Limits
 	environment func() *lua.Environment // the first script creates it
 	turns       chan struct{}           // has an element for each script that runs or is compiled; this limits their memory
@@ -63,7 +63,7 @@ type entry struct {
 }
 
 // NewEngine returns an Engine whose scripts can call the commands.
-func NewEngine(commands onekey.Table) *Engine {
+func NewEngine(commands exec.Table) *Engine {
 	return &Engine{
 		commands: commands, limits: lua.Limits{Steps: maxSteps, Time: maxTime, Bytes: maxBytes},
 		environment: sync.OnceValue(func() *lua.Environment { return lua.NewEnvironment(lua.Fields{"redis": redisLibrary()}) }),

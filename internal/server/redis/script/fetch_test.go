@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
 const (
@@ -35,7 +35,7 @@ type testPeers struct {
 }
 
 func newTestPeers(n int) *testPeers {
-	p, commands := new(testPeers), onekey.NewTable()
+	p, commands := new(testPeers), exec.NewTable()
 	for range n {
 		p.nodes = append(p.nodes, &testPeer{NewEngine(commands), oneWay, oneWay})
 	}
@@ -72,7 +72,7 @@ func (p *testPeers) AskForScript(ctx context.Context, peer id.Node, ask *core.Sc
 
 func (*testPeers) AnswerScriptAsks(context.Context, func(*core.ScriptAsk) *core.ScriptReply) {}
 
-func (p *testPeers) fetcher() *Fetcher { return NewFetcher(NewEngine(onekey.NewTable()), p) }
+func (p *testPeers) fetcher() *Fetcher { return NewFetcher(NewEngine(exec.NewTable()), p) }
 
 func TestSearch(t *testing.T) {
 	const nobody = -1

@@ -5,11 +5,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/lua"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
 const (
@@ -73,7 +73,7 @@ func (r *run) call(l *lua.State) (result lua.Value, ok bool) {
 		return wrap(l, "err", line), false
 	}
 	reply := r.command(l, args)
-	return fromReply(l, reply), reply.Kind != onekey.KindError
+	return fromReply(l, reply), reply.Kind != exec.KindError
 }
 
 // arguments returns copies of the arguments, or an error line. A number keeps all its digits.
@@ -86,7 +86,7 @@ func arguments(l *lua.State) (args [][]byte, line string) {
 	for i, arg := range l.Args() {
 		switch arg := arg.(type) {
 		case lua.Number:
-			args[i] = onekey.FormatNumber(float64(arg))
+			args[i] = exec.FormatNumber(float64(arg))
 		case *lua.String:
 			size += len(arg.Text())
 			l.CheckBytes(int64(size))
@@ -99,7 +99,7 @@ func arguments(l *lua.State) (args [][]byte, line string) {
 }
 
 // command executes a command.
-func (r *run) command(l *lua.State, args [][]byte) onekey.Reply {
+func (r *run) command(l *lua.State, args [][]byte) exec.Reply {
 	if len(args) == 1 && syntax.Is(args[0], "time") {
 		return r.timeReply()
 	}
@@ -111,7 +111,7 @@ func (r *run) command(l *lua.State, args [][]byte) onekey.Reply {
 	}
 	c, line := r.parse(args)
 	if line != "" {
-		return onekey.Error(line)
+		return exec.Error(line)
 	}
 	r.addUnread(l, c.Key)
 	for _, key := range c.Others {
@@ -121,23 +121,23 @@ func (r *run) command(l *lua.State, args [][]byte) onekey.Reply {
 }
 
 // selectDatabase accepts only the database that the script has already.
-func (r *run) selectDatabase(number []byte) onekey.Reply {
+func (r *run) selectDatabase(number []byte) exec.Reply {
 	if string(number) != strconv.Itoa(int(r.Selected)) {
 		r.env.Effects.Refuse("select", refusal.InScript)
-		return onekey.Error("ERR a script cannot change its database; send SELECT before the script")
+		return exec.Error("ERR a script cannot change its database; send SELECT before the script")
 	}
-	return onekey.Status("OK")
+	return exec.Status("OK")
 }
 
-func (r *run) publish(m core.Publication) onekey.Reply {
+func (r *run) publish(m core.Publication) exec.Reply {
 	if r.ReadOnly {
-		return onekey.Error(errReadOnly)
+		return exec.Error(errReadOnly)
 	}
 	return r.env.Effects.Publish(m)
 }
 
 // parse returns a command that the script may execute, or an error line.
-func (r *run) parse(args [][]byte) (c onekey.Command, line string) {
+func (r *run) parse(args [][]byte) (c exec.Command, line string) {
 	var memory [32]byte
 	spec, ok := r.script.engine.commands[string(syntax.Lower(args[0], &memory))]
 	switch {

@@ -3,26 +3,26 @@ package script
 import (
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua/number"
+	"github.com/dynamo-kv/dynamo/internal/lua"
+	"github.com/dynamo-kv/dynamo/internal/lua/number"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 )
 
 // maxNesting limits the levels of a reply.
 const maxNesting = 64
 
 // fromReply converts the reply of a command, as Redis does for RESP2.
-func fromReply(l *lua.State, reply onekey.Reply) lua.Value {
+func fromReply(l *lua.State, reply exec.Reply) lua.Value {
 	switch reply.Kind {
-	case onekey.KindNull, onekey.KindNullArray:
+	case exec.KindNull, exec.KindNullArray:
 		return lua.Boolean(false)
-	case onekey.KindInteger:
+	case exec.KindInteger:
 		return lua.Number(reply.Number)
-	case onekey.KindBulk, onekey.KindDouble:
+	case exec.KindBulk, exec.KindDouble:
 		return l.NewString(string(reply.Data))
-	case onekey.KindStatus:
+	case exec.KindStatus:
 		return wrap(l, "ok", string(reply.Data))
-	case onekey.KindError:
+	case exec.KindError:
 		t := wrap(l, "err", string(reply.Data))
 		l.SetField(t, "ignore_error_stats_update", lua.Boolean(true)) // scripts see this field in Redis
 		return t
@@ -44,16 +44,16 @@ func wrap(l *lua.State, name, text string) *lua.Table {
 }
 
 // toReply converts a result of the script.
-func (r *run) toReply(l *lua.State, v lua.Value, depth int) (reply onekey.Reply) {
+func (r *run) toReply(l *lua.State, v lua.Value, depth int) (reply exec.Reply) {
 	l.CheckTime()
 	switch v := v.(type) {
 	case *lua.String:
-		reply = onekey.Bulk([]byte(v.Text()))
+		reply = exec.Bulk([]byte(v.Text()))
 	case lua.Number:
-		reply = onekey.Integer(number.Int64(float64(v)))
+		reply = exec.Integer(number.Int64(float64(v)))
 	case lua.Boolean:
 		if v { // false is null, also in RESP3
-			reply = onekey.Integer(1)
+			reply = exec.Integer(1)
 		}
 	case *lua.Table:
 		if depth >= maxNesting {
@@ -61,27 +61,27 @@ func (r *run) toReply(l *lua.State, v lua.Value, depth int) (reply onekey.Reply)
 		}
 		reply = r.tableReply(l, v, depth+1)
 	}
-	if r.replyBytes += onekey.ItemBytes + len(reply.Data); r.replyBytes > onekey.MaxReplyBytes {
-		l.Stop("the reply of the script has more than %d MiB", onekey.MaxReplyBytes>>20)
+	if r.replyBytes += exec.ItemBytes + len(reply.Data); r.replyBytes > exec.MaxReplyBytes {
+		l.Stop("the reply of the script has more than %d MiB", exec.MaxReplyBytes>>20)
 	}
 	return reply
 }
 
 // tableReply converts a table. Some fields choose the type of the reply.
-func (r *run) tableReply(l *lua.State, t *lua.Table, depth int) onekey.Reply {
+func (r *run) tableReply(l *lua.State, t *lua.Table, depth int) exec.Reply {
 	if reply, ok := unwrap(t); ok {
 		return reply
 	}
-	reply := onekey.Array()
+	reply := exec.Array()
 	add := func(v lua.Value) { reply.Items = append(reply.Items, r.toReply(l, v, depth)) }
 	if entries, ok := t.Field("map").(*lua.Table); ok {
-		reply.Kind = onekey.KindMap
+		reply.Kind = exec.KindMap
 		for key, value := range entries.All() {
 			add(key)
 			add(value)
 		}
 	} else if members, ok := t.Field("set").(*lua.Table); ok {
-		reply.Kind = onekey.KindSet
+		reply.Kind = exec.KindSet
 		for member := range members.All() {
 			add(member)
 		}
@@ -94,19 +94,19 @@ func (r *run) tableReply(l *lua.State, t *lua.Table, depth int) onekey.Reply {
 }
 
 // unwrap converts a table that stands for a reply without items.
-func unwrap(t *lua.Table) (reply onekey.Reply, ok bool) {
+func unwrap(t *lua.Table) (reply exec.Reply, ok bool) {
 	if line, ok := t.Field("err").(*lua.String); ok {
-		return onekey.Error(strings.TrimRight(lua.UntilZero(line.Text()), "\r\n")), true
+		return exec.Error(strings.TrimRight(lua.UntilZero(line.Text()), "\r\n")), true
 	}
 	if line, ok := t.Field("ok").(*lua.String); ok {
-		return onekey.Status(lua.UntilZero(line.Text())), true
+		return exec.Status(lua.UntilZero(line.Text())), true
 	}
 	if f, ok := t.Field("double").(lua.Number); ok {
-		return onekey.Double(float64(f)), true
+		return exec.Double(float64(f)), true
 	}
 	if digits, ok := t.Field("big_number").(*lua.String); ok {
 		line := strings.NewReplacer("\r", " ", "\n", " ").Replace(digits.Text())
-		return onekey.Reply{Kind: onekey.KindBigNumber, Data: []byte(line)}, true
+		return exec.Reply{Kind: exec.KindBigNumber, Data: []byte(line)}, true
 	}
 	verbatim, _ := t.Field("verbatim_string").(*lua.Table)
 	format, hasFormat := verbatim.Field("format").(*lua.String)
@@ -116,5 +116,5 @@ func unwrap(t *lua.Table) (reply onekey.Reply, ok bool) {
 	}
 	data := []byte("   :" + text.Text())
 	copy(data[:3], lua.UntilZero(format.Text()))
-	return onekey.Reply{Kind: onekey.KindVerbatim, Data: data}, true
+	return exec.Reply{Kind: exec.KindVerbatim, Data: data}, true
 }

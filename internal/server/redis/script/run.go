@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
+	"github.com/dynamo-kv/dynamo/internal/lua"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 )
 
 // maxErrorBytes limits the text of an error that ends a script.
@@ -22,9 +22,9 @@ type Call struct {
 }
 
 // Command returns the command that runs the script. It keeps the keys and arguments.
-func (s *Script) Command(call Call) onekey.Command {
+func (s *Script) Command(call Call) exec.Command {
 	call.ReadOnly = call.ReadOnly || s.readOnly
-	c := onekey.Across(call.Keys, func(values onekey.Values, env onekey.Env) onekey.Reply {
+	c := exec.OnKeys(call.Keys, func(values exec.Values, env exec.Env) exec.Reply {
 		r := &run{script: s, Call: call, read: values, values: slices.Clip(values), env: env}
 		return r.apply()
 	})
@@ -36,14 +36,14 @@ func (s *Script) Command(call Call) onekey.Command {
 type run struct {
 	Call
 	script *Script
-	env    onekey.Env
+	env    exec.Env
 
-	read       onekey.Values // of the keys that the node has read
-	values     onekey.Values // the same as read; after the first unread key, a copy that has these keys too
-	unread     [][]byte      // the undeclared keys that the node has not read
-	time       int64         // the reply to TIME, in Unix nanoseconds
-	sawTime    bool          // the script has called TIME
-	replyBytes int           // memory of the reply so far
+	read       exec.Values // of the keys that the node has read
+	values     exec.Values // the same as read; after the first unread key, a copy that has these keys too
+	unread     [][]byte    // the undeclared keys that the node has not read
+	time       int64       // the reply to TIME, in Unix nanoseconds
+	sawTime    bool        // the script has called TIME
+	replyBytes int         // memory of the reply so far
 }
 
 func runOf(l *lua.State) *run { return l.Host.(*run) }
@@ -52,10 +52,10 @@ func runOf(l *lua.State) *run { return l.Host.(*run) }
 func (r *run) Seed() uint64 { return r.env.Seed }
 
 // apply runs the script when it has a turn, and keeps its changes if it succeeds.
-func (r *run) apply() onekey.Reply {
+func (r *run) apply() exec.Reply {
 	e := r.script.engine
 	if !e.takeTurn() {
-		return onekey.Abort(errBusy)
+		return exec.Abort(errBusy)
 	}
 	defer e.endTurn()
 	r.loadTime()
@@ -66,7 +66,7 @@ func (r *run) apply() onekey.Reply {
 		// The script has taken these keys for missing ones, so even its errors mean nothing.
 		r.storeTime() // for a preview
 		r.read.Discard(r.values, undo, r.env)
-		return onekey.Unread(r.unread)
+		return exec.Unread(r.unread)
 	case ok:
 		r.storeTime()
 	default:
@@ -76,10 +76,10 @@ func (r *run) apply() onekey.Reply {
 }
 
 // executeWithinLimits is execute with the limits of a run, or with what the earlier scripts of its transaction have left of theirs.
-func (r *run) executeWithinLimits() (reply onekey.Reply, ok bool) {
+func (r *run) executeWithinLimits() (reply exec.Reply, ok bool) {
 	own, work := r.script.engine.limits, r.env.Work
 	if work == nil {
-		return r.execute(own, &onekey.Work{})
+		return r.execute(own, &exec.Work{})
 	}
 	steps, duration := transactionRuns*own.Steps, transactionRuns*own.Time
 	left := lua.Limits{Steps: min(own.Steps, steps-work.Steps), Time: min(own.Time, duration-work.Time), Bytes: own.Bytes}
@@ -87,28 +87,28 @@ func (r *run) executeWithinLimits() (reply onekey.Reply, ok bool) {
 	reply, ok = r.execute(left, work)
 	work.Time += time.Since(began)
 	if work.Steps > steps || work.Time > duration {
-		return onekey.Abort(fmt.Sprintf("ERR the scripts of the transaction need more than %d steps or %v together; nothing was written", steps, duration)), false
+		return exec.Abort(fmt.Sprintf("ERR the scripts of the transaction need more than %d steps or %v together; nothing was written", steps, duration)), false
 	}
 	return reply, ok
 }
 
 // execute runs the script, adds its steps to work, and returns its reply. ok is false if the script has failed, so that its changes do
 // not count.
-func (r *run) execute(limits lua.Limits, work *onekey.Work) (reply onekey.Reply, ok bool) {
+func (r *run) execute(limits lua.Limits, work *exec.Work) (reply exec.Reply, ok bool) {
 	err := r.script.engine.environment().Run(limits, r, func(l *lua.State) {
 		defer func() { work.Steps += l.Steps() }() // a limit ends the run with a panic
 		setList(l, "KEYS", r.Keys)
 		setList(l, "ARGV", r.Args)
 		raised := l.Try(func() { reply = r.toReply(l, l.Call(l.NewFunction(r.script.code)), 0) })
 		if ok = raised == nil; !ok {
-			reply = onekey.Error(fmt.Sprintf("%s script: %s, on %s.", explain(raised.Value), r.script.SHA, raised.Place()))
+			reply = exec.Error(fmt.Sprintf("%s script: %s, on %s.", explain(raised.Value), r.script.SHA, raised.Place()))
 			if r.script.failedForMissing(explain(raised.Value)) {
 				r.env.Effects.Refuse("eval", refusal.LuaLibrary)
 			}
 		}
 	})
 	if err != nil {
-		return onekey.Abort(fmt.Sprintf("ERR %v; nothing was written", err)), false
+		return exec.Abort(fmt.Sprintf("ERR %v; nothing was written", err)), false
 	}
 	return reply, ok
 }

@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/lua"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
 )
 
 // The files in ../testdata and the generated scripts of test/redis compare what scripts compute with Redis.
@@ -22,7 +22,7 @@ func evaluate(e *Engine, source string) (clientop.GuardedValue, string) {
 	if line != "" {
 		return clientop.GuardedValue{}, line
 	}
-	v, reply := s.Command(Call{Keys: [][]byte{[]byte("k")}}).Apply(clientop.GuardedValue{}, onekey.Env{MaxBytes: 1 << 20, Random: rand.New(rand.NewPCG(1, 2))})
+	v, reply := s.Command(Call{Keys: [][]byte{[]byte("k")}}).Apply(clientop.GuardedValue{}, exec.Env{MaxBytes: 1 << 20, Random: rand.New(rand.NewPCG(1, 2))})
 	return v, string(reply.Data)
 }
 
@@ -33,7 +33,7 @@ func TestLimits(t *testing.T) {
 		memory = "allocates more than 1 MiB"
 		begin  = "redis.call('set', KEYS[1], 1) local s = ('x'):rep(2^16) local t = {} "
 	)
-	e := NewEngine(onekey.NewTable())
+	e := NewEngine(exec.NewTable())
 	e.limits = lua.Limits{Steps: 100_000, Time: time.Hour, Bytes: 1 << 20}
 	for source, want := range map[string]string{
 		"while true do end": steps,
@@ -79,7 +79,7 @@ func TestLimits(t *testing.T) {
 
 func TestUsualLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // the time stands still
-		e := NewEngine(onekey.NewTable())
+		e := NewEngine(exec.NewTable())
 		for source, want := range map[string]string{
 			"for i = 1, 1e7 do end":                     "needs more than 5000000 steps",
 			"local function f() return 1 + f() end f()": "stack overflow",
@@ -93,7 +93,7 @@ func TestUsualLimits(t *testing.T) {
 }
 
 func TestGarbageDoesNotCount(t *testing.T) {
-	e := NewEngine(onekey.NewTable())
+	e := NewEngine(exec.NewTable())
 	e.limits.Time, e.limits.Bytes = time.Hour, 1<<20
 	if _, got := evaluate(e, "for i = 1, 400 do local s = ('x'):rep(9999) .. i end return 'done'"); got != "done" {
 		t.Error(got)
@@ -102,7 +102,7 @@ func TestGarbageDoesNotCount(t *testing.T) {
 
 // The time also ends inside functions of the library, where no steps pass. Without the limit, each script would take seconds.
 func TestTimeLimit(t *testing.T) {
-	e := NewEngine(onekey.NewTable())
+	e := NewEngine(exec.NewTable())
 	e.limits.Time, e.limits.Steps = 20*time.Millisecond, math.MaxInt
 	const many = "local s, t = (' '):rep(2^22) .. 1, {} for i = 1, 7000 do t[i] = s end "
 	for _, source := range []string{
@@ -126,11 +126,11 @@ func TestTimeLimit(t *testing.T) {
 func TestRunsAreDeterministic(t *testing.T) {
 	const source = "local t, s = {}, math.random() .. tostring(pcall) for i = 1, 50 do t[{}] = i end " +
 		"for k, v in pairs(t) do s = s .. tostring(k) .. v end return s"
-	_, want := evaluate(NewEngine(onekey.NewTable()), source)
+	_, want := evaluate(NewEngine(exec.NewTable()), source)
 	if !strings.Contains(want, "table: 0x") {
 		t.Fatal(want)
 	}
-	e := NewEngine(onekey.NewTable())
+	e := NewEngine(exec.NewTable())
 	for _, earlier := range []string{"math.randomseed(7)", "local t = {} for i = 1, 9999 do t[i] = {i} end", "error('x')", "return ('x'):rep(2^30)"} {
 		evaluate(e, earlier)
 		if _, got := evaluate(e, source); got != want {
@@ -140,7 +140,7 @@ func TestRunsAreDeterministic(t *testing.T) {
 }
 
 func TestNoInterpreterBeforeTheFirstScript(t *testing.T) {
-	commands := onekey.NewTable()
+	commands := exec.NewTable()
 	if n := testing.AllocsPerRun(1, func() { NewEngine(commands) }); n > 20 {
 		t.Errorf("a new engine makes %v allocations", n)
 	}
@@ -148,7 +148,7 @@ func TestNoInterpreterBeforeTheFirstScript(t *testing.T) {
 
 func TestScriptsWaitForTheirTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := NewEngine(onekey.NewTable())
+		e := NewEngine(exec.NewTable())
 		evaluate(e, "return 'done'")
 		for range cap(e.turns) {
 			e.takeTurn()
@@ -165,21 +165,21 @@ func TestScriptsWaitForTheirTurn(t *testing.T) {
 
 func TestTransactionWithoutATurnChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, key := NewEngine(onekey.NewTable()), []byte("k")
+		e, key := NewEngine(exec.NewTable()), []byte("k")
 		s, _ := e.Load([]byte("return 1"))
 		incr, _ := e.commands["incr"].Parse([][]byte{[]byte("incr"), key})
 		for range cap(e.turns) {
 			e.takeTurn()
 		}
-		both := onekey.Transaction([]onekey.Command{incr, s.Command(Call{Keys: [][]byte{key}}), incr}, nil)
-		if v, reply := both.Apply(clientop.GuardedValue{}, onekey.Env{MaxBytes: 100}); v.Exists() || string(reply.Data) != errBusy {
+		both := exec.Transaction([]exec.Command{incr, s.Command(Call{Keys: [][]byte{key}}), incr}, nil)
+		if v, reply := both.Apply(clientop.GuardedValue{}, exec.Env{MaxBytes: 100}); v.Exists() || string(reply.Data) != errBusy {
 			t.Errorf("the value is %q, and the reply %+v", v.Data, reply)
 		}
 	})
 }
 
 func TestScriptsAreIsolated(t *testing.T) {
-	e := NewEngine(onekey.NewTable())
+	e := NewEngine(exec.NewTable())
 	for name := range strings.FieldsSeq("os io debug package coroutine load loadstring loadfile dofile require module print " +
 		"collectgarbage gcinfo getfenv setfenv newproxy _G") {
 		if _, got := evaluate(e, "return "+name); !strings.Contains(got, "nonexistent global variable") {
@@ -203,7 +203,7 @@ func TestScriptsAreIsolated(t *testing.T) {
 
 func TestCacheKeepsWhatWasUsedLast(t *testing.T) {
 	for _, tt := range []struct{ scripts, padding int }{{maxScripts, 0}, {maxCachedBytes / 60_000, 60_000}} {
-		e := NewEngine(onekey.NewTable())
+		e := NewEngine(exec.NewTable())
 		load := func(i int) string {
 			s, line := e.Load(fmt.Append(nil, "return ", i, strings.Repeat(" ", tt.padding)))
 			if line != "" {
@@ -236,7 +236,7 @@ func BenchmarkScripts(b *testing.B) {
 		"loop": "local t, sum = {}, 0 for i = 1, 1000 do t[i] = i % 7 end for _, v in ipairs(t) do sum = sum + v end return sum",
 	} {
 		b.Run(name, func(b *testing.B) {
-			e := NewEngine(onekey.NewTable())
+			e := NewEngine(exec.NewTable())
 			b.ReportAllocs()
 			for b.Loop() {
 				evaluate(e, source)

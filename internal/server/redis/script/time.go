@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 )
 
 // Scripts for one key run at many nodes, whose clocks differ. If TIME went back and forth with them, a token bucket would refill
@@ -20,7 +20,7 @@ func (r *run) loadTime() {
 }
 
 // timeReply returns the reply to TIME.
-func (r *run) timeReply() onekey.Reply {
+func (r *run) timeReply() exec.Reply {
 	r.sawTime = true
 	if r.env.Clock != nil {
 		// A key of database 100 stores no time. With the time of its first run, a script that has lost would go back behind the winner.
@@ -29,9 +29,9 @@ func (r *run) timeReply() onekey.Reply {
 	return formatTime(r.time)
 }
 
-func formatTime(nanoseconds int64) onekey.Reply {
+func formatTime(nanoseconds int64) exec.Reply {
 	at := time.Unix(0, nanoseconds)
-	return onekey.Array(onekey.Bulk(fmt.Append(nil, at.Unix())), onekey.Bulk(fmt.Append(nil, at.Nanosecond()/1000)))
+	return exec.Array(exec.Bulk(fmt.Append(nil, at.Unix())), exec.Bulk(fmt.Append(nil, at.Nanosecond()/1000)))
 }
 
 // storeTime gives the time that the script has seen to the values that are about to be written.

@@ -1,14 +1,14 @@
 package script
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/lua"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/refusal"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
 )
 
 // checkKeys returns an error line if the script must not use one of the keys of a command.
-func (r *run) checkKeys(name string, c *onekey.Command) string {
+func (r *run) checkKeys(name string, c *exec.Command) string {
 	line := r.checkKey(name, c.Key)
 	for i := 0; i < len(c.Others) && line == ""; i++ {
 		line = r.checkKey(name, c.Others[i])
@@ -21,7 +21,7 @@ func (r *run) checkKey(command string, key []byte) string {
 	case len(key) == 0:
 		r.env.Effects.Refuse(command, refusal.Limit)
 		return "ERR a key cannot be empty"
-	case onekey.Contains(r.Keys, key):
+	case exec.Contains(r.Keys, key):
 		return ""
 	case r.Database == 0:
 		r.env.Effects.Refuse(command, refusal.UndeclaredKey)
@@ -34,11 +34,11 @@ func (r *run) checkKey(command string, key []byte) string {
 // addUnread treats a key as missing if the node has not read it. The script goes on, so that one run finds as many keys as possible.
 func (r *run) addUnread(l *lua.State, key []byte) {
 	// The next run keeps only the keys that are marked as used, even if this one stops before it executes their command.
-	if r.read.TryUse(key) || onekey.Contains(r.unread, key) {
+	if r.read.TryUse(key) || exec.Contains(r.unread, key) {
 		return
 	}
 	r.unread = append(r.unread, key)
-	r.values = append(r.values, onekey.Value{Key: key})
+	r.values = append(r.values, exec.Value{Key: key})
 	if len(r.values) > clientop.MaxTransactionKeys {
 		l.Stop("the script has too many keys") // the client does not see this text, because the run is discarded
 	}

@@ -656,7 +656,7 @@
   mistake: Each run of a script gets other random numbers.
   search: {plans: guarded, seeds: 20, checkers: [redis]}
   edits:
-    - in: server/redis/onekey.Command.Repeatable
+    - in: machine/redis/exec.Command.Repeatable
       condition: '!first.hasRun'
       code: 'true'
 

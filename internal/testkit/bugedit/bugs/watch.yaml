@@ -2,7 +2,7 @@
   mistake: EXEC only checks that a watched key is still missing.
   search: {plans: guarded, seeds: 20, checkers: [redis], first: [1]}
   edits:
-    - in: server/redis/onekey.Watch.holds
+    - in: machine/redis/exec.Watch.holds
       start: if w.IsMissing() && !v.Exists() { return true }
 
 - name: watch-misses-expiry
@@ -14,13 +14,13 @@
 - name: watch-misses-batch
   mistake: Commands that create a key and delete it again write nothing.
   edits:
-    - in: server/redis/onekey.Same
+    - in: machine/redis/exec.Same
       start: v.Removed = stored.Removed
 
 - name: watch-outlives-record
   mistake: A WATCH of a missing key holds for longer than the owners keep the record of a write.
   edits:
-    - in: server/redis/onekey.Watch.Until
+    - in: machine/redis/exec.Watch.Until
       start: return core.Never
 
 - name: watch-commits-late
@@ -39,6 +39,6 @@
 - name: watch-renews-changed
   mistake: A WATCH is renewed even if its key was written.
   edits:
-    - in: server/redis/onekey.Watch.Renew
+    - in: machine/redis/exec.Watch.Renew
       condition: w.holds(v, env.Mono)
       code: 'true'

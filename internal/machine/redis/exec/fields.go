@@ -1,0 +1,122 @@
+package exec
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+const errUnreadable = "ERR the set or hash is damaged, or a newer release has written it; delete the key, or upgrade this node"
+
+// fields has the members of a set or the fields of a hash, sorted by name.
+type fields []types.Field
+
+// named returns a field without a value for each different name.
+func named(names ...[]byte) fields {
+	all := make(fields, len(names))
+	for i, name := range names {
+		all[i].Name = name
+	}
+	return all.sorted()
+}
+
+func (f fields) has(name []byte) bool { return syntax.Find(f, name) != nil }
+
+// sorted sorts fields that are in any order, in place. If a name occurs twice, the last value counts.
+func (f fields) sorted() fields {
+	slices.SortStableFunc(f, func(a, b types.Field) int { return bytes.Compare(a.Name, b.Name) })
+	kept := f[:0]
+	for i := range f {
+		if i+1 == len(f) || !bytes.Equal(f[i].Name, f[i+1].Name) {
+			kept = append(kept, f[i])
+		}
+	}
+	return kept
+}
+
+// names returns the names as a reply.
+func (f fields) names(kind Kind) Reply {
+	r := Reply{Kind: kind, Items: make([]Reply, len(f))}
+	for i := range f {
+		r.Items[i] = excerpt(f[i].Name)
+	}
+	return r
+}
+
+// collection is a key that is a set or a hash. A missing key has no fields.
+type collection struct {
+	*key
+	typ    types.Type
+	stored storedFields // it is not damaged
+	length int          // the number of its fields
+}
+
+// on returns a handler for keys that have a type or are missing.
+func on(typ types.Type, h func(collection, [][]byte) Reply) handler {
+	return func(k *key, args [][]byte) Reply {
+		c, line := k.open(typ)
+		if line != "" {
+			return Error(line)
+		}
+		return h(c, args)
+	}
+}
+
+// open returns a key that has a type or is missing as a collection, or an error line.
+func (k *key) open(typ types.Type) (c collection, line string) {
+	switch {
+	case !k.Exists():
+		return collection{key: k, typ: typ}, ""
+	case k.isNot(typ):
+		return c, syntax.ErrWrongType
+	}
+	stored, hasFormat := storedIn(k.Data)
+	length, isWhole := stored.count()
+	if !hasFormat || !isWhole {
+		return c, errUnreadable
+	}
+	return collection{k, typ, stored, length}, ""
+}
+
+// find returns the fields that have one of the names of wanted.
+func (c collection) find(wanted fields) fields {
+	found, _ := c.stored.pick(wanted) // open has checked all fields
+	return found
+}
+
+// save stores the encoding of a number of fields, and returns the reply unless they are too many. The key ends with its last field.
+func (c collection) save(data []byte, length int, reply Reply) Reply {
+	switch {
+	case length > max(c.maxEntries(), c.length): // a merged key of database 100 can have more
+		return refuse(refusal.TooLarge, fmt.Sprintf("ERR a set or hash can have at most %d members or fields%s; remove some, or use several keys",
+			c.maxEntries(), c.untilUpgrade()))
+	case length == 0:
+		c.remove()
+	default:
+		c.put(c.typ, data)
+	}
+	return reply
+}
+
+// putFields adds or replaces some fields, and replies with the number of new ones.
+func (c collection) putFields(changed fields) Reply {
+	data, replaced := c.stored.replace(c.Spare, changed, appendField)
+	added := len(changed) - replaced
+	return c.save(data, c.length+added, count(added))
+}
+
+func removeFields(c collection, names [][]byte) Reply {
+	found := c.find(named(names...))
+	if len(found) == 0 {
+		return count(0)
+	}
+	data, removed := c.stored.replace(c.Spare, found, omitField)
+	return c.save(data, c.length-removed, count(removed))
+}
+
+// countFields is HLEN and SCARD.
+func countFields(c collection, _ [][]byte) Reply { return count(c.length) }

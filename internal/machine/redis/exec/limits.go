@@ -1,0 +1,123 @@
+package exec
+
+import (
+	"fmt"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+const (
+	// MaxValuesBytes limits the values of a transaction or script together, apart from the largest ones; see Env.LargeValues.
+	MaxValuesBytes = clientop.MaxTransactionBytes
+
+	// maxLargeValues is enough for RENAME, which may replace one large value by another.
+	maxLargeValues = 2
+
+	// maxCopiedBytes limits Work.Copied. Copying so much takes about a second, during which other commands for the keys wait.
+	maxCopiedBytes = 2 << 30
+)
+
+// isUpgraded reports whether the limits of core.FormatLargeCollections apply.
+func (e *Env) isUpgraded() bool { return e.Agreed >= core.FormatLargeCollections }
+
+// untilUpgrade returns the end of an error line for a limit that the upgrade will raise.
+func (e *Env) untilUpgrade() string {
+	if e.isUpgraded() || e.Recording != nil {
+		return ""
+	}
+	return " until all nodes have been upgraded"
+}
+
+// maxEntries returns how many members or fields a set, hash or sorted set can have.
+func (e *Env) maxEntries() int {
+	if e.isUpgraded() {
+		return clientop.MaxGuardedEntries
+	}
+	return types.MaxFields
+}
+
+// checkSize returns an error if the key has grown above its limit, and otherwise null.
+func (k *key) checkSize(before *clientop.GuardedValue) Reply {
+	isCollection := k.Type != types.Value
+	switch size := len(k.Data); {
+	case k.Type == before.Type && size <= len(before.Data): // a value above a lowered limit may shrink
+	case isCollection && k.isUpgraded():
+		if size > clientop.MaxGuardedBytes {
+			return refuse(refusal.TooLarge, fmt.Sprintf("ERR a set, hash or sorted set can have at most %d MiB; remove some of its data, or use several keys",
+				clientop.MaxGuardedBytes>>20))
+		}
+	case size > k.MaxBytes && isCollection:
+		return k.tooLarge(k.untilUpgrade())
+	case size > k.MaxBytes:
+		return k.tooLarge("")
+	}
+	return Reply{}
+}
+
+// tooLarge returns the error for a value above Env.MaxBytes. until ends its line.
+func (k *key) tooLarge(until string) Reply {
+	return refuse(refusal.TooLarge, fmt.Sprintf("ERR the value would have more than %d bytes, the limit of this node (MaxValueBytes)%s", k.MaxBytes, until))
+}
+
+// LargeValues returns how many values of a transaction or script do not count for MaxValuesBytes.
+func (e *Env) LargeValues() int {
+	if e.isUpgraded() {
+		return maxLargeValues
+	}
+	return 0
+}
+
+// Tally adds up the sizes of the values of a transaction or script.
+type Tally struct {
+	total   int
+	largest [maxLargeValues]int // descending
+}
+
+// Add adds a value with so many bytes.
+func (t *Tally) Add(bytes int) {
+	t.total += bytes
+	for i := range t.largest {
+		if bytes > t.largest[i] {
+			t.largest[i], bytes = bytes, t.largest[i]
+		}
+	}
+}
+
+// Total returns the bytes of all values.
+func (t *Tally) Total() int { return t.total }
+
+// Allows reports whether a transaction or script can have these values.
+func (e *Env) Allows(t Tally) bool {
+	counted := t.total
+	for _, bytes := range t.largest[:e.LargeValues()] {
+		counted -= bytes
+	}
+	return counted <= MaxValuesBytes
+}
+
+// TooLargeValues returns the error for values that Allows refuses.
+func (e *Env) TooLargeValues() Reply {
+	exception := e.untilUpgrade()
+	if e.isUpgraded() {
+		exception = ", apart from the two largest"
+	}
+	return Abort(fmt.Sprintf("ERR the keys of a transaction or script can have at most %d MiB together%s; nothing was written", MaxValuesBytes>>20, exception))
+}
+
+// noteWrite counts a write that has left a value of so many bytes, and reports whether the transaction may go on. w may be nil: a
+// script that runs alone has a time limit.
+func (w *Work) noteWrite(bytes int) bool {
+	if w == nil || bytes <= clientop.SmallGuardedBytes {
+		return true
+	}
+	w.Copied += int64(bytes)
+	return w.Copied <= maxCopiedBytes
+}
+
+func tooManyCopies() Reply {
+	return Abort(fmt.Sprintf("ERR each write copies its whole key, and a transaction can copy at most %d GiB; nothing was written, "+
+		"so change several members or fields with one command", maxCopiedBytes>>30))
+}

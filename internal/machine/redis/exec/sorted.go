@@ -1,0 +1,358 @@
+package exec
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+func sortedSetHandlers() map[string]handler {
+	return map[string]handler{
+		"zadd":             zadd,
+		"zincrby":          zincrby,
+		"zrem":             zrem,
+		"zpopmin":          zpop(ascending),
+		"zpopmax":          zpop(descending),
+		"zremrangebyrank":  removeRange(byRank),
+		"zremrangebyscore": removeRange(byScore),
+		"zremrangebylex":   removeRange(byName),
+		"zcard":            zcard,
+		"zscore":           zscore,
+		"zmscore":          zmscore,
+		"zrank":            zrank(ascending),
+		"zrevrank":         zrank(descending),
+		"zcount":           countRange(byScore),
+		"zlexcount":        countRange(byName),
+		"zrange":           readRange(byRank, ascending),
+		"zrevrange":        readRange(byRank, descending),
+		"zrangebyscore":    readRange(byScore, ascending),
+		"zrevrangebyscore": readRange(byScore, descending),
+		"zrangebylex":      readRange(byName, ascending),
+		"zrevrangebylex":   readRange(byName, descending),
+		"zrandmember":      zrandmember,
+		"zscan":            zscan,
+	}
+}
+
+// sortedType is the type of a sorted set within this package. The stored type is types.Map.
+const sortedType = types.MaxType + 1
+
+// typeOf returns the type that commands see.
+func typeOf(v *clientop.GuardedValue) types.Type {
+	if sortedset.Is(v.Type, v.Data) {
+		return sortedType
+	}
+	return v.Type
+}
+
+// TypeName returns the reply of TYPE for a guarded value.
+func TypeName(v *clientop.GuardedValue) string { return nameOfType(typeOf(v)) }
+
+func nameOfType(typ types.Type) string {
+	if typ == sortedType {
+		return "zset"
+	}
+	return syntax.TypeName(typ)
+}
+
+// ranking has members of a sorted set, usually in the order of their ranks.
+type ranking []sortedset.Member
+
+// direction says at which end of a sorted set a command begins.
+type direction bool
+
+const (
+	ascending  direction = false
+	descending direction = true
+)
+
+const errDamagedSet = "ERR the sorted set is damaged; delete the key"
+
+// withSet calls f with the sorted set of the key. That of a missing key is empty. Handlers check their arguments first, because Redis
+// reports a wrong argument before a wrong type.
+func (k *key) withSet(f func(sortedset.Set) Reply) Reply {
+	switch {
+	case !k.Exists():
+		return f(sortedset.Set{})
+	case k.isNot(sortedType):
+		return Error(syntax.ErrWrongType)
+	}
+	set, err := sortedset.Open(k.Data)
+	if err != nil {
+		return Error(errDamagedSet)
+	}
+	return f(set)
+}
+
+// places has the places of some members of a sorted set, by their names.
+type places = map[string]sortedset.Place
+
+// withPlaces is withSet for a command that needs only those of some names that are members.
+func (k *key) withPlaces(names [][]byte, f func(places) Reply) Reply {
+	if k.isNot(sortedType) {
+		return Error(syntax.ErrWrongType)
+	}
+	found, err := sortedset.Find(k.Data, names...)
+	if err != nil {
+		return Error(errDamagedSet)
+	}
+	return f(found)
+}
+
+// withSetAndPlaces combines withSet and withPlaces.
+func (k *key) withSetAndPlaces(names [][]byte, f func(sortedset.Set, places) Reply) Reply {
+	return k.withSet(func(set sortedset.Set) Reply {
+		return k.withPlaces(names, func(found places) Reply { return f(set, found) })
+	})
+}
+
+// removeMembers removes n members of a sorted set, and replies with n. rest returns the stored form of the others.
+func (k *key) removeMembers(set sortedset.Set, n int, rest func() []byte) Reply {
+	switch n {
+	case 0:
+	case set.Len():
+		k.remove()
+	default:
+		k.put(types.Map, rest())
+	}
+	return count(n)
+}
+
+// removeRanks removes the members from one rank up to, but not including, another.
+func (k *key) removeRanks(set sortedset.Set, from, to int) Reply {
+	return k.removeMembers(set, to-from, func() []byte { return set.Without(from, to) })
+}
+
+// between returns the members from one rank up to, but not including, another.
+func between(set sortedset.Set, from, to int) ranking {
+	r := make(ranking, 0, to-from)
+	for _, m := range set.Between(from, to) {
+		r = append(r, m)
+	}
+	return r
+}
+
+// ranks converts a range of positions that count in the direction to ranks. Both count within the ranks from first up to end.
+func (d direction) ranks(first, end, from, to int) (fromRank, toRank int) {
+	if d == descending {
+		return end - to, end - from
+	}
+	return first + from, first + to
+}
+
+// turn reverses the members in place if the direction is descending.
+func (r ranking) turn(d direction) ranking {
+	if d == descending {
+		slices.Reverse(r)
+	}
+	return r
+}
+
+// reply returns the names, or pairs of a name and a score.
+func (r ranking) reply(withScores bool) Reply {
+	name := func(i int) Reply { return excerpt(r[i].Name) }
+	if !withScores {
+		return collect(len(r), name)
+	}
+	return collectPairs(len(r), name, func(i int) Reply { return Double(r[i].Score) })
+}
+
+func (k *key) tooManyMembers() Reply {
+	return refuse(refusal.TooLarge, fmt.Sprintf("ERR a sorted set can have at most %d members%s; remove some, or use several keys",
+		k.maxEntries(), k.untilUpgrade()))
+}
+
+func zrem(k *key, names [][]byte) Reply {
+	return k.withSetAndPlaces(names, func(set sortedset.Set, found places) Reply {
+		var ranks []int
+		for _, place := range found {
+			ranks = append(ranks, place.Rank)
+		}
+		return k.removeMembers(set, len(ranks), func() []byte { return set.Replace(ranks, nil) })
+	})
+}
+
+func zpop(d direction) handler {
+	return func(k *key, args [][]byte) Reply {
+		n, line := parsePopCount(args)
+		if line != "" {
+			return Error(line)
+		}
+		return k.withSet(func(set sortedset.Set) Reply {
+			from, to := d.ranks(0, set.Len(), 0, int(min(n, int64(set.Len()))))
+			reply := between(set, from, to).turn(d).reply(true)
+			k.removeRanks(set, from, to)
+			if len(args) == 0 {
+				reply.Kind = KindArray // one pair is not nested
+			}
+			return reply
+		})
+	}
+}
+
+// zmpop is ZPOPMIN or ZPOPMAX for the first key that exists.
+func (t Table) zmpop(vs Values, args [][]byte, env Env) Reply {
+	keys, options := splitCounted(args)
+	command, n, line := parseMultiPop(options)
+	if line != "" {
+		return Error(line)
+	}
+	first := slices.IndexFunc(keys, func(name []byte) bool { return vs.use(name).isVisible() })
+	if first < 0 {
+		return Reply{Kind: KindNullArray}
+	}
+	popped := t.run(vs, env, command, keys[first], n)
+	if popped.Kind == KindError {
+		return popped
+	}
+	pairs := Array() // they are nested in RESP2 too
+	for pair := range slices.Chunk(popped.Items, 2) {
+		pairs.Items = append(pairs.Items, Array(pair...))
+	}
+	return Array(Bulk(keys[first]), pairs)
+}
+
+// parseMultiPop returns the command and the count for the options of ZMPOP, or an error line.
+func parseMultiPop(options [][]byte) (command string, n []byte, line string) {
+	hasCount := len(options) == 3 && syntax.Is(options[1], "count")
+	switch {
+	case len(options) != 1 && !hasCount:
+		return "", nil, syntax.ErrSyntax
+	case syntax.Is(options[0], "min"):
+		command = "zpopmin"
+	case syntax.Is(options[0], "max"):
+		command = "zpopmax"
+	default:
+		return "", nil, syntax.ErrSyntax
+	}
+	if !hasCount {
+		return command, []byte("1"), ""
+	}
+	if count, isNumber := types.Number(options[2]); !isNumber || count < 1 {
+		return "", nil, "ERR COUNT must be a positive integer"
+	}
+	return command, options[2], ""
+}
+
+func zcard(k *key, _ [][]byte) Reply {
+	return k.withSet(func(set sortedset.Set) Reply { return count(set.Len()) })
+}
+
+func zscore(k *key, names [][]byte) Reply {
+	scores := zmscore(k, names)
+	if scores.Kind == KindError {
+		return scores
+	}
+	return scores.Items[0]
+}
+
+func zmscore(k *key, names [][]byte) Reply {
+	return k.withPlaces(names, func(members places) Reply {
+		return collect(len(names), func(i int) Reply {
+			if place, found := members[string(names[i])]; found {
+				return Double(place.Score)
+			}
+			return Reply{}
+		})
+	})
+}
+
+func zrank(d direction) handler {
+	return func(k *key, args [][]byte) Reply {
+		withScore := len(args) > 1
+		switch {
+		case len(args) > 2:
+			return Error(syntax.WrongArity(k.command))
+		case withScore && !syntax.Is(args[1], "withscore"):
+			return Error(syntax.ErrSyntax)
+		}
+		return k.withSetAndPlaces(args[:1], func(set sortedset.Set, members places) Reply {
+			place, found := members[string(args[0])]
+			rank, _ := d.ranks(0, set.Len(), place.Rank, place.Rank+1)
+			switch {
+			case !found && withScore:
+				return Reply{Kind: KindNullArray}
+			case !found:
+				return Reply{}
+			case withScore:
+				return Array(count(rank), Double(place.Score))
+			}
+			return count(rank)
+		})
+	}
+}
+
+// zrandmember may repeat members if its count is negative.
+func zrandmember(k *key, args [][]byte) Reply {
+	if len(args) == 0 {
+		return k.withSet(func(set sortedset.Set) Reply {
+			if set.Len() == 0 {
+				return Reply{}
+			}
+			rank := k.Random.IntN(set.Len())
+			return excerpt(between(set, rank, rank+1)[0].Name)
+		})
+	}
+	n, withScores, line := parseSample(args, "withscores")
+	if line != "" {
+		return Error(line)
+	}
+	return k.withSet(func(set sortedset.Set) Reply { return sample(k, between(set, 0, set.Len()), n).reply(withScores) })
+}
+
+// parseSample returns the count of ZRANDMEMBER or HRANDFIELD and whether it has its option, or an error line.
+func parseSample(args [][]byte, option string) (n int64, hasOption bool, line string) {
+	if len(args) == 0 {
+		return 1, false, ""
+	}
+	n, isNumber := types.Number(args[0])
+	hasOption = len(args) > 1
+	switch {
+	case !isNumber:
+		line = syntax.ErrInteger
+	case len(args) > 2, hasOption && !syntax.Is(args[1], option):
+		line = syntax.ErrSyntax
+	case n == math.MinInt64, hasOption && max(n, -n) > math.MaxInt64/2:
+		line = "ERR value is out of range"
+	}
+	return n, hasOption, line
+}
+
+// sample returns up to n different entries at random, or -n entries that may repeat. It stops when they are too many for a reply.
+func sample[Entries ~[]E, E any](k *key, r Entries, n int64) Entries {
+	if n >= 0 || len(r) == 0 {
+		k.Random.Shuffle(len(r), func(i, j int) { r[i], r[j] = r[j], r[i] })
+		return r[:min(max(n, 0), int64(len(r)))]
+	}
+	chosen := make(Entries, min(-n, MaxReplyBytes/ItemBytes+1))
+	for i := range chosen {
+		chosen[i] = r[k.Random.IntN(len(r))]
+	}
+	return chosen
+}
+
+// zscan replies like HSCAN, with the scores as the values.
+func zscan(k *key, args [][]byte) Reply {
+	if _, err := strconv.ParseUint(string(args[0]), 10, 64); err != nil {
+		return Error(syntax.ErrCursor)
+	}
+	var q Query
+	q.pattern, q.badOption = syntax.ParseScan(args[1:])
+	return k.withSet(func(set sortedset.Set) Reply {
+		pairs := make(fields, set.Len())
+		for i, m := range set.Between(0, set.Len()) {
+			pairs[i] = types.Field{Name: m.Name, Value: Double(m.Score).Data}
+		}
+		v := View{Fields: pairs, maxPattern: pairs.maxPattern()}
+		k.out = builder{valueBytes: len(k.Data)}
+		scan(writePairs)(&k.out, v, q)
+		return k.out.reply
+	})
+}
