@@ -8,9 +8,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/increments"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/runner"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
@@ -22,8 +22,8 @@ type backend struct {
 	library    *top.Sender // the program that embeds the node
 }
 
-func newBackend(r *runtime.Runtime, recorder *top.Recorder, batches *batch.Runner) backend {
-	return backend{Runtime: r, top: recorder, library: top.NewSender(top.Client{Interface: top.Library}), increments: increments.New(r, batches)}
+func newBackend(r *runtime.Runtime, recorder *top.Recorder, jobs *runner.Runner) backend {
+	return backend{Runtime: r, top: recorder, library: top.NewSender(top.Client{Interface: top.Library}), increments: increments.New(r, jobs)}
 }
 
 // Do implements rules.Backend. It counts the request for the sender in ctx. Only the library's calls have none.

@@ -26,11 +26,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/mux"
 	"github.com/dynamo-kv/dynamo/internal/osutil/oserr"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/grpcapi"
 	"github.com/dynamo-kv/dynamo/internal/server/httpapi"
 	"github.com/dynamo-kv/dynamo/internal/server/redis"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/runner"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
@@ -67,7 +67,7 @@ type Parts struct {
 	pollers  *poll.Group     // read the connections of peers and of clients of Redis
 	tracer   *tracing.Tracer // nil if tracing is off
 	backend  backend         // executes the requests of clients
-	batches  *batch.Runner
+	jobs     *runner.Runner
 	http     *httpapi.Server    // for clients
 	console  *httpapi.Console   // nil if it is off
 	grpc     *grpcapi.Service   // for clients, with gRPC and frames
@@ -248,14 +248,14 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		tracer = p.tracer
 	}
 	budget := rules.NewBudget(o.RequestMemory)
-	p.batches = batch.New(batch.Options{
+	p.jobs = runner.New(runner.Options{
 		Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes, Agreed: p.Runtime.Agreed,
 		Backend: p.Runtime, Tracer: tracer, FirstOwner: o.LocalConditions, Budget: budget, SincePause: p.Runtime.SincePause,
 	})
-	p.backend = newBackend(p.Runtime, p.Top, p.batches)
+	p.backend = newBackend(p.Runtime, p.Top, p.jobs)
 	p.watches = rules.NewWatches(p.backend, p.Runtime.Subscribe, connections.Clients, budget)
 	p.redis = redis.New(redis.Options{
-		Backend: p.Runtime, Batches: p.batches, Pollers: p.pollers, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
+		Backend: p.Runtime, Runner: p.jobs, Pollers: p.pollers, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
 		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
 		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions, Unordered: o.RedisUnordered,
 		Database0: p.Runtime.Database0, MaxClients: connections.Clients, Sentinel: s.sentinelOptions(p), ScriptPeers: p.Runtime,
@@ -329,11 +329,11 @@ func (p *Parts) stop() error {
 	p.Runtime.Drain(grace) // waits for requests that do not come over HTTP
 	p.Runtime.Shutdown()
 	err := p.Runtime.Stop() // answers all requests that are left
-	p.batches.Stop()
+	p.jobs.Stop()
 	p.grpc.Close()
 	p.redis.Close()
 	p.backend.increments.Close()
-	p.batches.Wait()
+	p.jobs.Wait()
 	p.pollers.Close()
 	closing, cancel := context.WithTimeout(context.Background(), closeLimit)
 	defer cancel()

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 )
 
 // trust lets a node take its peers for healthy. It then runs short rounds, and its reads ask only a majority.
@@ -231,8 +231,8 @@ func (c *cluster) runCommands(at string, commands ...string) (replies []exec.Rep
 		one, _ := exec.NewTable()[string(args[0])].Parse(args)
 		parsed = append(parsed, one)
 	}
-	queue := batch.NewQueue(batch.Limits{Timeout: time.Second, MaxBytes: 100}, c.database, kvstore.NewKey(c.key), rand.New(rand.NewPCG(1, 0)))
-	queue.Add(&batch.Job{Command: exec.Transaction(parsed, nil), Done: func(r batch.Result) { replies = r.Reply.Items }})
+	queue := schedule.NewKeyQueue(schedule.Limits{Timeout: time.Second, MaxBytes: 100}, c.database, kvstore.NewKey(c.key), rand.New(rand.NewPCG(1, 0)))
+	queue.Add(&schedule.Job{Command: exec.Transaction(parsed, nil), Done: func(r schedule.Result) { replies = r.Reply.Items }})
 	clock := func() core.Now { return core.Now{Wall: c.Now} }
 	for q, _ := queue.Next(clock); q != nil; q, _ = queue.Next(clock) {
 		r := c.submit(id.Node(at), q)

@@ -10,12 +10,12 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
 )
 
@@ -31,18 +31,18 @@ const (
 type transaction struct {
 	c         *cluster
 	mono      time.Duration // of the queue
-	scheduler *batch.Scheduler
-	attempts  []*batch.Across // they run one after the other
+	scheduler *schedule.Scheduler
+	attempts  []*schedule.Transaction // they run one after the other
 	pending   []*clientop.Request
-	result    batch.Result // its code is 0 until the script has ended
+	result    schedule.Result // its code is 0 until the script has ended
 }
 
 func (c *cluster) begin(source string) *transaction { return c.beginWith(source, "x", "y") }
 
 func (c *cluster) beginWith(source string, keys ...string) *transaction {
 	c.starts++
-	limits := batch.Limits{Timeout: time.Second, MaxBytes: 100}
-	x := &transaction{c: c, scheduler: batch.NewScheduler(limits, rand.New(rand.NewPCG(c.starts, 0)))}
+	limits := schedule.Limits{Timeout: time.Second, MaxBytes: 100}
+	x := &transaction{c: c, scheduler: schedule.NewScheduler(limits, rand.New(rand.NewPCG(c.starts, 0)))}
 	x.add(source, keys...)
 	x.next()
 	return x
@@ -58,7 +58,7 @@ func (x *transaction) add(source string, names ...string) {
 	for _, name := range names {
 		keys = append(keys, []byte(name))
 	}
-	job := &batch.Job{Command: s.Command(script.Call{Keys: keys}), Database: x.c.database, Done: func(r batch.Result) { x.result = r }}
+	job := &schedule.Job{Command: s.Command(script.Call{Keys: keys}), Database: x.c.database, Done: func(r schedule.Result) { x.result = r }}
 	x.attempts = append(x.attempts, x.scheduler.Add(job)...)
 }
 
@@ -123,7 +123,7 @@ func (x *transaction) before(kind clientop.StepKind) *transaction {
 }
 
 // finish runs the transaction to its end.
-func (x *transaction) finish() batch.Result {
+func (x *transaction) finish() schedule.Result {
 	for len(x.pending) > 0 {
 		x.step()
 	}

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -29,8 +29,8 @@ func watchScenarios() []coretest.Scenario {
 	}
 }
 
-func (c *cluster) agreedLimits() batch.Limits {
-	return batch.Limits{Timeout: time.Minute, MaxBytes: 100, Agreed: func() core.Format { return c.nodes["a"].view.Agreed }}
+func (c *cluster) agreedLimits() schedule.Limits {
+	return schedule.Limits{Timeout: time.Minute, MaxBytes: 100, Agreed: func() core.Format { return c.nodes["a"].view.Agreed }}
 }
 
 func parseAll(commands ...string) (parsed []exec.Command) {
@@ -45,9 +45,9 @@ func parseAll(commands ...string) (parsed []exec.Command) {
 // runBatch executes commands for one key in the shipped queue at node a.
 func (c *cluster) runBatch(commands ...exec.Command) {
 	key := commands[0].Key
-	queue := batch.NewQueue(c.agreedLimits(), c.database, kvstore.NewKey(key), rand.New(rand.NewPCG(1, 0)))
+	queue := schedule.NewKeyQueue(c.agreedLimits(), c.database, kvstore.NewKey(key), rand.New(rand.NewPCG(1, 0)))
 	for _, command := range commands {
-		queue.Add(&batch.Job{Command: command, Arrived: c.Now, Done: func(batch.Result) {}})
+		queue.Add(&schedule.Job{Command: command, Arrived: c.Now, Done: func(schedule.Result) {}})
 	}
 	clock := func() core.Now { return core.Now{Mono: c.Now, Wall: c.Now} }
 	for q, _ := queue.Next(clock); q != nil; q, _ = queue.Next(clock) {
@@ -68,9 +68,9 @@ func (c *cluster) exec(w *exec.Watch, commands ...string) *transaction {
 		watches = append(watches, w)
 	}
 	c.starts++
-	x := &transaction{c: c, mono: c.Now, scheduler: batch.NewScheduler(c.agreedLimits(), rand.New(rand.NewPCG(c.starts, 0)))}
-	job := &batch.Job{Command: exec.Transaction(parseAll(commands...), watches), Database: c.database, Arrived: c.Now}
-	job.Done = func(r batch.Result) { x.result = r }
+	x := &transaction{c: c, mono: c.Now, scheduler: schedule.NewScheduler(c.agreedLimits(), rand.New(rand.NewPCG(c.starts, 0)))}
+	job := &schedule.Job{Command: exec.Transaction(parseAll(commands...), watches), Database: c.database, Arrived: c.Now}
+	job.Done = func(r schedule.Result) { x.result = r }
 	x.attempts = x.scheduler.Add(job)
 	x.next()
 	return x
@@ -172,7 +172,7 @@ func watchRenewsChanged(t *testing.T) string {
 	changed, unchanged := c.watch("x"), c.watch("y")
 	c.createAndDelete()
 	for began := c.Now; c.Now < began+soonErased; {
-		c.run("abc", batch.RemovalMemory(c.database)/2)
+		c.run("abc", schedule.RemovalMemory(c.database)/2)
 		c.runBatch(changed.Renew())
 		c.runBatch(unchanged.Renew())
 	}
@@ -211,7 +211,7 @@ func TestNoRemovalIsStoredBeforeTheAgreement(t *testing.T) {
 		t.Errorf("the owners have stored the removal %d, which release 0.9 takes for a version", read.Guarded.Removed)
 	}
 	w := c.watch("x")
-	c.run("abc", 2*batch.RemovalMemory(c.database))
+	c.run("abc", 2*schedule.RemovalMemory(c.database))
 	if failure := c.exec(w, "set x 2").mustCommit("a long time"); failure != "" {
 		t.Error(failure)
 	}

@@ -6,10 +6,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/runner"
 )
 
 // Backend executes the requests that machines know.
@@ -25,14 +26,14 @@ type Backend interface {
 // Executor executes the requests that have a clientop.Increment. It is safe for concurrent use.
 type Executor struct {
 	backend Backend
-	batches *batch.Runner
+	jobs    *runner.Runner
 
 	mu     sync.Mutex // guards closed, and is held while a job is added
 	closed bool
 }
 
 // New returns an Executor. An addition to a guarded key ends after the timeout of batches, even if its request allows more.
-func New(b Backend, batches *batch.Runner) *Executor { return &Executor{backend: b, batches: batches} }
+func New(b Backend, jobs *runner.Runner) *Executor { return &Executor{backend: b, jobs: jobs} }
 
 // Do executes any request, like rules.Backend. The result of an increment has the new number in Number.
 func (e *Executor) Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
@@ -53,16 +54,16 @@ func (e *Executor) Close() {
 }
 
 // start starts a job, and reports false if the Executor is closed.
-func (e *Executor) start(j *batch.Job) bool {
+func (e *Executor) start(j *schedule.Job) bool {
 	e.mu.Lock()
 	if e.closed {
 		e.mu.Unlock()
 		return false
 	}
-	added := e.batches.Add(j)
+	added := e.jobs.Add(j)
 	e.mu.Unlock()
 
-	e.batches.Start(added)
+	e.jobs.Start(added)
 	e.backend.Process()
 	return true
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/runner"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -23,7 +23,7 @@ func (backend) Mono() time.Duration { return time.Hour }
 
 func newExecutor(do func(q *clientop.Request) clientop.Result) *Executor {
 	b := backend{func(q *clientop.Request, _ time.Duration) clientop.Result { return do(q) }}
-	return New(b, batch.New(batch.Options{Backend: b, Timeout: time.Minute, MaxBytes: 100}))
+	return New(b, runner.New(runner.Options{Backend: b, Timeout: time.Minute, MaxBytes: 100}))
 }
 
 // slowKey is a guarded key whose requests with one operation wait until proceed is closed.
@@ -83,7 +83,7 @@ func TestOutcomeForACallerThatGivesUp(t *testing.T) {
 			defer cancel()
 			r := e.Do(ctx, guardedAdd(), time.Minute)
 			close(k.proceed)
-			e.batches.Wait()
+			e.jobs.Wait()
 			if r.Code != contract.CodeTimeout || r.Outcome != c.outcome || len(k.written) != c.writes {
 				t.Errorf("with a slow %v: %v, %v, and the writes %q", c.slow, r.Code, r.Outcome, k.written)
 			}
@@ -106,7 +106,7 @@ func TestNoWriteAfterATimeout(t *testing.T) {
 			e := newExecutor(k.do)
 			time.AfterFunc(2*time.Second, func() { close(k.proceed) })
 			r := e.Do(t.Context(), guardedAdd(), time.Second)
-			e.batches.Wait()
+			e.jobs.Wait()
 			if r.Code != c.code || len(k.written) != c.writes {
 				t.Errorf("with a slow %v: %v, and the writes %q", c.slow, r.Code, k.written)
 			}

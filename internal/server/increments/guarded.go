@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 )
 
-// Addition is a clientop.OpGuardedAdd as a command for package batch. The simulator runs it too.
+// Addition is a clientop.OpGuardedAdd as a command for package schedule. The simulator runs it too.
 type Addition struct {
 	key    kvstore.Key
 	write  clientop.GuardedWrite // has the condition and the lifetime
@@ -79,7 +79,7 @@ func (a *Addition) abandon() clientop.Result {
 }
 
 // resultOf converts the result of the addition's job.
-func (a *Addition) resultOf(job *batch.Result) clientop.Result {
+func (a *Addition) resultOf(job *schedule.Result) clientop.Result {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
@@ -103,10 +103,10 @@ func (e *Executor) addGuarded(ctx context.Context, q *clientop.Request, timeout 
 	defer timer.Stop()
 
 	a := NewAddition(q)
-	done := make(chan batch.Result, 1)
-	job := &batch.Job{Command: a.Command(), Database: q.Guarded.Database, Connection: q.Connection, Quick: true}
-	job.Done = func(r batch.Result) {
-		r.Measured = job.Measure()
+	done := make(chan schedule.Result, 1)
+	job := &schedule.Job{Command: a.Command(), Database: q.Guarded.Database, Connection: q.Connection, Quick: true}
+	job.Done = func(r schedule.Result) {
+		r.Measured = e.jobs.Measure(job)
 		done <- r
 	}
 	if !e.start(job) { //nolint:contextcheck // its requests serve several callers

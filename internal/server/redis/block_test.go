@@ -21,17 +21,17 @@ func withStore(t *testing.T, fault func(*faultyStore, *clientop.Request) cliento
 	t.Helper()
 	withStepper(t, func(b *stepper) {
 		s := newFaultyStore(b, 0, 0)
-		b.server.Batches = newBatches(coretest.Backend(func(q *clientop.Request, timeout time.Duration) clientop.Result {
+		b.jobs.Backend = coretest.Backend(func(q *clientop.Request, timeout time.Duration) clientop.Result {
 			if fault != nil {
 				if r := fault(s, q); r.Code != 0 {
 					return r
 				}
 			}
 			return s.do(q, timeout)
-		}))
+		})
 		b.ask("SELECT 1", "+OK")
 		test(s)
-		b.server.Batches.Wait()
+		b.server.Runner.Wait()
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
@@ -36,13 +37,11 @@ type call struct {
 	observed observed
 
 	// The order of calls depends on these fields. The goroutine that reads commands sets them.
-	database   uint8
-	keys       int         // number of keys, or allKeys
-	key        kvstore.Key // the first one
-	writes     bool
-	sequenced  bool // it names its keys, and the batch.Pipeline of the session keeps its order
-	unordered  bool // it names its keys, and they are in a database of Options.Unordered
-	onlyQueued bool // it names its keys, and follows MULTI
+	database uint8
+	keys     int         // number of keys, or allKeys
+	key      kvstore.Key // the first one
+	writes   bool
+	policy   schedule.Policy
 
 	atomic    bool // it writes all its keys or none
 	pipelined bool // other commands have arrived together with this one

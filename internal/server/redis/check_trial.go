@@ -8,11 +8,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 )
 
 // trial executes one command, script or transaction of a recording with the server's own code, so that a Checker meets the same
@@ -109,5 +109,5 @@ func (t *trial) addKeys(keys [][]byte) bool {
 		}
 	}
 	needsReceipt := t.env.Recording == nil
-	return !needsReceipt || batch.CheckKeys(t.keys) == ""
+	return !needsReceipt || schedule.CheckKeys(t.keys) == ""
 }

@@ -9,9 +9,7 @@
 //	read.go        commands in the received data
 //	write.go       replies
 //	session.go     the queue of calls, and their replies
-//	order.go       which earlier calls a call waits for; order_waits.go counts these waits for the status
-//	keyorder.go    the order of each key in the databases of --redis-unordered; batch.Pipeline keeps that of the others
-//	rerun.go       keeps that order when a script runs again with further keys
+//	order.go       the policy with which a call waits for earlier ones; order_waits.go counts these waits for the status
 //	unread.go      the limits of a pipeline whose client reads no replies
 //	call.go        a command that runs, and its requests to the runtime
 //	recent.go      the latest writes of a connection, which its requests must see
@@ -21,7 +19,7 @@
 //	writing.go     starts the writes that package syntax has parsed
 //	strings.go …   the requests of these writes, one file for each group
 //	databases.go   which stored database a client's number stands for
-//	guarded.go     the commands of guarded keys, which are in package exec and run in package batch
+//	guarded.go     the commands of guarded keys, which are in package exec and run in package schedule
 //	manykeys.go    MGET, MSET, DEL and EXISTS with several guarded keys
 //	ordinary.go    transactions, conditions and scripts for ordinary keys, which use these packages too
 //	scripts.go     EVAL and SCRIPT; package script runs them

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -49,16 +49,16 @@ func failureOf(op clientop.Op, r clientop.Result) string {
 	}
 }
 
-// failureOfJob is failureOf for a job of package batch. A timeout blames the owners only if they have caused it.
-func failureOfJob(op clientop.Op, r *batch.Result) string {
-	if r.Code != contract.CodeTimeout || r.Delay == batch.Owners {
+// failureOfJob is failureOf for a job of package schedule. A timeout blames the owners only if they have caused it.
+func failureOfJob(op clientop.Op, r *schedule.Result) string {
+	if r.Code != contract.CodeTimeout || r.Delay == schedule.Owners {
 		return failureOf(op, r.Result)
 	}
 	var line string
 	switch r.Delay {
-	case batch.OtherWrites:
+	case schedule.OtherWrites:
 		line = "ERR timeout: other writes to the key took precedence until the deadline; send the commands for a hot key to one node"
-	case batch.Reruns:
+	case schedule.Reruns:
 		line = "ERR timeout: the script ran again and again, because each run used further undeclared keys; pass its keys in KEYS"
 	default:
 		line = "ERR timeout: the command and the earlier ones for its key have taken too long"

@@ -121,7 +121,7 @@ func (t *session) check(c *call, args [][]byte) string {
 	if c.writes && t.isAbandoned() {
 		return failureOf(clientop.OpPut, clientop.NotExecuted(contract.CodeTimeout))
 	}
-	t.describeOrder(c)
+	c.policy = t.policyOf(c)
 	return ""
 }
 

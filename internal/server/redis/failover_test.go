@@ -59,7 +59,7 @@ func withStagedCluster(t *testing.T, test func(t *testing.T, c *stagedCluster, c
 		c := new(stagedCluster)
 		c.stage(t, "aaa", core.ClockRight)
 		s := New(Options{
-			Backend: c, Peers: c, Sentinel: SentinelOptions{Gossip: c},
+			Backend: c, Runner: newRunner(c), Peers: c, Sentinel: SentinelOptions{Gossip: c},
 			Limits: rules.Limits{MaxValueBytes: 1 << 10, Timeout: time.Second}, Logger: slog.New(slog.DiscardHandler),
 		})
 		t.Cleanup(s.Close)

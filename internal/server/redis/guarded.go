@@ -7,14 +7,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 )
 
-// runAsJob returns a handler that passes its command to package batch, or queues it in the transaction.
+// runAsJob returns a handler that passes its command to package schedule, or queues it in the transaction.
 func runAsJob(spec *exec.Spec) handler {
 	return func(c *call, args [][]byte) {
 		if c.keys > 1 && c.session.transaction == nil && !spec.Has(commands.Atomic) {
@@ -85,8 +85,8 @@ func (c *call) start(cmd exec.Command, size int64) *exec.Reply {
 		c.unsupported(refusal.Limit, exec.TooManyKeys())
 	case len(cmd.Others) > 0 && c.database == 0:
 		c.startWithOthers(cmd, size, keep)
-	case len(cmd.Others) > 0 && batch.CheckKeys(cmd.Keys()) != "":
-		c.unsupported(refusal.Limit, batch.CheckKeys(cmd.Keys()))
+	case len(cmd.Others) > 0 && schedule.CheckKeys(cmd.Keys()) != "":
+		c.unsupported(refusal.Limit, schedule.CheckKeys(cmd.Keys()))
 	case cmd.Key != nil && c.database == 0:
 		c.startOrdinary(cmd, size, keep)
 	case cmd.Key != nil:
@@ -99,7 +99,7 @@ func (c *call) start(cmd exec.Command, size int64) *exec.Reply {
 
 // runWithoutKey is startJob for a script or transaction that names no key.
 func (c *call) runWithoutKey(cmd exec.Command, size int64, then func(exec.Reply)) {
-	reply := c.session.server.Batches.ApplyWithoutKey(cmd)
+	reply := c.session.server.Runner.ApplyWithoutKey(cmd)
 	if reply.Kind != exec.KindDiscarded {
 		then(reply)
 		c.awaitTurnToPublish()
@@ -107,8 +107,14 @@ func (c *call) runWithoutKey(cmd exec.Command, size int64, then func(exec.Reply)
 		return
 	}
 	// The call has not waited for any other, because it seemed to have no key.
-	first := reply.UnreadKeys()[0]
-	c.becomeBarrier(kvstore.NewKey(first))
+	c.keys = allKeys
+	c.key = kvstore.NewKey(reply.UnreadKeys()[0])
+	c.writes = true
+	if c.session.server.isUnordered(c.database) {
+		c.awaitLateTurn(schedule.Alone) // later commands cannot know its keys
+	} else {
+		c.awaitLateTurn(schedule.InOrder)
+	}
 	c.startJobWith(cmd, reply.UnreadKeys(), size, then)
 }
 
@@ -136,7 +142,7 @@ func (c *call) startJobWith(cmd exec.Command, unread [][]byte, size int64, then 
 
 // newJob returns the job of a guarded command that needs size bytes, which the caller must run. It passes its reply to then unless it
 // fails. newJob does not wait. It returns nil if the call has failed for lack of memory.
-func (c *call) newJob(cmd exec.Command, size int64, then func(exec.Reply)) *batch.Job {
+func (c *call) newJob(cmd exec.Command, size int64, then func(exec.Reply)) *schedule.Job {
 	op := clientop.OpGuardedWrite
 	if cmd.ReadOnly {
 		op = clientop.OpGuardedGet
@@ -147,8 +153,8 @@ func (c *call) newJob(cmd exec.Command, size int64, then func(exec.Reply)) *batc
 	}
 	c.countKeyAsOpen()
 	cmd.Apply = c.reserving(op, cmd.Apply)
-	j := &batch.Job{Command: cmd, Quick: c.isQuick(size)}
-	c.expect(j, func(r batch.Result) {
+	j := &schedule.Job{Command: cmd, Quick: c.isQuick(size)}
+	c.expect(j, func(r schedule.Result) {
 		if r.Code != contract.CodeOK {
 			c.failWith(op, r.Code, failureOfJob(op, &r))
 		} else {
@@ -157,7 +163,7 @@ func (c *call) newJob(cmd exec.Command, size int64, then func(exec.Reply)) *batc
 		if r.Outcome == clientop.Written && !cmd.ReadOnly {
 			c.session.wroteGuarded(&r.Result)
 		}
-		if c.sequenced && j.PartOf == nil {
+		if c.policy == schedule.InOrder && j.PartOf == nil {
 			c.session.server.waits.add(time.Now(), c.database, j.WasDelayed(), c.session.conn.RemoteAddr())
 		}
 		if many {
@@ -167,7 +173,7 @@ func (c *call) newJob(cmd exec.Command, size int64, then func(exec.Reply)) *batc
 	return j
 }
 
-// isQuick returns batch.Job.Quick for a job of the call that needs size bytes.
+// isQuick returns schedule.Job.Quick for a job of the call that needs size bytes.
 func (c *call) isQuick(size int64) bool {
 	switch c.command.Name {
 	case "srandmember", "zrandmember", "hrandfield": // a negative count may repeat the members very often
@@ -178,18 +184,18 @@ func (c *call) isQuick(size int64) bool {
 }
 
 // addJob starts a job after beginKey, and passes its result to done.
-func (c *call) addJob(j *batch.Job, done func(batch.Result)) {
+func (c *call) addJob(j *schedule.Job, done func(schedule.Result)) {
 	c.expect(j, done)
 	c.queueJob(j)
 }
 
 // expect makes the call wait for a job, and passes its result to done.
-func (c *call) expect(j *batch.Job, done func(batch.Result)) {
+func (c *call) expect(j *schedule.Job, done func(schedule.Result)) {
 	j.Database, j.Patient = c.database, c.pipelined || c.keys > 1
 	j.Connection, j.Origin = c.connection(), c.session
 	var lookups exec.Lookups
 	j.Apply = lookups.Count(j.Apply)
-	j.Done = func(r batch.Result) {
+	j.Done = func(r schedule.Result) {
 		c.session.server.lookups.addJob(lookups, r.Code)
 		c.countJob(j)
 		done(r)
@@ -199,7 +205,7 @@ func (c *call) expect(j *batch.Job, done func(batch.Result)) {
 }
 
 // endJob ends the wait for a job.
-func (c *call) endJob(j *batch.Job) {
+func (c *call) endJob(j *schedule.Job) {
 	c.endKey()
 	if c.end() {
 		j.FlushSoon(c.session)
@@ -207,9 +213,8 @@ func (c *call) endJob(j *batch.Job) {
 }
 
 // queueJob keeps a job for runJobs. Only a handler may call it.
-func (c *call) queueJob(j *batch.Job) {
+func (c *call) queueJob(j *schedule.Job) {
 	c.session.jobs = append(c.session.jobs, j)
-	c.session.jobsAreSequenced = c.sequenced
 }
 
 // reserving returns apply with a step that reserves the memory for its reply. That must happen before the write: without the

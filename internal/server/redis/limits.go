@@ -27,7 +27,7 @@ const (
 	// silentFor is the time after which a connection is closed that has sent only a part of a large command.
 	silentFor = 30 * time.Second
 
-	// maxKeysAtOnce limits the requests of a command that run at the same time, and the running keys of a keyOrder.
+	// maxKeysAtOnce limits the requests of a command that run at the same time.
 	maxKeysAtOnce = 256
 
 	// maxStarted is the number of keys after which the runtime begins the requests of a pipeline, although more commands

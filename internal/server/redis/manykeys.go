@@ -5,13 +5,13 @@ import (
 	"sync/atomic"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 )
 
 // MGET, MSET, DEL and EXISTS with several guarded keys are transactions. Above the limits of a transaction, and with Options.Unordered,
-// they are divided into parts: one job for each key. A batch.Pipeline runs these in blocks.
+// they are divided into parts: one job for each key. A schedule.Pipeline runs these in blocks.
 
 // runWithManyKeys executes such a command.
 func (c *call) runWithManyKeys(spec *exec.Spec, args [][]byte) {
@@ -19,8 +19,8 @@ func (c *call) runWithManyKeys(spec *exec.Spec, args [][]byte) {
 		c.fail(syntax.WrongArity(spec.Name))
 		return
 	}
-	fits := c.keys <= clientop.MaxTransactionKeys && batch.CheckKeys(slices.Collect(c.command.keysIn(args))) == ""
-	if c.sequenced && fits && bytesOf(args) <= maxGuardedTransactionBytes {
+	fits := c.keys <= clientop.MaxTransactionKeys && schedule.CheckKeys(slices.Collect(c.command.keysIn(args))) == ""
+	if c.policy == schedule.InOrder && fits && bytesOf(args) <= maxGuardedTransactionBytes {
 		c.runAtomically(spec, cloneAll(args))
 		return
 	}
@@ -47,7 +47,7 @@ func (c *call) runAtomically(spec *exec.Spec, args [][]byte) {
 		return
 	}
 	whole.Deletes = spec.Name == "del" || spec.Name == "unlink"
-	whole.Divide = func() (parts []*batch.Job) {
+	whole.Divide = func() (parts []*schedule.Job) {
 		c.atomic = false
 		c.release(size) // the parts reserve their own arguments
 		newPart := c.divide(spec)
@@ -70,7 +70,7 @@ func partOf(spec *exec.Spec, args [][]byte, position int) [][]byte {
 }
 
 // divide makes the reply of the call that of its parts. It returns a function like newJob for the part at a position.
-func (c *call) divide(spec *exec.Spec) func(args [][]byte, position int) *batch.Job {
+func (c *call) divide(spec *exec.Spec) func(args [][]byte, position int) *schedule.Job {
 	var then func(position int, r exec.Reply)
 	switch spec.Name {
 	case "mset":
@@ -78,7 +78,7 @@ func (c *call) divide(spec *exec.Spec) func(args [][]byte, position int) *batch.
 		then = func(int, exec.Reply) {}
 	case "mget":
 		if !c.reserve(clientop.OpGuardedGet, int64(c.keys)*exec.ItemBytes) {
-			return func([][]byte, int) *batch.Job { return nil }
+			return func([][]byte, int) *schedule.Job { return nil }
 		}
 		values := make([]exec.Reply, c.keys)
 		c.reply = func(_ *call, w *writer) { w.reply(exec.Array(values...)) }
@@ -88,7 +88,7 @@ func (c *call) divide(spec *exec.Spec) func(args [][]byte, position int) *batch.
 		c.reply = func(_ *call, w *writer) { w.integer(sum.Load()) }
 		then = func(_ int, r exec.Reply) { sum.Add(r.Number) }
 	}
-	return func(args [][]byte, position int) *batch.Job {
+	return func(args [][]byte, position int) *schedule.Job {
 		cmd, _ := spec.Parse(args) // it has one key and the right number of arguments
 		j := c.newJob(cmd, sizeOf(args), func(r exec.Reply) { then(position, r) })
 		if j != nil {

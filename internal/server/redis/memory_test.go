@@ -44,7 +44,7 @@ func withPages(t *testing.T, size int, free int64, test func(p *pages)) {
 		value := strings.Repeat("v", size)
 		p := &pages{t: t, result: withValue(value, 0), reply: fmt.Sprintf("$%d\r\n%s\r\n", size, value), others: rules.MaxHeldBytes - free}
 		p.server = New(Options{
-			Backend: p, Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),
+			Backend: p, Runner: newRunner(p), Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),
 			Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 1 << 20, Timeout: time.Second},
 		})
 		t.Cleanup(p.server.broker.Close)

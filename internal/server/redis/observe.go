@@ -11,9 +11,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
@@ -150,8 +150,8 @@ func (b *observedBackend) Do(ctx context.Context, q *clientop.Request, timeout t
 }
 
 // countJob is countKey for each key of a job that has ended.
-func (c *call) countJob(j *batch.Job) {
-	u := usage{slowest: j.Measure()}
+func (c *call) countJob(j *schedule.Job) {
+	u := usage{slowest: c.session.server.Runner.Measure(j)}
 	count := func(key []byte) {
 		u.bytes, u.slowest.KeyBytes = j.TakeBytes(key)
 		c.countKey(key, u)

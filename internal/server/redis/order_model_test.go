@@ -107,7 +107,7 @@ func (s *faultyStore) store(values map[string]clientop.GuardedValue) {
 
 // play sends operations without awaiting replies, and returns all replies. After an operation it pauses with a chance in percent.
 func (s *faultyStore) play(operations []operation, pausePercent int) string {
-	s.server.Batches = newBatches(coretest.Backend(s.do))
+	s.jobs.Backend = coretest.Backend(s.do)
 	s.ask("SELECT 1", "+OK")
 	go func() {
 		var unsent strings.Builder
@@ -125,7 +125,7 @@ func (s *faultyStore) play(operations []operation, pausePercent int) string {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.server.Batches.Wait()
+	s.server.Runner.Wait()
 	return string(replies)
 }
 

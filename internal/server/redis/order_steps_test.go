@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
@@ -58,12 +59,12 @@ func TestUnorderedKeysAreLimited(t *testing.T) {
 	withStepper(t, func(b *stepper) {
 		b.server.Unordered = []uint8{1}
 		b.ask("SELECT 1", "+OK")
-		b.send(strings.Join(each("SET %d v", 1, maxKeysAtOnce+1), "\r\n"))
-		b.wantWaiting(maxKeysAtOnce)
+		b.send(strings.Join(each("SET %d v", 1, schedule.MaxRunningLanes+1), "\r\n"))
+		b.wantWaiting(schedule.MaxRunningLanes)
 		if rounds := b.runInRounds("SET 1 w"); len(rounds) != 2 || rounds[1] != "1 257" {
 			b.t.Errorf("the rounds are %q; want the keys 1 and 257 in the second of two", rounds)
 		}
-		for range maxKeysAtOnce + 1 {
+		for range schedule.MaxRunningLanes + 1 {
 			b.wantReply("+OK")
 		}
 	})

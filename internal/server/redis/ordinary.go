@@ -7,14 +7,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 )
 
-// In database 100, transactions, conditions and scripts are jobs of a batch.Ordinary. Other commands ask the runtime directly.
+// In database 100, transactions, conditions and scripts are jobs of a schedule.OrdinaryQueue. Other commands ask the runtime directly.
 
 const noConditions = "ERR NX and XX are not supported: two nodes could fulfil the condition at the same time, so it would not work as a lock"
 
@@ -69,7 +69,7 @@ func (c *call) startOrdinary(cmd exec.Command, size int64, then func(exec.Reply)
 		return
 	}
 	began := time.Now()
-	c.addJob(&batch.Job{Command: cmd, Seen: c.session.contextOf(c.key.Position())}, func(r batch.Result) {
+	c.addJob(&schedule.Job{Command: cmd, Seen: c.session.contextOf(c.key.Position())}, func(r schedule.Result) {
 		switch {
 		case r.Code == contract.CodeRefused && r.Outcome == clientop.NotWritten:
 			c.failAndCount(refusal.Limit, fmt.Sprintf("ERR the number of writes, multiplied by the members or fields of the key, exceeds %d; "+
@@ -80,7 +80,7 @@ func (c *call) startOrdinary(cmd exec.Command, size int64, then func(exec.Reply)
 		case r.Outcome == clientop.Written && !cmd.ReadOnly:
 			c.session.wrote(c.key, began, false, &r.Result)
 			if !c.tryReserve(int64(r.Reply.Size())) { // after TRYAGAIN the client would repeat the write
-				r.Reply = exec.Error(batch.ErrReplyLost)
+				r.Reply = exec.Error(schedule.ErrReplyLost)
 			}
 			then(r.Reply)
 		case c.reserve(op, int64(r.Reply.Size())):

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -27,10 +28,8 @@ func publish(c *call, args [][]byte) {
 
 // awaitTurnToPublish lets a script without keys wait for the earlier commands of its connection, if it has published anything.
 func (c *call) awaitTurnToPublish() {
-	if t := c.session; c.effects != nil && len(c.effects.Messages) > 0 {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.waitWhile(func() bool { return t.running > 1 })
+	if c.effects != nil && len(c.effects.Messages) > 0 && c.policy == schedule.NoKeys {
+		c.awaitLateTurn(schedule.Alone)
 	}
 }
 

@@ -85,7 +85,7 @@ func withRecorder(t *testing.T, test func(c *recorded)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &recorder{stored: map[string]version.Siblings{}}
 		s := New(Options{
-			Backend: b, Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),
+			Backend: b, Runner: newRunner(b), Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),
 			Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 100, Timeout: time.Second},
 		})
 		t.Cleanup(s.broker.Close)

@@ -39,7 +39,7 @@ func TestOverload(t *testing.T) {
 	const set = "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n"
 	b := &busy{}
 	s := New(Options{
-		Backend: b, Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),
+		Backend: b, Runner: newRunner(b), Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),
 		Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 100, Timeout: time.Second},
 	})
 	t.Cleanup(s.broker.Close)

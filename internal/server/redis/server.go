@@ -16,17 +16,17 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/runner"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
 // Options has the options of a Server.
 type Options struct {
 	Backend     rules.Pipeline
-	Batches     *batch.Runner // of the node; it executes the commands for guarded keys, and transactions and scripts
+	Runner      *runner.Runner // of the node; it executes the commands for guarded keys, and transactions and scripts
 	Peers       pubsub.Peers
 	ScriptPeers script.Peers // nil: scripts are not fetched from other nodes
 	Sentinel    SentinelOptions
@@ -128,7 +128,7 @@ func (s *Server) Leave() {
 	}
 }
 
-// Close closes all connections and waits for their goroutines. The backend must have answered all requests, and Batches must be stopped.
+// Close closes all connections and waits for their goroutines. The backend must have answered all requests, and Runner must be stopped.
 func (s *Server) Close() {
 	s.stop()
 	s.conns.Close()

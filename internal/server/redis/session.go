@@ -12,12 +12,13 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/osutil/watchdog"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/runner"
 )
 
 // lingerFor limits the time for which a connection stays open after its last reply, so that the client can read it.
@@ -26,16 +27,17 @@ const lingerFor = 500 * time.Millisecond
 // session serves the commands of one connection. One goroutine at a time reads and starts commands: see receive.go. The
 // goroutine that completes a command sends the reply: see frame.Sender.
 type session struct {
-	server *Server
-	ctx    context.Context //nolint:containedctx // for traces and lists; ends with the connection
-	cancel context.CancelFunc
-	ended  func() // tells the listener's server that the session has ended
-	conn   *frame.Conn
-	sender *frame.Sender
-	id     int64
-	began  time.Time
-	held   atomic.Int64   // bytes reserved for all calls
-	lists  sync.WaitGroup // goroutines that list keys
+	server   *Server
+	ctx      context.Context //nolint:containedctx // for traces and lists; ends with the connection
+	cancel   context.CancelFunc
+	ended    func() // tells the listener's server that the session has ended
+	conn     *frame.Conn
+	sender   *frame.Sender
+	pipeline *runner.Pipeline // orders the commands
+	id       int64
+	began    time.Time
+	held     atomic.Int64   // bytes reserved for all calls
+	lists    sync.WaitGroup // goroutines that list keys
 
 	atSentinelPort bool // see Server.ServeSentinel
 
@@ -59,7 +61,7 @@ type session struct {
 	writing  bool       // the sender has replies that are not sent yet
 	waitedAt time.Time  // when admit has last begun to wait
 	stalled  bool       // since then, the client has read nothing for refuseAfter
-	unpause  func()     // set while the sequence waits until replies were sent; see pausesJobs
+	unpause  func()     // set while the pipeline waits until replies were sent; see pausesJobs
 	running  int        // calls that are not done
 	window   int        // limit for running; see request.repeat
 	slow     bool       // writing or logging a reply would block the goroutine that sends it
@@ -79,17 +81,13 @@ type input struct {
 	polled  *poll.Watch    // nil if the connection always has a goroutine of its own
 	access  *users.Session // says what the client may do
 	client  observedClient
-	fresh   bool         // calls were added since the last endBatch
-	started int          // keys of commands since execute has called Process
-	ends    error        // why the connection ends after the present command, or nil
-	jobs    []*batch.Job // for guarded keys, until the goroutine waits or the connection rests
-	hurried bool         // the connection has a read deadline, because a large command is arriving
+	fresh   bool            // calls were added since the last endBatch
+	started int             // keys of commands since execute has called Process
+	ends    error           // why the connection ends after the present command, or nil
+	jobs    []*schedule.Job // for guarded keys, until the goroutine waits or the connection rests
+	hurried bool            // the connection has a read deadline, because a large command is arriving
 	silence silence
 	listed  *time.Timer // see noteListing; nil unless the latest commands were SENTINEL
-	// jobsAreSequenced is true if jobs are for sequence.
-	jobsAreSequenced bool
-	sequence         *batch.Sequence // nil until the first job that needs it; its jobs read this field too
-	keyOrder         *keyOrder       // the same
 	// subscribed is true if the client was last told that it has subscriptions.
 	subscribed bool
 	// lacksDatabase0 is true while the node does not know what database 0 means.
@@ -112,6 +110,7 @@ func (s *Server) serveAt(sentinelPort bool, conn net.Conn, ended func()) {
 	t.usesSentinel.Store(sentinelPort)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.progress = sync.NewCond(&t.mu)
+	t.pipeline = s.Runner.NewPipeline(t.pausesJobs)
 	t.conn.Writes = watchdog.New(rules.StallInterval, t.noticeStall)
 	t.sender = frame.NewSender(carrier{t.conn, t}, t)
 	t.access = s.Users.Session(users.Client{Certificate: users.NameOf(conn), Addr: conn.RemoteAddr().String()})
@@ -155,8 +154,7 @@ func (t *session) reply(line string) {
 func (t *session) enqueue(c *call) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.awaitTurn(c)
-	if t.closed {
+	if !t.awaitTurn(c) {
 		return false
 	}
 	c.silent = t.silence.next()
@@ -186,6 +184,7 @@ func (t *session) endBatch() {
 // complete marks a call as done. The caller must flush the session.
 func (t *session) complete(c *call) {
 	t.mu.Lock()
+	t.pipeline.End(c.scope())
 	t.markDone(c)
 	t.window = min(t.window+1, maxRunning)
 	t.slow = t.slow || c.failed || c.observed.logged || c.held.Load() > maxPrompt
@@ -354,9 +353,7 @@ func (t *session) end() {
 	_ = t.conn.Close()
 	t.cancel()
 	t.close()
-	if t.sequence != nil {
-		t.sequence.Abandon()
-	}
+	t.pipeline.Abandon()
 	t.lists.Wait()
 	t.sender.End()
 	t.mu.Lock()

@@ -18,8 +18,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/runner"
 )
 
 // stepper is a connection to a server whose requests wait until the test answers them.
@@ -31,6 +31,7 @@ type stepper struct {
 	conn    net.Conn
 	replies *bufio.Reader
 	waiting chan *clientop.Request
+	jobs    struct{ runner.Backend } // executes the requests of jobs; a test may replace the stepper there
 }
 
 func (*stepper) Process() {}
@@ -59,8 +60,8 @@ func (w waiter) Take(r *clientop.Reply) clientop.Flusher {
 	return nil
 }
 
-func newBatches(b batch.Backend) *batch.Runner {
-	return batch.New(batch.Options{Backend: b, Timeout: time.Second, MaxBytes: 100})
+func newRunner(b runner.Backend) *runner.Runner {
+	return runner.New(runner.Options{Backend: b, Timeout: time.Second, MaxBytes: 100})
 }
 
 func withStepper(t *testing.T, test func(b *stepper)) {
@@ -68,8 +69,9 @@ func withStepper(t *testing.T, test func(b *stepper)) {
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
 		b := &stepper{t: t, conn: here, replies: bufio.NewReader(here), waiting: make(chan *clientop.Request, 2*maxKeysAtOnce)}
+		b.jobs.Backend = b
 		b.server = New(Options{
-			Backend: b, Batches: newBatches(b), Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),
+			Backend: b, Runner: newRunner(&b.jobs), Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),
 			Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 100, Timeout: time.Second},
 		})
 		t.Cleanup(b.server.broker.Close)

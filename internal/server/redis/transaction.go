@@ -12,8 +12,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/runner"
 )
 
 const (
@@ -43,7 +43,7 @@ type use struct {
 // watch is what WATCH has read.
 type watch struct {
 	database uint8
-	renewal  *batch.Renewal // nil: no key is watched
+	renewal  *runner.Renewal // nil: no key is watched
 }
 
 func (w *watch) watches() []*exec.Watch {
@@ -246,6 +246,6 @@ func watchKeys(c *call, args [][]byte) {
 		t := c.session
 		watches := slices.Concat(before.watches(), added)
 		t.endWatch()
-		t.watch = &watch{c.database, t.server.Batches.KeepWatching(c.database, c.connection(), watches)}
+		t.watch = &watch{c.database, t.server.Runner.KeepWatching(c.database, c.connection(), watches)}
 	}
 }

@@ -65,7 +65,7 @@ func (t *session) pausesJobs() bool {
 	defer t.mu.Unlock()
 	sendsReplies := !t.closed && (t.writing || t.due(0) > 0)
 	if sendsReplies {
-		t.unpause = t.sequence.Resume
+		t.unpause = t.pipeline.Resume
 	}
 	return sendsReplies
 }

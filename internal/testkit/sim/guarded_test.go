@@ -65,6 +65,7 @@ func checkGuardedCoverage(t *testing.T, s *sim.GuardedStats) {
 		"transactions across keys": s.Redis.Across, "reservations": s.Redis.Reservations, "decided transactions": s.Redis.Decisions,
 		"large transactions": s.Redis.Large, "interrupted attempts": s.Redis.Interrupted, "discarded runs": s.Redis.Discarded, "transactions that had to succeed": s.Redis.Contended,
 		"scripts with counted keys": s.Redis.Counted, "blocks of pipelines": s.Redis.Blocks, "divided commands": s.Redis.Divided,
+		"unordered commands": s.Redis.Unordered,
 	} {
 		if n == 0 {
 			t.Errorf("guarded keys had no %s", what)

@@ -27,6 +27,7 @@ type RedisStats struct {
 
 	// These count the commands of pipelines.
 	Pipelined, PipelinedUnknown uint64
+	Unordered                   uint64 // among Pipelined: they had the policy of --redis-unordered
 	Blocks                      uint64 // that have begun
 	Divided                     uint64 // commands that have run in parts
 }
@@ -35,9 +36,9 @@ type RedisStats struct {
 func (s *RedisStats) String() string {
 	return fmt.Sprintf("%d replies, %d unknown, %d transactions aborted; %d shared requests, %d writes after a loss; "+
 		"across keys %d replies (%d large, %d that had to succeed, %d of them during faults), %d unknown, %d failed, %d interrupted, %d reservations, %d decisions, %d discarded runs, %d with counted keys; "+
-		"in pipelines %d replies, %d unknown, %d blocks, %d divided commands",
+		"in pipelines %d replies (%d unordered), %d unknown, %d blocks, %d divided commands",
 		s.Replies, s.Unknown, s.Aborted, s.Shared, s.Retries, s.Across, s.Large, s.Contended, s.ContendedInFaults,
-		s.AcrossUnknown, s.AcrossFailed, s.Interrupted, s.Reservations, s.Decisions, s.Discarded, s.Counted, s.Pipelined, s.PipelinedUnknown, s.Blocks, s.Divided)
+		s.AcrossUnknown, s.AcrossFailed, s.Interrupted, s.Reservations, s.Decisions, s.Discarded, s.Counted, s.Pipelined, s.Unordered, s.PipelinedUnknown, s.Blocks, s.Divided)
 }
 
 // guardedSender submits a guarded request at a running process. It calls done with the result, unless the process crashes first.

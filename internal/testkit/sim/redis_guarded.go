@@ -12,16 +12,16 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
 )
 
 // Clients of Redis use guarded keys of their own. The shipped code executes their commands: packages exec and script, and
-// in each process a batch.Scheduler, and a batch.Queue for each key. redis_model.go judges the replies.
+// in each process a schedule.Scheduler, and a schedule.KeyQueue for each key. redis_model.go judges the replies.
 
 const (
 	// redisPause is the longest time between two groups of clients. Those of a group use one key, each for redisActions on
@@ -83,28 +83,28 @@ type redisServer struct {
 	redisPace
 }
 
-// redisNode is what a batch.Runner has in one start of a process.
+// redisNode is what a runner.Runner has in one start of a process.
 type redisNode struct {
 	redisServer
 	gen       uint32
 	clock     func() core.Now
-	queues    map[string]*batch.Queue        // of the keys with jobs
+	queues    map[string]*schedule.KeyQueue  // of the keys with jobs
 	users     map[string]clientop.Connection // of the latest job in each of queues
-	scheduler *batch.Scheduler
-	pipelines *batch.Pipelines
+	scheduler *schedule.Scheduler
+	pipelines *schedule.Pipelines
 }
 
-// redisQueue is a batch.Across or a singleQueue.
+// redisQueue is a schedule.Transaction or a singleQueue.
 type redisQueue interface {
 	Len() int
 	Finish(now core.Now, results []clientop.Result) time.Duration
 }
 
-// singleQueue gives a batch.Queue the methods of a batch.Across.
-type singleQueue struct{ *batch.Queue }
+// singleQueue gives a schedule.KeyQueue the methods of a schedule.Transaction.
+type singleQueue struct{ *schedule.KeyQueue }
 
 func (q singleQueue) Finish(now core.Now, results []clientop.Result) time.Duration {
-	return q.Queue.Finish(now, results[0])
+	return q.KeyQueue.Finish(now, results[0])
 }
 
 // redisKey is a key with its history, or several keys that transactions use together: its members.
@@ -393,9 +393,9 @@ func (r *redisRun) script(k *redisKey, source string, keys, args [][]byte) exec.
 func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) {
 	w := r.w
 	call.began, k.calls = w.now, append(k.calls, call)
-	job := &batch.Job{Command: r.parse(k, call).Repeatable(), Database: k.database(), Patient: r.rng.IntN(2) == 0}
+	job := &schedule.Job{Command: r.parse(k, call).Repeatable(), Database: k.database(), Patient: r.rng.IntN(2) == 0}
 	job.Connection = clientop.Connection(len(k.calls)) // no client has two calls in flight
-	finish := func(result batch.Result) {
+	finish := func(result schedule.Result) {
 		if call.ended == 0 {
 			r.finish(k, call, job.ReadOnly, &result)
 			if len(job.Others) > 0 {
@@ -404,7 +404,7 @@ func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) 
 			done()
 		}
 	}
-	job.Done = func(result batch.Result) {
+	job.Done = func(result schedule.Result) {
 		if result.Code == contract.CodeOK && result.Reply.Kind == exec.KindDiscarded {
 			r.runAgain(redisServer{p, k.pace}, job, result.Reply.UnreadKeys())
 			return
@@ -415,18 +415,18 @@ func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) 
 	w.arriveAt(p, w.now+drawTime(r.rng, 2*w.plan.Latency), func() {
 		call.finalFrom = w.now + k.pace.timeout
 		if call.watched != nil && call.watched.gen != p.gen { // the connection has ended with its process
-			job.Done(batch.Result{Result: clientop.NotExecuted(contract.CodeStopped)})
+			job.Done(schedule.Result{Result: clientop.NotExecuted(contract.CodeStopped)})
 			return
 		}
 		r.add(redisServer{p, k.pace}, job)
 	})
 	w.queue.push(w.now+k.pace.timeout+longestRequest-defaultRequest, func() {
-		finish(batch.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown})
+		finish(schedule.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown})
 	})
 }
 
 // runAgain adds a job with the keys that its discarded run has needed, as the Redis server does.
-func (r *redisRun) runAgain(s redisServer, job *batch.Job, unread [][]byte) {
+func (r *redisRun) runAgain(s redisServer, job *schedule.Job, unread [][]byte) {
 	r.stats.Discarded++
 	job.Spent = r.w.mono(s.p) - job.Arrived
 	if line := job.Extend(unread); line != "" {
@@ -446,7 +446,7 @@ func (r *redisRun) after(n *redisNode, d time.Duration, do func()) {
 }
 
 // finish records what the client of a call knows.
-func (r *redisRun) finish(k *redisKey, call *redisCall, readOnly bool, result *batch.Result) {
+func (r *redisRun) finish(k *redisKey, call *redisCall, readOnly bool, result *schedule.Result) {
 	call.ended = r.w.now
 	switch reply := result.Reply; {
 	case result.Code != contract.CodeOK && result.Outcome == clientop.Unknown && !readOnly:
@@ -479,7 +479,7 @@ func (c *redisCall) simplifyReplies() {
 	}
 }
 
-func (r *redisRun) countAcross(job *batch.Job, o redisOutcome) {
+func (r *redisRun) countAcross(job *schedule.Job, o redisOutcome) {
 	switch o {
 	case redisUnknown:
 		r.stats.AcrossUnknown++
@@ -493,30 +493,30 @@ func (r *redisRun) countAcross(job *batch.Job, o redisOutcome) {
 	}
 }
 
-// add gives a job to the queue of its keys in a process, as batch.Runner does.
-func (r *redisRun) add(s redisServer, job *batch.Job) {
+// add gives a job to the queue of its keys in a process, as runner.Runner does.
+func (r *redisRun) add(s redisServer, job *schedule.Job) {
 	if !s.p.up { // the connection is refused
-		job.Done(batch.Result{Result: clientop.NotExecuted(contract.CodeStopped)})
+		job.End(schedule.Result{Result: clientop.NotExecuted(contract.CodeStopped)})
 		return
 	}
 	job.Arrived = r.w.mono(s.p) - job.Spent
 	n, key := r.nodeOf(s), string(job.Key)
 	switch {
-	case job.NeedsAttempt():
+	case job.NeedsTransaction():
 		r.stepAcross(n, n.scheduler.Add(job)...)
 	case n.queues[key] != nil:
 		n.users[key] = job.Connection
 		n.queues[key].Add(job)
 	default:
 		n.users[key] = job.Connection
-		n.queues[key] = batch.NewQueue(s.limits(), job.Database, kvstore.NewKey(key), r.rng)
+		n.queues[key] = schedule.NewKeyQueue(s.limits(), job.Database, kvstore.NewKey(key), r.rng)
 		n.queues[key].Add(job)
 		r.step(n, key)
 	}
 }
 
-func (s redisServer) limits() batch.Limits {
-	return batch.Limits{Timeout: s.timeout, MaxBytes: clientop.MaxGuardedBytes, Agreed: func() core.Format { return s.p.agreed }}
+func (s redisServer) limits() schedule.Limits {
+	return schedule.Limits{Timeout: s.timeout, MaxBytes: clientop.MaxGuardedBytes, Agreed: func() core.Format { return s.p.agreed }}
 }
 
 // nodeOf returns the queues of a running process.
@@ -524,11 +524,11 @@ func (r *redisRun) nodeOf(s redisServer) *redisNode {
 	p := s.p
 	if n := r.nodes[s]; n == nil || n.gen != p.gen {
 		n = &redisNode{
-			redisServer: s, gen: p.gen, queues: map[string]*batch.Queue{}, users: map[string]clientop.Connection{},
-			scheduler: batch.NewScheduler(s.limits(), r.rng),
+			redisServer: s, gen: p.gen, queues: map[string]*schedule.KeyQueue{}, users: map[string]clientop.Connection{},
+			scheduler: schedule.NewScheduler(s.limits(), r.rng),
 			clock:     func() core.Now { return core.Now{Mono: r.w.mono(p), Wall: r.w.wall(p)} },
 		}
-		n.pipelines = batch.NewPipelines(n.scheduler, n.userOf)
+		n.pipelines = schedule.NewPipelines(n.scheduler, n.userOf)
 		r.nodes[s] = n
 	}
 	return r.nodes[s]
@@ -552,7 +552,7 @@ func (r *redisRun) step(n *redisNode, key string) {
 }
 
 // stepAcross executes the next requests of some attempts, and goes on until they and those that follow them have ended.
-func (r *redisRun) stepAcross(n *redisNode, attempts ...*batch.Across) {
+func (r *redisRun) stepAcross(n *redisNode, attempts ...*schedule.Transaction) {
 	for _, q := range attempts {
 		n.scheduler.Fill(q)
 		requests, timeout := q.Next(n.clock)
@@ -589,10 +589,10 @@ func (r *redisRun) drawWakeTime(n *redisNode, q *clientop.Request) time.Duration
 
 // sendAll sends requests at the same time, and calls done with their results when all have arrived, or their attempt is interrupted.
 func (r *redisRun) sendAll(n *redisNode, queue redisQueue, requests []*clientop.Request, timeout time.Duration, done func([]clientop.Result)) {
-	step, ended := batch.NewStep(n.clock(), len(requests)), false
+	step, ended := schedule.NewStep(n.clock(), len(requests)), false
 	var check func()
 	check = func() {
-		attempt, isAcross := queue.(*batch.Across)
+		attempt, isAcross := queue.(*schedule.Transaction)
 		switch {
 		case ended || !isAcross:
 		case n.scheduler.Interrupt(n.clock(), attempt, step):
@@ -600,7 +600,7 @@ func (r *redisRun) sendAll(n *redisNode, queue redisQueue, requests []*clientop.
 			r.stats.Interrupted++
 			done(step.Results)
 		default:
-			r.w.inProcess(n.p, r.w.now+batch.StallCheck, check)
+			r.w.inProcess(n.p, r.w.now+schedule.StallCheck, check)
 		}
 	}
 	check()

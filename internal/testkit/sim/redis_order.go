@@ -14,7 +14,8 @@ import (
 // counterCall is a command of a pipeline, which increments or reads some counters.
 type counterCall struct {
 	connection clientop.Connection
-	partOf     any // see batch.Job.PartOf
+	partOf     any  // see schedule.Job.PartOf
+	byKey      bool // it has the policy schedule.ByKey
 	uses       []counterUse
 	outcome    redisOutcome
 
@@ -27,7 +28,8 @@ type counterCall struct {
 type counterUse struct {
 	member     int
 	increments bool
-	value      int // in the reply
+	undeclared bool // by its script
+	value      int  // in the reply
 }
 
 // place returns a number that grows in the history of the counter. The reads of a value follow its increment.
@@ -125,8 +127,7 @@ func countCalls(calls []*counterCall, counts func(*counterCall) bool) (n int) {
 func judgeOrder(calls []*counterCall) error {
 	precedes := func(i, j int) bool {
 		a, b := calls[i], calls[j]
-		areParts := a.partOf != nil && a.partOf == b.partOf // of one command, so they have no order
-		return a.connection == b.connection && i < j && !areParts || a.ended < b.began || a.isSeenBefore(b)
+		return a.connection == b.connection && i < j && b.waitsFor(a) || a.ended < b.began || a.isSeenBefore(b)
 	}
 	predecessors := make([]int, len(calls)) // -1 for a removed call
 	for i := range calls {
@@ -150,6 +151,21 @@ func judgeOrder(calls []*counterCall) error {
 		}
 	}
 	return nil
+}
+
+// waitsFor reports whether a call must take effect after an earlier one of its connection.
+func (c *counterCall) waitsFor(earlier *counterCall) bool {
+	switch {
+	case c.partOf != nil && c.partOf == earlier.partOf:
+		return false // the parts of one command have no order
+	case !c.byKey || !earlier.byKey:
+		return true
+	}
+	// As the manual says, a later command can overtake a script on its undeclared keys.
+	return slices.ContainsFunc(earlier.uses, func(u counterUse) bool {
+		_, isCommon := c.useOf(u.member)
+		return isCommon && !u.undeclared
+	})
 }
 
 // isSeenBefore reports whether a call has an earlier place than another one in the history of some counter.

@@ -13,7 +13,7 @@ import (
 )
 
 // TestJudgeCounters judges histories of the counters 0 and 1. A call has its connection, its second, its command, its counter and its reply.
-// It takes half a second. "?" is an unknown outcome, and "-" a failure without an effect.
+// It takes half a second. "?" is an unknown outcome, and "-" a failure without an effect. A command with "~" has the policy ByKey.
 func TestJudgeCounters(t *testing.T) {
 	for _, test := range []struct {
 		history string
@@ -23,6 +23,9 @@ func TestJudgeCounters(t *testing.T) {
 		{"1 1 incr 0 1, 1 1 incr 1 1, 2 1 get 1 0, 2 1 get 0 1", []int{1, 1}, true},
 		{"1 1 incr 0 1, 1 1 incr 1 1, 2 1 get 1 1, 2 1 get 0 0", []int{1, 1}, false}, // the second increment has overtaken the first
 		{"1 1 incr 0 1, 1 1 get 1 0, 2 1 incr 1 1, 2 1 get 0 0", []int{1, 1}, false}, // a read has overtaken an increment
+		{"1 1 ~incr 0 1, 1 1 ~incr 1 1, 2 1 get 1 1, 2 1 get 0 0", []int{1, 1}, true},
+		{"1 1 ~incr 0 1, 1 1 incr 1 1, 2 1 get 1 1, 2 1 get 0 0", []int{1, 1}, false},
+		{"1 1 ~incr 0 2, 1 1 ~incr 0 1", []int{2}, false},
 		{"1 1 incr 0 1, 2 2 get 0 0", []int{1}, false},
 		{"1 1 incr 0 1, 2 1 incr 0 1", []int{1}, false},
 		{"1 1 incr 0 1", []int{2}, false},
@@ -41,6 +44,7 @@ func TestJudgeCounters(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := &counterCall{connection: clientop.Connection(connection), began: time.Duration(second) * time.Second, ended: core.Never}
+			command, c.byKey = strings.CutPrefix(command, "~")
 			c.uses = []counterUse{{member: member, increments: command == "incr"}}
 			switch ended := c.began + time.Second/2; reply {
 			case "?":

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
 )
 
-// Some clients send pipelines, which a batch.Pipeline runs. Their commands only increment and read counters, so each reply has a place in
+// Some clients send pipelines, which a schedule.Pipeline runs. Their commands only increment and read counters, so each reply has a place in
 // the history of its key. redis_order.go judges these places.
 
 const (
@@ -33,6 +33,9 @@ const (
 
 	// A number below counterKinds chooses a command. Those below oneKeyKinds have one key.
 	counterKinds, oneKeyKinds = 40, 32
+
+	// In a pipeline with the policy schedule.ByKey, one in otherPolicyShare commands has another policy.
+	otherPolicyShare = 12
 
 	// pipelineEndTime limits the time in which the pipelines must end when the cluster has healed.
 	pipelineEndTime = 5 * time.Minute
@@ -58,9 +61,17 @@ type redisConnection struct {
 	id       clientop.Connection
 	keys     *pipelineKeys
 	node     *redisNode
-	pipeline *batch.Pipeline
-	rounds   int // the pipelines that it has not sent yet
-	open     int // the commands without a reply
+	pipeline *schedule.Pipeline
+	rounds   int                 // the pipelines that it has not sent yet
+	open     int                 // the commands without a reply, or their parts
+	unread   []*pipelinedCommand // they have arrived, and the first one cannot begin yet
+}
+
+// pipelinedCommand is a command that has arrived on a connection.
+type pipelinedCommand struct {
+	scope schedule.Scope
+	jobs  []*schedule.Job // that it adds when it begins
+	open  int             // the number of its counterCalls that have not ended
 }
 
 func (c *redisConnection) isBusy() bool {
@@ -96,20 +107,25 @@ func (r *redisRun) sendPipeline(c *redisConnection) {
 		parts[0] = 30
 		pause = 0
 	}
+	policy := schedule.InOrder
+	if !c.keys.oneWriter {
+		policy = pick(r.rng, schedule.InOrder, schedule.ByKey)
+	}
 	// After a small block has failed, a Pipeline would form no further one in so short a connection.
-	goOn := func() { r.after(c.node, 0, func() { r.runPipeline(c) }) }
-	c.pipeline = c.node.pipelines.New(goOn, func() bool { return false })
+	var pipeline *schedule.Pipeline
+	pipeline = c.node.pipelines.New(func(job *schedule.Job) {
+		if pipeline.Finish(job) {
+			r.after(c.node, 0, func() { r.runPipeline(c, pipeline) })
+		}
+	})
+	c.pipeline = pipeline
 	c.rounds--
 	c.open = parts[0] + parts[1]
 	arrive := func(commands int) {
 		for range commands {
-			if r.rng.IntN(dividedShare) == 0 {
-				c.pipeline.Add(r.newDividedJob(c))
-			} else {
-				c.pipeline.Add(r.newCounterJob(c, r.rng.IntN(counterKinds), nil))
-			}
+			c.unread = append(c.unread, r.newPipelinedCommand(c, policy))
 		}
-		r.runPipeline(c)
+		r.readCommands(c)
 	}
 	r.after(c.node, pause, func() {
 		arrive(parts[0])
@@ -117,37 +133,62 @@ func (r *redisRun) sendPipeline(c *redisConnection) {
 	})
 }
 
-// runPipeline starts the next jobs of a connection, as batch.Sequence does.
-func (r *redisRun) runPipeline(c *redisConnection) {
-	n := c.node
-	jobs := c.pipeline.Next(r.w.mono(n.p))
-	if len(jobs) == 1 && jobs[0].Apply == nil { // a block has no command of its own
-		r.stats.Blocks++
+// readCommands begins the commands that have arrived until one must wait, as the Redis server does.
+func (r *redisRun) readCommands(c *redisConnection) {
+	for len(c.unread) > 0 && c.pipeline.Begin(c.unread[0].scope) {
+		c.pipeline.Add(c.unread[0].jobs...)
+		c.unread = c.unread[1:]
 	}
-	for _, job := range jobs {
+	r.runPipeline(c, c.pipeline)
+}
+
+// runPipeline starts the next jobs of a connection, as runner.Pipeline does.
+func (r *redisRun) runPipeline(c *redisConnection, pipeline *schedule.Pipeline) {
+	n := c.node
+	for _, job := range pipeline.Next(r.w.mono(n.p), false) {
+		if job.Apply == nil { // a block has no command of its own
+			r.stats.Blocks++
+		}
 		r.add(n.redisServer, job)
 	}
 }
 
-// newDividedJob returns the job of a command that finds its values too large for a transaction, and then runs as one part for each key.
-func (r *redisRun) newDividedJob(c *redisConnection) *batch.Job {
-	whole := &batch.Job{Database: c.keys.database(), Connection: c.id, Patient: true}
-	parts := make([]*batch.Job, pick(r.rng, 2, 10))
-	commands := make([]exec.Command, len(parts))
-	for i := range parts {
-		parts[i] = r.newCounterJob(c, r.rng.IntN(oneKeyKinds), whole)
-		commands[i] = parts[i].Command
+// newPipelinedCommand returns a command that has just arrived in a pipeline with a policy.
+func (r *redisRun) newPipelinedCommand(c *redisConnection, policy schedule.Policy) *pipelinedCommand {
+	if policy == schedule.ByKey && r.rng.IntN(otherPolicyShare) == 0 {
+		policy = pick(r.rng, schedule.InOrder, schedule.Alone)
 	}
-	c.open += len(parts) - 1
+	command := &pipelinedCommand{scope: schedule.Scope{Policy: policy}}
+	if r.rng.IntN(dividedShare) != 0 {
+		command.jobs = []*schedule.Job{r.newCounterJob(c, command, r.rng.IntN(counterKinds), nil)}
+		return command
+	}
+	for range pick(r.rng, 2, 10) {
+		command.jobs = append(command.jobs, r.newCounterJob(c, command, r.rng.IntN(oneKeyKinds), command))
+	}
+	c.open += len(command.jobs) - 1
+	if policy == schedule.InOrder {
+		command.jobs = []*schedule.Job{r.newDividedJob(c, command.jobs)}
+	}
+	return command
+}
+
+// newDividedJob returns the job of a command that finds its values too large for a transaction, and then runs as one part for each key.
+func (r *redisRun) newDividedJob(c *redisConnection, parts []*schedule.Job) *schedule.Job {
+	whole := &schedule.Job{Database: c.keys.database(), Connection: c.id, Patient: true}
+	commands := make([]exec.Command, len(parts))
+	for i, part := range parts {
+		commands[i] = part.Command
+	}
 	whole.Command = exec.Transaction(commands, nil)
 	whole.Apply = func(v clientop.GuardedValue, env exec.Env) (clientop.GuardedValue, exec.Reply) {
 		return v, env.TooLargeValues()
 	}
-	whole.Divide = func() []*batch.Job {
+	whole.Divide = func() []*schedule.Job {
 		r.stats.Divided++
 		return parts
 	}
-	whole.Done = func(result batch.Result) {
+	whole.Done = func(result schedule.Result) {
 		for _, part := range parts {
 			part.Done(result)
 		}
@@ -156,23 +197,38 @@ func (r *redisRun) newDividedJob(c *redisConnection) *batch.Job {
 }
 
 // newCounterJob returns the job of a command that has just arrived, or of one of its parts.
-func (r *redisRun) newCounterJob(c *redisConnection, kind int, partOf any) *batch.Job {
+func (r *redisRun) newCounterJob(c *redisConnection, command *pipelinedCommand, kind int, partOf any) *schedule.Job {
 	call := &counterCall{connection: c.id, partOf: partOf, began: r.w.now, ended: core.Never, finalFrom: core.Never}
+	call.byKey = command.scope.Policy == schedule.ByKey
 	c.keys.history = append(c.keys.history, call)
-	job := &batch.Job{Command: r.drawCounterCommand(c, kind, call), Database: c.keys.database(), Connection: c.id, Patient: true, PartOf: partOf}
+	command.open++
+	job := &schedule.Job{Command: r.drawCounterCommand(c, kind, call), Database: c.keys.database(), Connection: c.id, Patient: true, PartOf: partOf}
 	duplicates := r.w.net.stats.Duplicated
-	job.Done = func(result batch.Result) {
+	job.Done = func(result schedule.Result) {
 		r.finishCounterCall(call, job.ReadOnly, &result)
 		if call.finalFrom != core.Never && r.w.net.stats.Duplicated > duplicates {
 			// As for a guardedCall: a copy of the write, which a real connection never delivers, may begin until its timeout.
 			call.finalFrom += c.keys.pace.timeout
 		}
 		r.w.trace.printf(r.w.now, "a pipeline has %v for %s: %v", result.Code, c.keys.name, call)
-		if c.open--; c.open == 0 && c.rounds > 0 {
-			r.sendPipeline(c)
-		}
+		r.endPipelinedJob(c, command)
 	}
 	return job
+}
+
+// endPipelinedJob notes that a command or one of its parts has its result.
+func (r *redisRun) endPipelinedJob(c *redisConnection, command *pipelinedCommand) {
+	command.open--
+	if command.open == 0 {
+		c.pipeline.End(command.scope)
+	}
+	if command.open == 0 && len(c.unread) > 0 {
+		r.after(c.node, 0, func() { r.readCommands(c) })
+	}
+	c.open--
+	if c.open == 0 && c.rounds > 0 {
+		r.sendPipeline(c)
+	}
 }
 
 // drawCounterCommand returns a command, script or transaction, and notes its keys in call.
@@ -207,11 +263,12 @@ func (r *redisRun) drawCounterCommand(c *redisConnection, kind int, call *counte
 		return r.script(k, declaredScript, [][]byte{x, y}, nil)
 	}
 	call.uses = both
+	call.uses[1].undeclared = true
 	return r.script(k, undeclaredScript, [][]byte{x}, [][]byte{y})
 }
 
 // finishCounterCall records the result of a call when its node has it.
-func (r *redisRun) finishCounterCall(call *counterCall, readOnly bool, result *batch.Result) {
+func (r *redisRun) finishCounterCall(call *counterCall, readOnly bool, result *schedule.Result) {
 	switch {
 	case result.Code != contract.CodeOK && result.Outcome == clientop.Unknown && !readOnly:
 		r.stats.PipelinedUnknown++
@@ -222,6 +279,9 @@ func (r *redisRun) finishCounterCall(call *counterCall, readOnly bool, result *b
 		call.outcome = redisFailed
 	default:
 		r.stats.Pipelined++
+		if call.byKey {
+			r.stats.Unordered++
+		}
 		call.noteReplies(r.w.now, showReplies(result.Reply, len(call.uses) > 1))
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
-	"github.com/dynamo-kv/dynamo/internal/server/batch"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 )
 
 // longWatch is the longest time between a WATCH and its transaction. The owners of a cache forget a write sooner.
@@ -27,7 +27,7 @@ func (r *redisRun) watchAndExecute(k *redisKey, p *process, call *redisCall, don
 	watch := &redisCall{watch: call.watch, watchOn: call.watchOn, watched: call.watched}
 	call.watchedAt = w.now
 	call.watchIsExact = w.hasAgreed()
-	call.watchLasts = batch.RemovalMemory(k.database())
+	call.watchLasts = schedule.RemovalMemory(k.database())
 	r.begin(k, p, watch, func() {
 		if watch.outcome != redisReplied {
 			done()
@@ -60,15 +60,15 @@ func (r *redisRun) createAndRemove(k *redisKey, member int) {
 	r.begin(k, r.w.load.chooseNode(&client{rng: r.rng}), &redisCall{commands: commands, multi: true}, func() {})
 }
 
-// renewUntil renews a WATCH again and again, as batch.Runner does.
+// renewUntil renews a WATCH again and again, as runner.Runner does.
 func (r *redisRun) renewUntil(k *redisKey, p *process, watch *redisWatch, until time.Duration) {
-	next := r.w.now + batch.RemovalMemory(k.database())/3
+	next := r.w.now + schedule.RemovalMemory(k.database())/3
 	if next >= until {
 		return
 	}
 	r.w.arriveAt(p, next, func() {
 		if p.gen == watch.gen && !r.w.healing {
-			r.add(redisServer{p, k.pace}, &batch.Job{Command: watch.Renew(), Database: k.database(), Done: func(batch.Result) {}})
+			r.add(redisServer{p, k.pace}, &schedule.Job{Command: watch.Renew(), Database: k.database(), Done: func(schedule.Result) {}})
 			r.renewUntil(k, p, watch, until)
 		}
 	})

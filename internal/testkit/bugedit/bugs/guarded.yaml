@@ -184,9 +184,9 @@
 - name: read-keys-not-held
   mistake: A transaction checks the guarded keys that it has only read, and does not hold them.
   edits:
-    - in: server/batch.attempt.step
+    - in: machine/redis/schedule.attempt.step
       start: if a.phase == holding && !a.writes(i) { return s }
-    - in: server/batch.attempt.noteHolds
+    - in: machine/redis/schedule.attempt.noteHolds
       condition: results[n].Outcome != clientop.NotWritten
       code: 'true'
 
@@ -199,7 +199,7 @@
 - name: receipt-dropped-early
   mistake: A receipt is dropped although a hold may not have ended.
   edits:
-    - in: server/batch.Across.Finish
+    - in: machine/redis/schedule.Transaction.Finish
       skip: a.cleanUpFailed =
 
 - name: held-value-expires
@@ -243,27 +243,27 @@
 - name: rerun-after-unknown
   mistake: A transaction runs again after its commit had an unknown outcome.
   edits:
-    - in: server/batch.Across.giveUp
+    - in: machine/redis/schedule.Transaction.giveUp
       after: a.enter(ended)
       code: return 0
 
 - name: shared-commit-rerun
   mistake: After a shared commit with an unknown outcome, the transactions without the last key run again.
   edits:
-    - in: server/batch.Across.giveUp
+    - in: machine/redis/schedule.Transaction.giveUp
       after: a.enter(ended)
       code: return q.failJobsWith(now, failedKeys, r)
 
 - name: first-keys-checked
   mistake: A large transaction that only reads replies after it has checked its first keys.
   edits:
-    - in: server/batch.Across.proceed
+    - in: machine/redis/schedule.Transaction.proceed
       start: if q.attempt.phase == checking { q.attempt.remaining = nil }
 
 - name: failed-install-forgotten
   mistake: A large transaction drops its receipt if it has ended its last holds.
   edits:
-    - in: server/batch.Across.Finish
+    - in: machine/redis/schedule.Transaction.Finish
       start: q.attempt.cleanUpFailed = false
 
 - name: abort-erased
@@ -275,7 +275,7 @@
 - name: commit-any-time
   mistake: A transaction may begin its commit at any time after its reads.
   edits:
-    - in: server/batch.attempt.request
+    - in: machine/redis/schedule.attempt.request
       skip: q.Guarded.Until = a.until
 
 - name: receipt-undecided
@@ -374,7 +374,7 @@
 - name: cache-checks-late
   mistake: A transaction that only reads may check a missing key of a cache after its tombstone can have been erased.
   edits:
-    - in: server/batch.attempt.request
+    - in: machine/redis/schedule.attempt.request
       skip: if a.rereads()
 
 - name: cache-abort-erased
@@ -488,14 +488,14 @@
   mistake: A command that changes nothing gets its reply from the node's own record.
   search: {plans: disruptions, seeds: 60, checkers: [redis]}
   edits:
-    - in: server/batch.Queue.finishRead
+    - in: machine/redis/schedule.KeyQueue.finishRead
       skip: if r.Unconfirmed
 
 - name: guess-time-left
   mistake: A command shows the time left of a value that was only guessed.
   search: {plans: disruptions, seeds: 60, checkers: [redis]}
   edits:
-    - in: server/batch.Job.needsTimeLeft
+    - in: machine/redis/schedule.Job.needsTimeLeft
       start: return false
 
 - name: unread-key-is-missing
@@ -664,27 +664,49 @@
   mistake: The members of a block go on behind a script that must run again.
   search: {plans: disruptions, seeds: 60, checkers: [pipeline], first: [11]}
   edits:
-    - in: server/batch.Across.runBlock
+    - in: machine/redis/schedule.Transaction.runBlock
       skip: if m.reply.Kind
 
 - name: parts-run-last
   mistake: The members of a block go on behind a command that must be divided.
   search: {plans: disruptions, seeds: 60, checkers: [pipeline], first: [11]}
   edits:
-    - in: server/batch.Across.runBlock
+    - in: machine/redis/schedule.Transaction.runBlock
       condition: m.reply.Aborts && m.Divide != nil
       code: 'false'
+
+- name: unordered-ignores-other-keys
+  mistake: With --redis-unordered, a command waits only for earlier ones with its first key.
+  search: {plans: disruptions, seeds: 60, checkers: [pipeline]}
+  edits:
+    - in: machine/redis/schedule.Pipeline.lanesOfKeys
+      start: 'j = &Job{Key: j.Key, Database: j.Database}'
+
+- name: rerun-overtakes
+  mistake: With --redis-unordered, a script with undeclared keys runs again before the earlier commands have ended.
+  search: {plans: disruptions, seeds: 60, checkers: [pipeline]}
+  edits:
+    - in: machine/redis/schedule.Pipeline.readyIfUnblocked
+      after: j.place.parked =
+      code: j.place.parked = false
+
+- name: policies-overlap
+  mistake: A command does not wait for earlier ones with another policy.
+  search: {plans: disruptions, seeds: 60, checkers: [pipeline]}
+  edits:
+    - in: machine/redis/schedule.Pipeline.mustWait
+      start: return false
 
 - name: preview-stays
   mistake: After previews, the jobs run again on the values that the previews have left.
   search: {plans: guarded, seeds: 20, checkers: [redis]}
   edits:
-    - in: server/batch.attempt.prepareValues
+    - in: machine/redis/schedule.attempt.prepareValues
       start: for i := range a.values { a.read[i].Type, a.read[i].Data = a.values[i].Type, a.values[i].Data }
 
 - name: omitted-value-is-used
   mistake: A command works on a value whose data its read has omitted.
   search: {plans: guarded, seeds: 20, checkers: [redis], first: [7]}
   edits:
-    - in: server/batch.Queue.forgetIfOmitted
+    - in: machine/redis/schedule.KeyQueue.forgetIfOmitted
       start: if q.jobs[0].ReadOnly { return }

@@ -26,13 +26,13 @@
 - name: watch-commits-late
   mistake: A transaction may commit at a watched key of a cache after the record of a write can have been erased.
   edits:
-    - in: server/batch.attempt.request
+    - in: machine/redis/schedule.attempt.request
       skip: if a.watchesMissing
 
 - name: watch-takes-guess
   mistake: The WATCH of a missing key is renewed from the node's own record.
   edits:
-    - in: server/batch.Queue.apply
+    - in: machine/redis/schedule.KeyQueue.apply
       after: lacksRead :=
       code: lacksRead = false
 

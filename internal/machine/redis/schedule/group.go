@@ -1,0 +1,113 @@
+package schedule
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+)
+
+// group has jobs that a Pipeline has started together, and takes their results.
+type group struct {
+	pipeline *Pipeline
+	lanes    []*lane
+	jobs     []*Job // a block is one job
+	running  int    // the number of jobs that Pipeline.Finish has not got
+
+	// firstDiscarded is the position of the first job whose latest run was discarded, or math.MaxInt. Only jobs with the same keys
+	// use it, and those never run at the same time.
+	firstDiscarded int
+}
+
+// newGroup returns the group of some jobs that start now.
+func (p *Pipeline) newGroup(lanes []*lane, jobs []*Job) *group {
+	g := &group{pipeline: p, lanes: lanes, jobs: jobs, running: len(jobs), firstDiscarded: math.MaxInt}
+	mayDiscard := len(jobs) > 1 && slices.ContainsFunc(jobs, func(j *Job) bool { return j.Branches })
+	for i, j := range jobs {
+		j.place.group = g
+		if mayDiscard {
+			j.place.apply = j.Apply
+			j.Apply = g.inTurn(i, j.Apply)
+		}
+	}
+	return g
+}
+
+// inTurn returns the Apply of the job at a position, with a step that discards its run if an earlier job must run again.
+func (g *group) inTurn(position int, apply exec.Apply) exec.Apply {
+	return func(v clientop.GuardedValue, env exec.Env) (clientop.GuardedValue, exec.Reply) {
+		if g.firstDiscarded < position {
+			return v, exec.Unread(nil)
+		}
+		v, reply := apply(v, env)
+		switch {
+		case reply.Kind == exec.KindDiscarded:
+			g.firstDiscarded = position
+		case g.firstDiscarded == position:
+			g.firstDiscarded = math.MaxInt
+		}
+		return v, reply
+	}
+}
+
+// endRun takes the result of one job. It changes only that job, because the user need not hold the lock of the Pipeline.
+func (g *group) endRun(j *Job, r Result) {
+	if j.place.apply != nil {
+		j.Apply = j.place.apply
+		j.place.apply = nil
+	}
+	if j.block != nil {
+		j.place.left = j.block.end(r)
+	} else {
+		j.place.left = j.endOrRepeat(r)
+	}
+	g.pipeline.jobEnded(j)
+}
+
+// takeLeft returns the jobs that must run in place of those of a group that has ended, in their order.
+func (g *group) takeLeft(now time.Duration) (left []*Job) {
+	for _, j := range g.jobs {
+		left = append(left, j.place.left...)
+		j.place.ended = len(j.place.left) == 0
+		j.place.group = nil
+		j.place.left = nil
+	}
+	for _, j := range left {
+		if j.declared != nil {
+			// All runs share one timeout, or a script that finds one further key in each run could go on for minutes.
+			j.Spent = now - j.Arrived
+		}
+	}
+	return left
+}
+
+// endOrRepeat ends a job of a Pipeline with a result, or returns the jobs that must run in its place.
+func (j *Job) endOrRepeat(r Result) []*Job {
+	switch {
+	case j.needsDividing(&r):
+		return j.Divide()
+	case r.Code == contract.CodeOK && r.Reply.Kind == exec.KindDiscarded:
+		unread := r.Reply.UnreadKeys()
+		if len(unread) == 0 { // it has only followed a discarded job
+			return []*Job{j}
+		}
+		line := j.Extend(unread)
+		if line == "" {
+			return []*Job{j}
+		}
+		r = Result{Reply: exec.Abort(line), Result: clientop.NotExecuted(contract.CodeOK)}
+	}
+	j.Done(r)
+	return nil
+}
+
+// needsDividing reports whether a job has changed nothing, for a reason that its parts may avoid.
+func (j *Job) needsDividing(r *Result) bool {
+	exceedsLimit := r.Code == contract.CodeOK && r.Reply.Aborts
+	// A hold needs space, even for a delete. Clients must be able to delete keys when the disks are full.
+	lacksSpace := r.Code == contract.CodeStorageFull && r.Outcome == clientop.NotWritten && j.Deletes
+	return j.Divide != nil && (exceedsLimit || lacksSpace)
+}
