@@ -31,9 +31,14 @@ type effect struct {
 	call        *guardedCall
 	kind        effectKind
 	seen        clientop.GuardedValue
-	versions    []uint64 // that a write may have, ascending
+	versions    []writtenVersion // of which a write gets one
 	from, until time.Duration
-	evictable   time.Duration // of a write: as in register
+}
+
+// writtenVersion is a version that a write may have.
+type writtenVersion struct {
+	number    uint64
+	evictable time.Duration // as in register
 }
 
 type effectKind uint8
@@ -49,14 +54,12 @@ const (
 // judge checks that the history of a key is linearizable, that its versions grow in this order, and that failed writes stay failed.
 func (g *guardedRun) judge(k *guardedKey) {
 	effects := g.effectsOf(k)
-	for i := range effects {
-		e := &effects[i]
-		e.evictable = g.firstEviction(k.key(), func(ev eviction) bool { return slices.Contains(e.versions, ev.version) })
-	}
 	g.w.verify(func() {
-		if obstacle := g.findOrder(effects); obstacle != "" {
+		// Values that expire at a point in time do so by the clocks of the nodes. One that takes its clock for right may be off by this much.
+		slack := g.w.clockError() * 5 / 2
+		if obstacle := g.findOrder(effects, slack); obstacle != "" {
 			g.w.fail("linearizable", "the history of %v has no valid order %s", k.key(), obstacle)
-		} else if obstacle := g.findOrder(g.withFinalFailures(k, effects)); obstacle != "" {
+		} else if obstacle := g.findOrder(g.withFinalFailures(k, effects), slack); obstacle != "" {
 			g.w.fail("failed write", "a write of %v takes effect after its error; without that, the history has no valid order %s", k.key(), obstacle)
 		}
 	})
@@ -77,13 +80,11 @@ func (g *guardedRun) withFinalFailures(k *guardedKey, effects []effect) (strict 
 }
 
 // findOrder returns "" if a history has a valid order, and otherwise says where the search has ended.
-func (g *guardedRun) findOrder(effects []effect) (obstacle string) {
+func (g *guardedRun) findOrder(effects []effect, slack time.Duration) (obstacle string) {
 	var history []porcupine.Operation
 	for _, e := range effects {
 		history = append(history, porcupine.Operation{Input: e, Call: int64(e.from), Return: int64(e.until)})
 	}
-	// Values that expire at a point in time do so by the clocks of the nodes. One that takes its clock for right may be off by this much.
-	slack := g.w.clockError() * 5 / 2
 	steps, furthest := 0, effect{call: &guardedCall{}}
 	model := porcupine.NondeterministicModel{
 		Init: func() []any { return []any{register{}} },
@@ -92,17 +93,16 @@ func (g *guardedRun) findOrder(effects []effect) (obstacle string) {
 			if steps++; e.from > furthest.from && e.call != nil {
 				furthest = e
 			}
+			if steps >= maxJudgeSteps {
+				return nil
+			}
 			r := state.(register)
-			if next, ok := r.apply(&e, slack); ok && steps < maxJudgeSteps {
-				states = append(states, next)
-			}
-			if r.evictable != 0 && r.evictable <= e.until && steps < maxJudgeSteps {
+			states = r.successors(&e, slack)
+			if r.evictable != 0 && r.evictable <= e.until {
 				deleted := register{version: r.version, over: r.over}
-				if next, ok := deleted.apply(&e, slack); ok {
-					states = append(states, next)
-				}
+				states = append(states, deleted.successors(&e, slack)...)
 			}
-			if e.kind == mayWin && steps < maxJudgeSteps {
+			if e.kind == mayWin {
 				states = append(states, state)
 			}
 			return states
@@ -136,10 +136,10 @@ func (g *guardedRun) effectsOf(k *guardedKey) (all []effect) {
 		case c.began >= end:
 		case open && len(c.versions) > 0:
 			g.stats.TookEffect++
-			all = append(all, undecided(c))
+			all = append(all, effect{call: c, kind: mayWin, versions: g.versionsOf(k, c.versions...), from: c.began, until: tooLateFrom(c)})
 		case open:
 		case r.Outcome == clientop.Written:
-			e.kind, e.versions = wins, []uint64{r.Guarded.Version}
+			e.kind, e.versions = wins, g.versionsOf(k, r.Guarded.Version)
 			all = append(all, e)
 		case r.Code == contract.CodeConditionFailed:
 			e.seen = *r.Guarded
@@ -154,6 +154,15 @@ func (g *guardedRun) effectsOf(k *guardedKey) (all []effect) {
 		}
 	}
 	return append(all, effect{kind: lastStep, from: end + 1, until: end + 2})
+}
+
+// versionsOf returns the versions of a key with some numbers.
+func (g *guardedRun) versionsOf(k *guardedKey, numbers ...uint64) (versions []writtenVersion) {
+	for _, number := range numbers {
+		evictable := g.firstEviction(k.key(), func(ev eviction) bool { return ev.version == number })
+		versions = append(versions, writtenVersion{number, evictable})
+	}
+	return versions
 }
 
 // seen returns what the result of a call says about its key, or nil. The page of a list may end before the key.
@@ -172,9 +181,25 @@ func (c *guardedCall) seen() *clientop.GuardedValue {
 	return new(clientop.GuardedValue)
 }
 
+// successors returns the registers that can follow an effect.
+func (r register) successors(e *effect, slack time.Duration) (states []any) {
+	versions := e.versions
+	if len(versions) == 0 {
+		versions = []writtenVersion{{}} // the effect writes nothing
+	}
+	// That others have seen one of these versions does not show that this write has got it. A short round proposes its version
+	// before a majority has promised it, so another write may have got the same one.
+	for _, version := range versions {
+		if next, ok := r.apply(e, version, slack); ok {
+			states = append(states, next)
+		}
+	}
+	return states
+}
+
 // apply returns the register after an effect, and whether the effect is possible. A value with a TTL expires at any time
 // after it is over, and another one within slack of its expiry. Both expire as late as the effects allow.
-func (r register) apply(e *effect, slack time.Duration) (register, bool) {
+func (r register) apply(e *effect, version writtenVersion, slack time.Duration) (register, bool) {
 	switch {
 	case e.kind == lastStep:
 		r.over = true
@@ -187,16 +212,16 @@ func (r register) apply(e *effect, slack time.Duration) (register, bool) {
 		end, slack = r.lasts, 0
 	}
 	if r.expires == 0 || r.lasts != 0 || e.from-slack <= end {
-		if next, ok := r.step(e); ok || r.expires == 0 {
+		if next, ok := r.step(e, version); ok || r.expires == 0 {
 			return next, ok
 		}
 	}
-	next, ok := register{version: r.version}.step(e)
+	next, ok := register{version: r.version}.step(e, version)
 	return next, ok && e.until >= end-slack
 }
 
 // step is apply for a value that does not expire meanwhile.
-func (r register) step(e *effect) (register, bool) {
+func (r register) step(e *effect, version writtenVersion) (register, bool) {
 	write, present := &e.call.write, clientop.GuardedValue{}
 	if r.data != "" {
 		present = clientop.GuardedValue{Version: r.version}
@@ -211,11 +236,10 @@ func (r register) step(e *effect) (register, bool) {
 		return r, !holds(write, &present)
 	default:
 	}
-	i := slices.IndexFunc(e.versions, func(v uint64) bool { return v > max(r.version, write.Above) })
-	if i < 0 {
+	if version.number <= max(r.version, write.Above) {
 		return r, false
 	}
-	next := register{data: string(write.Value.Data), version: e.versions[i], expires: write.Value.Expires, evictable: e.evictable}
+	next := register{data: string(write.Value.Data), version: version.number, expires: write.Value.Expires, evictable: version.evictable}
 	if e.call.onlyExpiry {
 		next.data = r.data
 	}
@@ -233,20 +257,18 @@ func holds(w *clientop.GuardedWrite, v *clientop.GuardedValue) bool {
 	return w.If == clientop.Always || w.If == clientop.IfMissing && !exists || exists && (w.If == clientop.IfExists || w.If == clientop.IfVersion && w.Version == v.Version)
 }
 
-// undecided returns the effect of a write whose client knows no outcome. It has the version that others have seen of it, if
-// any. It is too late when a higher version was acknowledged, or when a write that began after its last proposal has a result.
-func undecided(c *guardedCall) effect {
-	e := effect{call: c, kind: mayWin, versions: slices.Sorted(slices.Values(c.versions)), from: c.began, until: math.MaxInt64}
+// tooLateFrom returns from when a write whose client knows no outcome can no longer take effect. That is when a higher version was
+// acknowledged, or when a write that began after its last proposal has a result.
+func tooLateFrom(c *guardedCall) time.Duration {
+	until := time.Duration(math.MaxInt64)
 	highest := slices.Max(c.versions)
 	for _, other := range c.key.calls {
 		switch seen := other.seen(); {
 		case seen == nil:
-		case seen.Exists() && (c.onlyExpiry || string(seen.Data) == string(c.write.Value.Data)) && slices.Contains(c.versions, seen.Version):
-			e.versions = []uint64{seen.Version}
 		case other.op != clientop.OpGuardedWrite || c.key.retiredAt != 0 && other.ended >= c.key.retiredAt:
 		case other.result.Outcome == clientop.Written && seen.Version > highest, other.began > c.proposed:
-			e.until = min(e.until, max(other.ended, c.began)+1)
+			until = min(until, max(other.ended, c.began)+1)
 		}
 	}
-	return e
+	return until
 }
