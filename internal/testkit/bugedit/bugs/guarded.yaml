@@ -677,14 +677,14 @@
 
 - name: unordered-ignores-other-keys
   mistake: With --redis-unordered, a command waits only for earlier ones with its first key.
-  search: {plans: disruptions, seeds: 60, checkers: [pipeline]}
+  search: {plans: disruptions, seeds: 60, checkers: [pipeline], first: [4]}
   edits:
     - in: machine/redis/schedule.Pipeline.lanesOfKeys
       start: 'j = &Job{Key: j.Key, Database: j.Database}'
 
 - name: rerun-overtakes
   mistake: With --redis-unordered, a script with undeclared keys runs again before the earlier commands have ended.
-  search: {plans: disruptions, seeds: 60, checkers: [pipeline]}
+  search: {plans: disruptions, seeds: 60, checkers: [pipeline], first: [17]}
   edits:
     - in: machine/redis/schedule.Pipeline.readyIfUnblocked
       after: j.place.parked =
