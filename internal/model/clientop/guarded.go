@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -22,8 +23,8 @@ const (
 
 // GuardedValue is what a guarded key has. It is immutable.
 type GuardedValue struct {
-	Type    types.Type // types.None: the key does not exist
-	Data    []byte     // of a set or map in an encoding that only the server for Redis reads
+	Type    types.Type // as it is stored; see Kind. types.None: the key does not exist
+	Data    []byte     // in the encoding of its kind; see package kinds
 	Expires int64      // when the value expires, in Unix nanoseconds; 0: never
 	// TTL is only set in a write. The value then lasts at least so long, whatever the wall clocks show, and Expires is for
 	// display and backups. A write with IfVersion, no TTL and the Expires of that version keeps its lifetime.
@@ -44,10 +45,13 @@ type GuardedValue struct {
 	Omitted int
 }
 
+// Kind returns the data type of the value.
+func (v *GuardedValue) Kind() kinds.Kind { return kinds.KindOf(v.Type, v.Data) }
+
 // Size returns the size of the data, even if that is omitted.
 func (v *GuardedValue) Size() int { return len(v.Data) + v.Omitted }
 
-// Within returns the value without its data if that exceeds an allowance. The first byte stays, because it tells a sorted set from a hash.
+// Within returns the value without its data if that exceeds an allowance. The first byte stays, because Kind needs it.
 func (v *GuardedValue) Within(allowance int) GuardedValue {
 	within := *v
 	if Exceeds(len(v.Data), allowance) {

@@ -35,8 +35,7 @@ type Record struct {
 type Value struct {
 	// Type is types.Set or types.Map, and 0 for a value.
 	Type types.Type
-	// Data has the fields of a set or map, in order: the length (varint) and the bytes of the name, then those of the
-	// value, which is empty in a set. A guarded key has its data as it is stored.
+	// Data is a kinds.StoredFields for an ordinary set or map. A guarded key has its data as it is stored.
 	Data      []byte
 	Timestamp int64 // of the write, in Unix nanoseconds; 0 for a guarded key
 	Expires   int64 // when the value expires, in Unix nanoseconds; 0: never

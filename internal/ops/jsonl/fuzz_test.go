@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -127,10 +128,32 @@ func TestAnyRecordSurvives(t *testing.T) {
 					}
 					fields = append(fields, types.Field{Name: []byte(name), Value: []byte(content[name])})
 				}
-				v.Data = backup.EncodeFields(r.Database, fields)
+				v.Data = kinds.NewStoredFields(fields)
+				if r.Database != 0 {
+					v.Data = kinds.EncodeFields(fields)
+				}
 			}
 			r.Values = append(r.Values, v)
 		}
 		checkRoundTrip(t, &r)
 	})
+}
+
+// An import chooses the kind by the name of a field, so the linter cannot demand a new kind there.
+func TestEachKindSurvives(t *testing.T) {
+	fields := kinds.EncodeFields([]types.Field{{Name: []byte("a"), Value: []byte{}}})
+	data := map[kinds.Kind][]byte{
+		kinds.String:    []byte("a"),
+		kinds.Set:       fields,
+		kinds.Hash:      fields,
+		kinds.SortedSet: kinds.EncodeMembers([]kinds.Member{{Name: []byte("a"), Score: 1.5}}),
+	}
+	for kind := kinds.None + 1; kind <= kinds.MaxKind; kind++ {
+		if data[kind] == nil {
+			t.Fatalf("kind %d has no data in this test", kind)
+		}
+		key := kvstore.NewGuardedKey(kvstore.DefaultDatabase, kvstore.NewKey("k"))
+		item := clientop.GuardedItem{Key: key, Value: clientop.GuardedValue{Type: kind.Type(), Data: data[kind], Version: 7}}
+		checkRoundTrip(t, new(backup.GuardedRecord(&item)))
+	}
 }

@@ -8,7 +8,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/osutil/safejson"
@@ -71,24 +72,50 @@ func encode(r *backup.Record, database0 string) ([]byte, error) {
 // fill sets c to a value of a key in a database.
 func (c *content) fill(database uint8, v *backup.Value) error {
 	c.Expires, c.Timestamp = timeOf(v.Expires), timeOf(v.Timestamp)
+	if database != 0 {
+		return c.fillGuarded(v.Guarded())
+	}
 	if v.Type != types.Set && v.Type != types.Map {
-		if utf8.Valid(v.Data) {
-			c.Value = new(string(v.Data))
-		} else {
-			c.ValueBase64 = v.Data
-		}
+		c.fillValue(v.Data)
 		return nil
 	}
-	if database != 0 && sortedset.Is(v.Type, v.Data) {
+	fields, err := v.Fields()
+	c.fillFields(v.Type, fields)
+	return err
+}
+
+// fillGuarded sets c to the value of a guarded key.
+func (c *content) fillGuarded(v clientop.GuardedValue) error {
+	switch v.Kind() {
+	case kinds.String:
+		c.fillValue(v.Data)
+	case kinds.Set, kinds.Hash:
+		fields, err := kinds.DecodeFields(v.Data)
+		c.fillFields(v.Type, fields)
+		return err
+	case kinds.SortedSet:
 		return c.fillScores(v.Data)
+	case kinds.None:
 	}
-	fields, err := v.Fields(database)
+	return nil
+}
+
+func (c *content) fillValue(data []byte) {
+	if utf8.Valid(data) {
+		c.Value = new(string(data))
+	} else {
+		c.ValueBase64 = data
+	}
+}
+
+// fillFields sets c to a set or map.
+func (c *content) fillFields(typ types.Type, fields []types.Field) {
 	c.Fields, c.FieldsBase64 = map[string]string{}, map[string][]byte{}
 	for _, f := range fields {
 		switch isText := utf8.Valid(f.Name) && utf8.Valid(f.Value); {
-		case v.Type == types.Set && isText:
+		case typ == types.Set && isText:
 			c.Members = append(c.Members, string(f.Name))
-		case v.Type == types.Set:
+		case typ == types.Set:
 			c.MembersBase64 = append(c.MembersBase64, f.Name)
 		case isText:
 			c.Fields[string(f.Name)] = string(f.Value)
@@ -96,7 +123,6 @@ func (c *content) fill(database uint8, v *backup.Value) error {
 			c.FieldsBase64[base64.StdEncoding.EncodeToString(f.Name)] = f.Value
 		}
 	}
-	return err
 }
 
 // timeOf returns the time of Unix nanoseconds, and the zero time for 0.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -257,7 +258,10 @@ func (p *parser) encodeFields(typ types.Type) []byte {
 			p.failf("a member or the name of a field has %d bytes; at most %d are allowed", len(f.Name), id.MaxKeyBytes)
 		}
 	}
-	return backup.EncodeFields(p.record.Database, unique)
+	if p.record.Database == 0 {
+		return kinds.NewStoredFields(unique)
+	}
+	return kinds.EncodeFields(unique)
 }
 
 // number returns an integer from 0 to most, which may be in quotes.

@@ -9,8 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
-	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 )
 
 // score is the score of a member of a sorted set.
@@ -29,7 +28,7 @@ func (s score) MarshalJSON() ([]byte, error) {
 
 // fillScores sets c to a stored sorted set.
 func (c *content) fillScores(data []byte) error {
-	members, err := sortedset.Decode(data)
+	members, err := kinds.DecodeMembers(data)
 	c.Scores, c.ScoresBase64 = map[string]score{}, map[string]score{}
 	for _, m := range members {
 		if utf8.Valid(m.Name) {
@@ -44,7 +43,7 @@ func (c *content) fillScores(data []byte) error {
 // readScores reads the field scores or scores_base64.
 func (p *parser) readScores(field string, first json.Token) {
 	if p.scores == nil {
-		p.own.Type, p.scores = types.Map, map[string]float64{}
+		p.own.Type, p.scores = kinds.SortedSet.Type(), map[string]float64{}
 	}
 	p.object(field, first, func(name string, value json.Token) {
 		member, text := string(p.bytes("a name in "+field, name)), p.verbatim("a score", value)
@@ -70,10 +69,10 @@ func (p *parser) encodeScores() []byte {
 	case len(p.scores) == 0:
 		p.failf("the sorted set is empty, and such a key does not exist; remove the line")
 	}
-	members := make([]sortedset.Member, 0, len(p.scores))
+	members := make([]kinds.Member, 0, len(p.scores))
 	for name, number := range p.scores {
-		members = append(members, sortedset.Member{Name: []byte(name), Score: number})
+		members = append(members, kinds.Member{Name: []byte(name), Score: number})
 	}
-	slices.SortFunc(members, sortedset.Compare)
-	return sortedset.Encode(members)
+	slices.SortFunc(members, kinds.CompareMembers)
+	return kinds.EncodeMembers(members)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
@@ -23,10 +24,20 @@ func Guarded(ctx context.Context, backend rules.Backend, st *telemetry.ClusterSt
 	}
 	if v := found.Guarded; found.Code == contract.CodeOK {
 		out.Held = &nodestatus.GuardedValue{
-			Type: v.Type.String(), Version: strconv.FormatUint(v.Version, 10), Expires: optionalTime(v.Expires), Bytes: len(v.Data),
+			Type: typeName(v.Kind()), Version: strconv.FormatUint(v.Version, 10), Expires: optionalTime(v.Expires), Bytes: len(v.Data),
 		}
 	} else if found.Code != contract.CodeNotFound {
 		out.Error = rules.Explain(clientop.OpGuardedGet, found)
 	}
 	return out
+}
+
+// typeName returns nodestatus.GuardedValue.Type.
+func typeName(kind kinds.Kind) string {
+	switch kind {
+	case kinds.SortedSet: // the API promises one of three names
+		return kinds.Hash.String()
+	case kinds.None, kinds.String, kinds.Set, kinds.Hash:
+	}
+	return kind.String()
 }

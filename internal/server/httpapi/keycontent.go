@@ -10,26 +10,17 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // contentPrefix is the path before a key of any type that the console shows or edits.
 const contentPrefix = "/v1/content/"
 
-// The values of keyContentJSON.Type.
-const (
-	contentNone      = "none"
-	contentValue     = "value"
-	contentCounter   = "counter"
-	contentSet       = "set"
-	contentMap       = "map"
-	contentSortedSet = "sorted set"
-)
+// contentCounter is the only value of keyContentJSON.Type that is not the name of a kinds.Kind.
+const contentCounter = "counter"
 
 // keyContentJSON is the type, the content and the expiry of a key, all from one read.
 type keyContentJSON struct {
@@ -66,7 +57,7 @@ func (s *Server) getContent(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer release()
-	body := keyContentJSON{Type: contentNone}
+	body := keyContentJSON{Type: kinds.None.String()}
 	switch {
 	case result.Code == contract.CodeNotFound:
 	case c.Op.IsGuarded():
@@ -108,9 +99,9 @@ func (s *Server) parseContentRead(r *http.Request) (c *keyRequest, err error) {
 func ordinaryContentOf(set version.Siblings, now int64) keyContentJSON {
 	typ, fields := types.Read(set, now)
 	if typ == types.None {
-		return keyContentJSON{Type: contentNone}
+		return keyContentJSON{Type: kinds.None.String()}
 	}
-	out := keyContentJSON{Type: contentTypeOf(typ, nil), Expires: timeText(types.ExpiryOf(set, now))}
+	out := keyContentJSON{Type: kinds.OfOrdinary(typ).String(), Expires: timeText(types.ExpiryOf(set, now))}
 	if typ != types.Value {
 		out.Entries = entriesOf(fields)
 		return out
@@ -126,35 +117,23 @@ func ordinaryContentOf(set version.Siblings, now int64) keyContentJSON {
 }
 
 func guardedContentOf(v *clientop.GuardedValue) (keyContentJSON, error) {
-	out := keyContentJSON{Type: contentTypeOf(v.Type, v.Data), Version: strconv.FormatUint(v.Version, 10), Expires: timeText(v.Expires)}
-	switch out.Type {
-	case contentValue:
+	out := keyContentJSON{Type: v.Kind().String(), Version: strconv.FormatUint(v.Version, 10), Expires: timeText(v.Expires)}
+	switch v.Kind() {
+	case kinds.String:
 		out.Values = valuesOf([]rules.Shown{{Data: v.Data, Expires: v.Expires}})
-		return out, nil
-	case contentSortedSet:
-		members, err := sortedset.Decode(v.Data)
+	case kinds.Set, kinds.Hash:
+		fields, err := kinds.DecodeFields(v.Data)
+		out.Entries = entriesOf(fields)
+		return out, err
+	case kinds.SortedSet:
+		members, err := kinds.DecodeMembers(v.Data)
 		for _, m := range members {
 			out.Entries = append(out.Entries, keyEntryJSON{Name: m.Name, Value: exec.Double(m.Score).Data})
 		}
 		return out, err
+	case kinds.None:
 	}
-	stored := backup.Value{Type: v.Type, Data: v.Data}
-	fields, err := stored.Fields(kvstore.DefaultDatabase) // all guarded databases have the same encoding
-	out.Entries = entriesOf(fields)
-	return out, err
-}
-
-// contentTypeOf returns keyContentJSON.Type for a key that exists. guardedData is nil for an ordinary key.
-func contentTypeOf(typ types.Type, guardedData []byte) string {
-	switch {
-	case sortedset.Is(typ, guardedData):
-		return contentSortedSet
-	case typ == types.Set:
-		return contentSet
-	case typ == types.Map:
-		return contentMap
-	}
-	return contentValue
+	return out, nil
 }
 
 func entriesOf(fields []types.Field) []keyEntryJSON {

@@ -13,9 +13,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -58,10 +57,21 @@ func guardedOfEachType() map[string]clientop.GuardedValue {
 		return clientop.GuardedValue{Type: typ, Data: data, Version: 7, Expires: time.Date(2100, 1, 31, 0, 0, 0, 1, time.UTC).UnixNano()}
 	}
 	return map[string]clientop.GuardedValue{
-		contentValue:     of(types.Value, []byte("\xff")),
-		contentSet:       of(types.Set, backup.EncodeFields(1, []types.Field{{Name: []byte("a")}})),
-		contentMap:       of(types.Map, backup.EncodeFields(1, []types.Field{{Name: []byte("a"), Value: []byte("1")}})),
-		contentSortedSet: of(types.Map, sortedset.Encode([]sortedset.Member{{Name: []byte("a"), Score: 1}})),
+		"value":      of(types.Value, []byte("\xff")),
+		"set":        of(types.Set, kinds.EncodeFields([]types.Field{{Name: []byte("a")}})),
+		"map":        of(types.Map, kinds.EncodeFields([]types.Field{{Name: []byte("a"), Value: []byte("1")}})),
+		"sorted set": of(types.Map, kinds.EncodeMembers([]kinds.Member{{Name: []byte("a"), Score: 1}})),
+	}
+}
+
+func TestContentOfEachKind(t *testing.T) {
+	for kind := kinds.None + 1; kind <= kinds.MaxKind; kind++ {
+		key := &oneGuardedKey{value: guardedOfEachType()[kind.String()]}
+		got := callConsole(t, key, http.MethodGet, contentPrefix+"k?db=0", "", "").Body.String()
+		hasContent := strings.Contains(got, `"values":[{`) || strings.Contains(got, `"entries":[{`)
+		if key.value.Kind() != kind || !hasContent || !strings.HasPrefix(got, `{"type":"`+kind.String()+`"`) {
+			t.Errorf("the %s of guardedOfEachType is shown as %s", kind, got)
+		}
 	}
 }
 
@@ -86,9 +96,9 @@ func TestChangeGuardedEntries(t *testing.T) {
 	const path, end = contentPrefix + "k?db=0", `"version":"8","expires":"2100-01-31T00:00:00.000000001Z"}`
 	const a, putB = `{"name_base64":"YQ==","value_base64":"MQ=="}`, `{"name_base64":"Yg==","value_base64":"LWluZg=="}` // -inf
 	for typ, want := range map[string]string{
-		contentSet:       `{"type":"set","entries":[{"name_base64":"YQ=="},{"name_base64":"Yg=="}],` + end,
-		contentMap:       `{"type":"map","entries":[` + a + `,` + putB + `],` + end,
-		contentSortedSet: `{"type":"sorted set","entries":[` + putB + `,` + a + `],` + end,
+		"set":        `{"type":"set","entries":[{"name_base64":"YQ=="},{"name_base64":"Yg=="}],` + end,
+		"map":        `{"type":"map","entries":[` + a + `,` + putB + `],` + end,
+		"sorted set": `{"type":"sorted set","entries":[` + putB + `,` + a + `],` + end,
 	} {
 		key := &oneGuardedKey{value: guardedOfEachType()[typ]}
 		wantStatus(t, callConsole(t, key, http.MethodPost, path, putB, "7"), http.StatusNoContent)
@@ -106,14 +116,14 @@ func TestChangeGuardedEntries(t *testing.T) {
 func TestRefusedEntryChanges(t *testing.T) {
 	const put = `{"name_base64":"Yg==","value_base64":"eA=="}`
 	for want, c := range map[string]struct{ typ, query, body, ifMatch string }{
-		`"version":"7"`:            {contentMap, "db=2", put, "6"},
-		`"version":"0"`:            {contentNone, "db=2", put, "7"},
-		"its version in If-Match":  {contentMap, "db=2", put, ""},
-		"needs the db":             {contentMap, "", put, "7"},
-		"rows are not in a":        {contentMap, "db=2&row=r", put, "7"},
-		"the body is not valid":    {contentMap, "db=2", `{"name":"b"}`, "7"},
-		"has no members or fields": {contentValue, "db=2", put, "7"},
-		"not a valid float":        {contentSortedSet, "db=2", put, "7"},
+		`"version":"7"`:            {"map", "db=2", put, "6"},
+		`"version":"0"`:            {"none", "db=2", put, "7"},
+		"its version in If-Match":  {"map", "db=2", put, ""},
+		"needs the db":             {"map", "", put, "7"},
+		"rows are not in a":        {"map", "db=2&row=r", put, "7"},
+		"the body is not valid":    {"map", "db=2", `{"name":"b"}`, "7"},
+		"has no members or fields": {"value", "db=2", put, "7"},
+		"not a valid float":        {"sorted set", "db=2", put, "7"},
 	} {
 		before := guardedOfEachType()[c.typ]
 		key := &oneGuardedKey{value: before}

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -74,7 +75,7 @@ func (s *Server) parseEntryChange(r *http.Request) (*keyRequest, condition, erro
 
 // applyEntryChange returns the value after a change. It runs the Redis command for it, so that the same limits apply.
 func (s *Server) applyEntryChange(key []byte, v *clientop.GuardedValue, change *entryChangeJSON) (none clientop.GuardedValue, err error) {
-	name, args := change.command(contentTypeOf(v.Type, v.Data))
+	name, args := change.command(v.Kind())
 	if name == "" {
 		return none, &rules.Refused{Code: contract.CodeWrongType, Message: "the guarded key is a value, which has no members or fields"}
 	}
@@ -89,18 +90,21 @@ func (s *Server) applyEntryChange(key []byte, v *clientop.GuardedValue, change *
 	return clientop.GuardedValue{Type: changed.Type, Data: changed.Data, Expires: changed.Expires}, nil
 }
 
-// command returns the Redis command for the change of a key with a type, and its arguments after the key. The name is empty if
-// the type has no entries.
-func (c *entryChangeJSON) command(contentType string) (name string, args [][]byte) {
-	switch {
-	case c.Remove:
-		return map[string]string{contentSet: "srem", contentMap: "hdel", contentSortedSet: "zrem"}[contentType], [][]byte{c.Name}
-	case contentType == contentSet:
-		return "sadd", [][]byte{c.Name}
-	case contentType == contentMap:
-		return "hset", [][]byte{c.Name, c.Value}
-	case contentType == contentSortedSet:
-		return "zadd", [][]byte{c.Value, c.Name}
+// command returns the Redis command for the change of a key of this kind, and its arguments after the key. The name is empty if
+// the kind has no entries.
+func (c *entryChangeJSON) command(kind kinds.Kind) (name string, args [][]byte) {
+	var put, remove string
+	switch kind {
+	case kinds.Set:
+		put, remove, args = "sadd", "srem", [][]byte{c.Name}
+	case kinds.Hash:
+		put, remove, args = "hset", "hdel", [][]byte{c.Name, c.Value}
+	case kinds.SortedSet:
+		put, remove, args = "zadd", "zrem", [][]byte{c.Value, c.Name}
+	case kinds.None, kinds.String:
 	}
-	return "", nil
+	if c.Remove {
+		return remove, [][]byte{c.Name}
+	}
+	return put, args
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 )
 
 // trial executes one command, script or transaction of a recording with the server's own code, so that a Checker meets the same
@@ -37,7 +37,7 @@ func newGuardedTrial() *trial {
 // largestString returns the size of the largest string that the commands have left. MaxValueBytes does not limit guarded collections.
 func (t *trial) largestString() (size int) {
 	for i := range t.values {
-		if t.values[i].Type == types.Value {
+		if t.values[i].Kind() == kinds.String {
 			size = max(size, len(t.values[i].Data))
 		}
 	}

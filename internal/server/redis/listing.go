@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -198,13 +198,13 @@ func (l *listing) typeOf(key []byte) (name string, ok bool) {
 	r := l.backend.Do(l.call.session.ctx, q, s.Limits.DefaultTimeout(q))
 	switch {
 	case r.Guarded != nil:
-		return exec.TypeName(r.Guarded), true
+		return r.Guarded.Kind().RedisName(), true
 	case r.Code != contract.CodeOK && r.Code != contract.CodeNotFound:
 		l.call.failRequest(q.Op, &r) // otherwise the scan would end without this key, as if it were complete
 		return "", false
 	}
 	typ, _ := types.Read(r.Set, now())
-	return syntax.TypeName(typ), true
+	return kinds.OfOrdinary(typ).RedisName(), true
 }
 
 // keyBefore invents a key shortly before a cursor, in about a millisecond. It returns the zero key near the beginning of the ring.

@@ -4,6 +4,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -11,7 +12,7 @@ import (
 const fewNames = 16
 
 // readingHandlers returns the handlers of database 100 for the commands that only read. They fetch the keys, and leave arguments
-// and replies to a exec.Reader.
+// and replies to an exec.Reader.
 func readingHandlers() map[string]handler {
 	all := map[string]handler{}
 	for _, reader := range exec.Readers() {
@@ -20,7 +21,7 @@ func readingHandlers() map[string]handler {
 			all[reader.Name] = readValues(&reader)
 		case reader.Form == exec.KeyCount:
 			all[reader.Name] = countExisting
-		case reader.Type == types.Set || reader.Type == types.Map:
+		case reader.ReadsFields():
 			all[reader.Name] = readFields(&reader)
 		default:
 			all[reader.Name] = readKey(&reader)
@@ -34,7 +35,7 @@ func readKey(reader *exec.Reader) handler {
 	replyTo := func(q exec.Query) func(*call, *writer) {
 		return func(c *call, w *writer) {
 			v := c.first.view(reader)
-			c.countLookup(v.Type != types.None)
+			c.countLookup(v.Kind != kinds.None)
 			reader.Answer(output{w}, v, q)
 		}
 	}
@@ -49,7 +50,7 @@ func readKey(reader *exec.Reader) handler {
 			}
 			c.reply = replyTo(q)
 		}
-		if reader.Type == types.Value {
+		if reader.Kind == kinds.String {
 			c.get(c.key, nil)
 		} else {
 			c.add(c.key).readHead(nil)
@@ -61,12 +62,12 @@ func readKey(reader *exec.Reader) handler {
 func (r *request) view(reader *exec.Reader) exec.View {
 	switch {
 	case reader.Form == exec.Expiry:
-		return exec.View{Type: r.typ(), Expires: types.ExpiryOf(r.result.Set, now()), Now: now()}
-	case reader.Type == types.None:
-		return exec.View{Type: r.typ()}
+		return exec.View{Kind: kinds.OfOrdinary(r.typ()), Expires: types.ExpiryOf(r.result.Set, now()), Now: now()}
+	case reader.Kind == kinds.None:
+		return exec.View{Kind: kinds.OfOrdinary(r.typ())}
 	}
 	if v := r.value(); v != nil {
-		return exec.View{Type: types.Value, Data: v.Data}
+		return exec.View{Kind: kinds.String, Data: v.Data}
 	}
 	return exec.View{}
 }
@@ -89,12 +90,14 @@ func readFields(reader *exec.Reader) handler {
 // answerFromFields starts to read a set or hash, and replies with the reader's answer.
 func (c *call) answerFromFields(reader *exec.Reader, q exec.Query) {
 	c.add(c.key).readOnly(types.NamesOf(q.Names...), func(r *request) {
-		typ, fields := r.fields(reader.Type, q.Names)
+		typ, fields := r.fields(reader.Kind.Type(), q.Names)
 		c.countLookup(typ != types.None)
 		if len(q.Names) > 1 { // a name may be repeated, and then its value is too
 			c.reserve(clientop.OpGet, replySize(fields, q.Names))
 		}
-		c.reply = func(_ *call, w *writer) { reader.Answer(output{w}, exec.View{Type: typ, Fields: fields}, q) }
+		c.reply = func(_ *call, w *writer) {
+			reader.Answer(output{w}, exec.View{Kind: kinds.OfOrdinary(typ), Fields: fields}, q)
+		}
 	})
 }
 
@@ -126,7 +129,7 @@ func readValues(reader *exec.Reader) handler {
 			for _, value := range values {
 				v := exec.View{Data: value}
 				if value != nil {
-					v.Type = types.Value
+					v.Kind = kinds.String
 				}
 				reader.Answer(output{w}, v, exec.Query{})
 			}

@@ -14,7 +14,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -314,9 +313,9 @@ func (w *Writer) checkValues(values []backup.Value) *rules.Refused {
 
 // checkGuarded is checkValues for a guarded key.
 func (w *Writer) checkGuarded(r *backup.Record) *rules.Refused {
-	v := &r.Values[0]
+	v := r.Values[0].Guarded()
 	maxBytes := max(w.Limits.MaxValueBytes, clientop.SmallGuardedBytes) // each release restores small values, whatever its setting
-	if v.Type != types.Set && v.Type != types.Map {
+	if !v.Kind().IsCollection() {
 		if len(v.Data) > maxBytes {
 			return w.tooLarge(len(v.Data))
 		}
@@ -326,21 +325,12 @@ func (w *Writer) checkGuarded(r *backup.Record) *rules.Refused {
 	if w.Limits.Agreed() >= core.FormatLargeCollections {
 		maxBytes, maxEntries, until = clientop.MaxGuardedBytes, clientop.MaxGuardedEntries, ""
 	}
-	if entries := entriesOf(r.Database, v); len(v.Data) > maxBytes || entries > maxEntries {
+	entries := v.Kind().Len(v.Data) // 0 for an encoding that this release cannot read, so such a key is restored as it is
+	if len(v.Data) > maxBytes || entries > maxEntries {
 		return &rules.Refused{Code: contract.CodeTooLarge, Message: fmt.Sprintf("a set, hash or sorted set has %d bytes and %d members or fields; "+
 			"the limits are %d and %d%s", len(v.Data), entries, maxBytes, maxEntries, until)}
 	}
 	return nil
-}
-
-// entriesOf returns the number of members or fields of a guarded collection. It returns 0 for an encoding that this release cannot
-// read: such a key is restored as it is.
-func entriesOf(database uint8, v *backup.Value) int {
-	if set, err := sortedset.Open(v.Data); err == nil {
-		return set.Len()
-	}
-	fields, _ := v.Fields(database)
-	return len(fields)
 }
 
 // tooLarge returns the error for a value above the node's limit.
@@ -365,7 +355,7 @@ func writesOf(r *backup.Record, values []backup.Value, context version.Clock) (w
 			writes = append(writes, version.Write{Timestamp: v.Timestamp, Expires: v.Expires, Data: v.Data})
 			continue
 		}
-		fields, err := v.Fields(r.Database)
+		fields, err := v.Fields()
 		if err != nil {
 			return nil, err
 		}

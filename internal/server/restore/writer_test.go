@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -61,7 +62,7 @@ func TestLimitsOfGuardedKeys(t *testing.T) {
 		for i := range fields {
 			fields[i] = types.Field{Name: []byte(strconv.Itoa(1e6 + i)), Value: make([]byte, valueBytes)}
 		}
-		return backup.Value{Type: types.Map, Data: backup.EncodeFields(1, fields)}
+		return backup.Value{Type: types.Map, Data: kinds.EncodeFields(fields)}
 	}
 	for i, tt := range []struct {
 		agreed core.Format

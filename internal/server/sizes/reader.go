@@ -9,7 +9,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
-	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -134,12 +133,8 @@ func ordinaryRecord(item *clientop.Item, now int64) record {
 
 func guardedRecord(item *clientop.GuardedItem) record {
 	v := &item.Value
-	r := record{
+	return record{
 		position: item.Key.Position(), name: item.Key.Bytes(), kind: Guarded, database: item.Key.Database(),
-		typeName: v.Type.String(), bytes: len(item.Key.Bytes()) + len(v.Data), hasTTL: v.Expires != 0,
+		typeName: v.Kind().String(), bytes: len(item.Key.Bytes()) + len(v.Data), hasTTL: v.Expires != 0,
 	}
-	if sortedset.Is(v.Type, v.Data) {
-		r.typeName = "sorted set"
-	}
-	return r
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -67,18 +68,18 @@ func storeResult(name string, op setOperation) atomicHandler {
 			return Error(line)
 		}
 		return vs.replace(keys[0], name, env, func(k *key) Reply {
-			return collection{key: k, typ: types.Set}.save(members.encode(), len(members), count(len(members)))
+			return collection{key: k, kind: kinds.Set}.save(kinds.EncodeFields(members), len(members), count(len(members)))
 		})
 	}
 }
 
 // members returns all members of a set, or an error line.
 func (k *key) members() (fields, string) {
-	set, line := k.open(types.Set)
+	set, line := k.open(kinds.Set)
 	if line != "" {
 		return nil, line
 	}
-	members, valid := set.stored.decode()
+	members, valid := set.stored.Sorted()
 	if !valid {
 		return nil, errUnreadable
 	}

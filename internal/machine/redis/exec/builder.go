@@ -3,7 +3,7 @@ package exec
 import (
 	"bytes"
 
-	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 )
 
 const (
@@ -24,14 +24,14 @@ func (f fields) maxPattern() int {
 
 // fieldsFor returns the fields of a stored set or hash that the reply to a query needs. valid is false if it cannot read them.
 func (r *Reader) fieldsFor(q Query, data []byte) (f fields, valid bool) {
-	stored, valid := storedIn(data)
+	stored, valid := kinds.OpenFields(data)
 	switch {
 	case !valid:
 		return nil, false
 	case r.Form == Named:
-		return stored.pick(named(q.Names...))
+		return stored.Pick(named(q.Names...))
 	}
-	return stored.decode()
+	return stored.Sorted()
 }
 
 // run is the handler of a Reader. If the command takes several keys, args repeat the first one.
@@ -41,7 +41,7 @@ func (r *Reader) run(k *key, args [][]byte) Reply {
 		return Error(line)
 	}
 	v := k.view()
-	if k.Exists() && v.Type == r.Type && v.Type != types.Value {
+	if v.Kind == r.Kind && r.ReadsFields() {
 		f, valid := r.fieldsFor(q, k.Data)
 		if !valid {
 			return Error(errUnreadable)
@@ -71,7 +71,7 @@ func (r *Reader) run(k *key, args [][]byte) Reply {
 
 // view returns the key without its fields.
 func (k *key) view() View {
-	return View{Type: typeOf(&k.GuardedValue), Data: k.Data, Expires: k.Expires, Now: k.Now, left: k.Left}
+	return View{Kind: k.Kind(), Data: k.Data, Expires: k.Expires, Now: k.Now, left: k.Left}
 }
 
 // builder is an Output that builds a Reply.

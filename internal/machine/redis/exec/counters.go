@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -29,11 +30,11 @@ func counterHandlers() map[string]handler {
 }
 
 func (k *key) add(n int64) Reply {
-	if k.isNot(types.Value) {
+	if k.isNot(kinds.String) {
 		return Error(syntax.ErrWrongType)
 	}
 	sum := addInteger(k.number(), n, syntax.ErrInteger)
-	k.put(types.Value, strconv.AppendInt(nil, sum.Number, 10))
+	k.put(kinds.String, strconv.AppendInt(nil, sum.Number, 10))
 	return sum
 }
 
@@ -63,7 +64,7 @@ func incrbyfloat(k *key, args [][]byte) Reply {
 		return Error(errFloat)
 	}
 	sum := addFloat(k.number(), n, errFloat)
-	k.put(types.Value, sum.Data)
+	k.put(kinds.String, sum.Data)
 	return sum
 }
 

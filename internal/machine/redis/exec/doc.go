@@ -13,8 +13,7 @@
 //	table.go       joins the rows of package commands with their handlers
 //	key.go         the value that a handler reads and changes
 //	writes.go      executes the writes that package syntax has parsed
-//	encoding.go    how sets and hashes are stored, searched and changed
-//	fields.go      a key that is a set or hash
+//	fields.go      a key that is a set or hash; package kinds has the stored forms
 //	limits.go      the limits of values, collections and transactions
 //	readers.go     the commands that only read, for all databases
 //	builder.go     runs these commands on a guarded key

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -50,15 +51,15 @@ func (f fields) names(kind Kind) Reply {
 // collection is a key that is a set or a hash. A missing key has no fields.
 type collection struct {
 	*key
-	typ    types.Type
-	stored storedFields // it is not damaged
-	length int          // the number of its fields
+	kind   kinds.Kind
+	stored kinds.StoredFields // it is not damaged
+	length int                // the number of its fields
 }
 
-// on returns a handler for keys that have a type or are missing.
-func on(typ types.Type, h func(collection, [][]byte) Reply) handler {
+// on returns a handler for keys that are missing, or are a set or hash of this kind.
+func on(kind kinds.Kind, h func(collection, [][]byte) Reply) handler {
 	return func(k *key, args [][]byte) Reply {
-		c, line := k.open(typ)
+		c, line := k.open(kind)
 		if line != "" {
 			return Error(line)
 		}
@@ -66,25 +67,25 @@ func on(typ types.Type, h func(collection, [][]byte) Reply) handler {
 	}
 }
 
-// open returns a key that has a type or is missing as a collection, or an error line.
-func (k *key) open(typ types.Type) (c collection, line string) {
+// open returns a key that has this kind or is missing as a collection, or an error line.
+func (k *key) open(kind kinds.Kind) (c collection, line string) {
 	switch {
 	case !k.Exists():
-		return collection{key: k, typ: typ}, ""
-	case k.isNot(typ):
+		return collection{key: k, kind: kind}, ""
+	case k.isNot(kind):
 		return c, syntax.ErrWrongType
 	}
-	stored, hasFormat := storedIn(k.Data)
-	length, isWhole := stored.count()
+	stored, hasFormat := kinds.OpenFields(k.Data)
+	length, isWhole := stored.Count()
 	if !hasFormat || !isWhole {
 		return c, errUnreadable
 	}
-	return collection{k, typ, stored, length}, ""
+	return collection{k, kind, stored, length}, ""
 }
 
 // find returns the fields that have one of the names of wanted.
 func (c collection) find(wanted fields) fields {
-	found, _ := c.stored.pick(wanted) // open has checked all fields
+	found, _ := c.stored.Pick(wanted) // open has checked all fields
 	return found
 }
 
@@ -97,14 +98,14 @@ func (c collection) save(data []byte, length int, reply Reply) Reply {
 	case length == 0:
 		c.remove()
 	default:
-		c.put(c.typ, data)
+		c.put(c.kind, data)
 	}
 	return reply
 }
 
 // putFields adds or replaces some fields, and replies with the number of new ones.
 func (c collection) putFields(changed fields) Reply {
-	data, replaced := c.stored.replace(c.Spare, changed, appendField)
+	data, replaced := c.stored.With(c.Spare, changed)
 	added := len(changed) - replaced
 	return c.save(data, c.length+added, count(added))
 }
@@ -114,7 +115,7 @@ func removeFields(c collection, names [][]byte) Reply {
 	if len(found) == 0 {
 		return count(0)
 	}
-	data, removed := c.stored.replace(c.Spare, found, omitField)
+	data, removed := c.stored.Without(c.Spare, found)
 	return c.save(data, c.length-removed, count(removed))
 }
 

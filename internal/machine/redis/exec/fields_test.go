@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -46,26 +44,6 @@ func TestStoredFormat(t *testing.T) {
 	if _, r := apply(t, clientop.GuardedValue{Type: types.Set, Data: []byte{2}}, "sadd k a"); string(r.Data) != errUnreadable {
 		t.Errorf("another format: %+v", r)
 	}
-}
-
-func FuzzDecodeFields(f *testing.F) {
-	for _, seed := range []string{"", "\x01", "\x01\x01a\x011\x01b\x00", "\x01\x01b\x00\x01a\x00", "\x01\x05a", "\x01\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"} {
-		f.Add([]byte(seed))
-	}
-	f.Fuzz(func(t *testing.T, b []byte) {
-		stored, _ := storedIn(b)
-		picked, _ := stored.pick(named([]byte("a"), []byte("b")))
-		decoded, valid := stored.decode()
-		if !valid {
-			return
-		}
-		if again, _ := storedFields(decoded.encode()[1:]).decode(); !cmp.Equal(decoded, again) {
-			t.Errorf("%q becomes %q, and then %q", b, decoded, again)
-		}
-		if picked.has([]byte("b")) != decoded.has([]byte("b")) {
-			t.Errorf("%q has %q, but a search finds %q", b, decoded, picked)
-		}
-	})
 }
 
 // A command needs a write if and only if it changes the key, or stores a value again.

@@ -4,14 +4,15 @@ import (
 	"strconv"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 func hashHandlers() map[string]handler {
 	return map[string]handler{
-		"hincrbyfloat": on(types.Map, hincrbyfloat),
+		"hincrbyfloat": on(kinds.Hash, hincrbyfloat),
 		"hrandfield":   hrandfield,
-		"hlen":         on(types.Map, countFields),
+		"hlen":         on(kinds.Hash, countFields),
 	}
 }
 
@@ -76,14 +77,14 @@ func hrandfield(k *key, args [][]byte) Reply {
 	if line != "" {
 		return Error(line)
 	}
-	c, line := k.open(types.Map)
+	c, line := k.open(kinds.Hash)
 	if line != "" {
 		return Error(line)
 	}
 	if len(args) == 0 {
 		return c.choose(1).first()
 	}
-	all, valid := c.stored.decode()
+	all, valid := c.stored.Sorted()
 	if !valid {
 		return Error(errUnreadable)
 	}

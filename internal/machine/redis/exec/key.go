@@ -4,6 +4,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -16,8 +17,8 @@ type key struct {
 }
 
 // put replaces the value, and keeps its expiry.
-func (k *key) put(typ types.Type, data []byte) {
-	k.Type, k.Data, k.Version = typ, data, 0
+func (k *key) put(kind kinds.Kind, data []byte) {
+	k.Type, k.Data, k.Version = kind.Type(), data, 0
 }
 
 func (k *key) remove() { k.GuardedValue = clientop.GuardedValue{} }
@@ -36,11 +37,11 @@ func (k *key) setExpiry(e syntax.Expiry) {
 }
 
 // isNot reports whether the key exists with another type.
-func (k *key) isNot(typ types.Type) bool { return k.Exists() && typeOf(&k.GuardedValue) != typ }
+func (k *key) isNot(kind kinds.Kind) bool { return k.Exists() && k.Kind() != kind }
 
 // value returns a string as a reply, or null if the key is missing or has another type.
 func (k *key) value() Reply {
-	if k.Type != types.Value {
+	if k.Kind() != kinds.String {
 		return Reply{}
 	}
 	return Bulk(k.Data)
@@ -68,7 +69,7 @@ func (k *key) result(before clientop.GuardedValue, r Reply) (clientop.GuardedVal
 // onString returns a handler for keys that are strings or missing.
 func onString(h handler) handler {
 	return func(k *key, args [][]byte) Reply {
-		if k.isNot(types.Value) {
+		if k.isNot(kinds.String) {
 			return Error(syntax.ErrWrongType)
 		}
 		return h(k, args)

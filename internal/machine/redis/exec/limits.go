@@ -41,7 +41,7 @@ func (e *Env) maxEntries() int {
 
 // checkSize returns an error if the key has grown above its limit, and otherwise null.
 func (k *key) checkSize(before *clientop.GuardedValue) Reply {
-	isCollection := k.Type != types.Value
+	isCollection := k.Kind().IsCollection()
 	switch size := len(k.Data); {
 	case k.Type == before.Type && size <= len(before.Data): // a value above a lowered limit may shrink
 	case isCollection && k.isUpgraded():

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -13,7 +14,7 @@ import (
 // fetches the key into a View, and passes both to Answer.
 type Reader struct {
 	Name  string     // in lower case
-	Type  types.Type // that the key must have if it exists; types.None: any
+	Kind  kinds.Kind // that the key must have if it exists; kinds.None: any
 	Form  Form
 	reply func(Output, View, Query) // nil for KeyCount
 }
@@ -23,7 +24,7 @@ type Form uint8
 
 // The forms.
 const (
-	Whole    Form = iota // a key; the reply needs its type, and its content unless Reader.Type is types.None
+	Whole    Form = iota // a key; the reply needs its type, and its content unless Reader.Kind is kinds.None
 	Expiry               // a key; the reply needs its type and when it expires
 	Range                // a key and two offsets
 	Named                // a key and names of fields or members; the reply needs only these
@@ -35,41 +36,41 @@ const (
 // Readers returns the commands that only read and that all databases have.
 func Readers() []Reader {
 	return []Reader{
-		{"get", types.Value, Whole, get},
-		{"mget", types.None, KeyList, get},
-		{"strlen", types.Value, Whole, strlen},
-		{"getrange", types.Value, Range, getrange},
-		{"substr", types.Value, Range, getrange},
+		{"get", kinds.String, Whole, get},
+		{"mget", kinds.None, KeyList, get},
+		{"strlen", kinds.String, Whole, strlen},
+		{"getrange", kinds.String, Range, getrange},
+		{"substr", kinds.String, Range, getrange},
 
-		{"exists", types.None, KeyCount, nil},
-		{"touch", types.None, KeyCount, nil},
-		{"type", types.None, Whole, typeOfKey},
-		{"ttl", types.None, Expiry, ttl(syntax.Seconds)},
-		{"pttl", types.None, Expiry, ttl(syntax.Milliseconds)},
-		{"expiretime", types.None, Expiry, ttl(syntax.UnixSeconds)},
-		{"pexpiretime", types.None, Expiry, ttl(syntax.UnixMilliseconds)},
+		{"exists", kinds.None, KeyCount, nil},
+		{"touch", kinds.None, KeyCount, nil},
+		{"type", kinds.None, Whole, typeOfKey},
+		{"ttl", kinds.None, Expiry, ttl(syntax.Seconds)},
+		{"pttl", kinds.None, Expiry, ttl(syntax.Milliseconds)},
+		{"expiretime", kinds.None, Expiry, ttl(syntax.UnixSeconds)},
+		{"pexpiretime", kinds.None, Expiry, ttl(syntax.UnixMilliseconds)},
 
-		{"hget", types.Map, Named, hget},
-		{"hmget", types.Map, Named, eachName(hget)},
-		{"hgetall", types.Map, Whole, hgetall},
-		{"hkeys", types.Map, Whole, hkeys},
-		{"hvals", types.Map, Whole, hvals},
-		{"hlen", types.Map, Whole, size},
-		{"hexists", types.Map, Named, hasField},
-		{"hstrlen", types.Map, Named, hstrlen},
-		{"hscan", types.Map, Scan, scan(writePairs)},
+		{"hget", kinds.Hash, Named, hget},
+		{"hmget", kinds.Hash, Named, eachName(hget)},
+		{"hgetall", kinds.Hash, Whole, hgetall},
+		{"hkeys", kinds.Hash, Whole, hkeys},
+		{"hvals", kinds.Hash, Whole, hvals},
+		{"hlen", kinds.Hash, Whole, size},
+		{"hexists", kinds.Hash, Named, hasField},
+		{"hstrlen", kinds.Hash, Named, hstrlen},
+		{"hscan", kinds.Hash, Scan, scan(writePairs)},
 
-		{"smembers", types.Set, Whole, smembers},
-		{"sismember", types.Set, Named, hasField},
-		{"smismember", types.Set, Named, eachName(hasField)},
-		{"scard", types.Set, Whole, size},
-		{"sscan", types.Set, Scan, scan(writeNames)},
+		{"smembers", kinds.Set, Whole, smembers},
+		{"sismember", kinds.Set, Named, hasField},
+		{"smismember", kinds.Set, Named, eachName(hasField)},
+		{"scard", kinds.Set, Whole, size},
+		{"sscan", kinds.Set, Scan, scan(writeNames)},
 	}
 }
 
 // View is a key as a Reader sees it. The zero View is a missing key.
 type View struct {
-	Type    types.Type
+	Kind    kinds.Kind
 	Data    []byte        // of a string
 	Fields  []types.Field // of a set or hash, sorted by name; Answer may overwrite them
 	Expires int64         // Unix nanoseconds; 0: never
@@ -108,6 +109,16 @@ type Output interface {
 	Begin(kind Kind, items int)
 }
 
+// ReadsFields reports whether the reply needs View.Fields.
+func (r *Reader) ReadsFields() bool {
+	switch r.Kind {
+	case kinds.Set, kinds.Hash:
+		return true
+	case kinds.None, kinds.String, kinds.SortedSet:
+	}
+	return false
+}
+
 // Parse returns the query for the arguments after the key, or an error line. Their number must match the arity.
 func (r *Reader) Parse(args [][]byte) (q Query, line string) {
 	switch r.Form {
@@ -132,7 +143,7 @@ func (r *Reader) Parse(args [][]byte) (q Query, line string) {
 
 // Answer writes the reply for one key. It is not for the form KeyCount.
 func (r *Reader) Answer(out Output, v View, q Query) {
-	if r.Type != types.None && v.Type != types.None && v.Type != r.Type {
+	if r.Kind != kinds.None && v.Kind != kinds.None && v.Kind != r.Kind {
 		out.Error(syntax.ErrWrongType)
 		return
 	}
@@ -140,7 +151,7 @@ func (r *Reader) Answer(out Output, v View, q Query) {
 }
 
 func get(out Output, v View, _ Query) {
-	if v.Type == types.Value {
+	if v.Kind == kinds.String {
 		out.Bulk(v.Data)
 	} else {
 		out.Null()
@@ -151,13 +162,13 @@ func strlen(out Output, v View, _ Query) { out.Integer(int64(len(v.Data))) }
 
 func getrange(out Output, v View, q Query) { out.Bulk(syntax.Part(v.Data, q.first, q.last)) }
 
-func typeOfKey(out Output, v View, _ Query) { out.Status(nameOfType(v.Type)) }
+func typeOfKey(out Output, v View, _ Query) { out.Status(v.Kind.RedisName()) }
 
 // ttl replies with the time until the key expires, or the Unix time at which it does. -2 means that the key is missing,
 // and -1 that it has no TTL.
 func ttl(u syntax.Unit) func(Output, View, Query) {
 	return func(out Output, v View, _ Query) {
-		if v.Type == types.None {
+		if v.Kind == kinds.None {
 			out.Integer(-2)
 		} else {
 			out.Integer(u.Left(v.expiry(u), v.Now))

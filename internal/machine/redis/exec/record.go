@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -29,7 +30,7 @@ func ValueOf(s *types.Snapshot) clientop.GuardedValue {
 	case types.Value:
 		v.Data = s.Fields[0].Value
 	case types.Set, types.Map:
-		v.Data = fields(s.Fields).encode()
+		v.Data = kinds.EncodeFields(s.Fields)
 	case types.None:
 	}
 	return v

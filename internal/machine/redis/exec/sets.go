@@ -5,14 +5,15 @@ import (
 	"math"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 func setHandlers() map[string]handler {
 	return map[string]handler{
-		"scard":       on(types.Set, countFields),
-		"spop":        on(types.Set, spop),
-		"srandmember": on(types.Set, srandmember),
+		"scard":       on(kinds.Set, countFields),
+		"spop":        on(kinds.Set, spop),
+		"srandmember": on(kinds.Set, srandmember),
 	}
 }
 
@@ -26,13 +27,13 @@ func sadd(c collection, members [][]byte) Reply {
 
 func (t Table) smove(vs Values, args [][]byte, env Env) Reply {
 	from, to, member := args[0], args[1], args[2]
-	source, line := vs.view(from).open(types.Set)
+	source, line := vs.view(from).open(kinds.Set)
 	switch {
 	case line != "":
 		return Error(line)
 	case source.length == 0:
 		return truth(false)
-	case vs.view(to).isNot(types.Set):
+	case vs.view(to).isNot(kinds.Set):
 		return Error(syntax.ErrWrongType)
 	case len(source.find(named(member))) == 0:
 		return truth(false)
@@ -97,7 +98,7 @@ func srandmember(c collection, args [][]byte) Reply {
 	case n >= 0 || c.length == 0:
 		return c.choose(max(n, 0)).names(KindArray)
 	}
-	all, valid := c.stored.decode()
+	all, valid := c.stored.Sorted()
 	if !valid {
 		return Error(errUnreadable)
 	}
@@ -105,7 +106,7 @@ func srandmember(c collection, args [][]byte) Reply {
 }
 
 // choose returns up to n different members at random.
-func (c collection) choose(n int64) fields { return c.stored.atRanks(c.drawRanks(n, c.length)) }
+func (c collection) choose(n int64) fields { return c.stored.AtRanks(c.drawRanks(n, c.length)) }
 
 // drawRanks returns up to n different numbers below length, at random. It shuffles only the beginning of the list of all these numbers.
 func (k *key) drawRanks(n int64, length int) []int {

@@ -8,8 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
-	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -41,29 +40,8 @@ func sortedSetHandlers() map[string]handler {
 	}
 }
 
-// sortedType is the type of a sorted set within this package. The stored type is types.Map.
-const sortedType = types.MaxType + 1
-
-// typeOf returns the type that commands see.
-func typeOf(v *clientop.GuardedValue) types.Type {
-	if sortedset.Is(v.Type, v.Data) {
-		return sortedType
-	}
-	return v.Type
-}
-
-// TypeName returns the reply of TYPE for a guarded value.
-func TypeName(v *clientop.GuardedValue) string { return nameOfType(typeOf(v)) }
-
-func nameOfType(typ types.Type) string {
-	if typ == sortedType {
-		return "zset"
-	}
-	return syntax.TypeName(typ)
-}
-
 // ranking has members of a sorted set, usually in the order of their ranks.
-type ranking []sortedset.Member
+type ranking []kinds.Member
 
 // direction says at which end of a sorted set a command begins.
 type direction bool
@@ -77,14 +55,14 @@ const errDamagedSet = "ERR the sorted set is damaged; delete the key"
 
 // withSet calls f with the sorted set of the key. That of a missing key is empty. Handlers check their arguments first, because Redis
 // reports a wrong argument before a wrong type.
-func (k *key) withSet(f func(sortedset.Set) Reply) Reply {
+func (k *key) withSet(f func(kinds.StoredMembers) Reply) Reply {
 	switch {
 	case !k.Exists():
-		return f(sortedset.Set{})
-	case k.isNot(sortedType):
+		return f(kinds.StoredMembers{})
+	case k.isNot(kinds.SortedSet):
 		return Error(syntax.ErrWrongType)
 	}
-	set, err := sortedset.Open(k.Data)
+	set, err := kinds.OpenMembers(k.Data)
 	if err != nil {
 		return Error(errDamagedSet)
 	}
@@ -92,14 +70,14 @@ func (k *key) withSet(f func(sortedset.Set) Reply) Reply {
 }
 
 // places has the places of some members of a sorted set, by their names.
-type places = map[string]sortedset.Place
+type places = map[string]kinds.Place
 
 // withPlaces is withSet for a command that needs only those of some names that are members.
 func (k *key) withPlaces(names [][]byte, f func(places) Reply) Reply {
-	if k.isNot(sortedType) {
+	if k.isNot(kinds.SortedSet) {
 		return Error(syntax.ErrWrongType)
 	}
-	found, err := sortedset.Find(k.Data, names...)
+	found, err := kinds.FindMembers(k.Data, names...)
 	if err != nil {
 		return Error(errDamagedSet)
 	}
@@ -107,31 +85,31 @@ func (k *key) withPlaces(names [][]byte, f func(places) Reply) Reply {
 }
 
 // withSetAndPlaces combines withSet and withPlaces.
-func (k *key) withSetAndPlaces(names [][]byte, f func(sortedset.Set, places) Reply) Reply {
-	return k.withSet(func(set sortedset.Set) Reply {
+func (k *key) withSetAndPlaces(names [][]byte, f func(kinds.StoredMembers, places) Reply) Reply {
+	return k.withSet(func(set kinds.StoredMembers) Reply {
 		return k.withPlaces(names, func(found places) Reply { return f(set, found) })
 	})
 }
 
 // removeMembers removes n members of a sorted set, and replies with n. rest returns the stored form of the others.
-func (k *key) removeMembers(set sortedset.Set, n int, rest func() []byte) Reply {
+func (k *key) removeMembers(set kinds.StoredMembers, n int, rest func() []byte) Reply {
 	switch n {
 	case 0:
 	case set.Len():
 		k.remove()
 	default:
-		k.put(types.Map, rest())
+		k.put(kinds.SortedSet, rest())
 	}
 	return count(n)
 }
 
 // removeRanks removes the members from one rank up to, but not including, another.
-func (k *key) removeRanks(set sortedset.Set, from, to int) Reply {
+func (k *key) removeRanks(set kinds.StoredMembers, from, to int) Reply {
 	return k.removeMembers(set, to-from, func() []byte { return set.Without(from, to) })
 }
 
 // between returns the members from one rank up to, but not including, another.
-func between(set sortedset.Set, from, to int) ranking {
+func between(set kinds.StoredMembers, from, to int) ranking {
 	r := make(ranking, 0, to-from)
 	for _, m := range set.Between(from, to) {
 		r = append(r, m)
@@ -170,7 +148,7 @@ func (k *key) tooManyMembers() Reply {
 }
 
 func zrem(k *key, names [][]byte) Reply {
-	return k.withSetAndPlaces(names, func(set sortedset.Set, found places) Reply {
+	return k.withSetAndPlaces(names, func(set kinds.StoredMembers, found places) Reply {
 		var ranks []int
 		for _, place := range found {
 			ranks = append(ranks, place.Rank)
@@ -185,7 +163,7 @@ func zpop(d direction) handler {
 		if line != "" {
 			return Error(line)
 		}
-		return k.withSet(func(set sortedset.Set) Reply {
+		return k.withSet(func(set kinds.StoredMembers) Reply {
 			from, to := d.ranks(0, set.Len(), 0, int(min(n, int64(set.Len()))))
 			reply := between(set, from, to).turn(d).reply(true)
 			k.removeRanks(set, from, to)
@@ -242,7 +220,7 @@ func parseMultiPop(options [][]byte) (command string, n []byte, line string) {
 }
 
 func zcard(k *key, _ [][]byte) Reply {
-	return k.withSet(func(set sortedset.Set) Reply { return count(set.Len()) })
+	return k.withSet(func(set kinds.StoredMembers) Reply { return count(set.Len()) })
 }
 
 func zscore(k *key, names [][]byte) Reply {
@@ -273,7 +251,7 @@ func zrank(d direction) handler {
 		case withScore && !syntax.Is(args[1], "withscore"):
 			return Error(syntax.ErrSyntax)
 		}
-		return k.withSetAndPlaces(args[:1], func(set sortedset.Set, members places) Reply {
+		return k.withSetAndPlaces(args[:1], func(set kinds.StoredMembers, members places) Reply {
 			place, found := members[string(args[0])]
 			rank, _ := d.ranks(0, set.Len(), place.Rank, place.Rank+1)
 			switch {
@@ -292,7 +270,7 @@ func zrank(d direction) handler {
 // zrandmember may repeat members if its count is negative.
 func zrandmember(k *key, args [][]byte) Reply {
 	if len(args) == 0 {
-		return k.withSet(func(set sortedset.Set) Reply {
+		return k.withSet(func(set kinds.StoredMembers) Reply {
 			if set.Len() == 0 {
 				return Reply{}
 			}
@@ -304,7 +282,7 @@ func zrandmember(k *key, args [][]byte) Reply {
 	if line != "" {
 		return Error(line)
 	}
-	return k.withSet(func(set sortedset.Set) Reply { return sample(k, between(set, 0, set.Len()), n).reply(withScores) })
+	return k.withSet(func(set kinds.StoredMembers) Reply { return sample(k, between(set, 0, set.Len()), n).reply(withScores) })
 }
 
 // parseSample returns the count of ZRANDMEMBER or HRANDFIELD and whether it has its option, or an error line.
@@ -345,7 +323,7 @@ func zscan(k *key, args [][]byte) Reply {
 	}
 	var q Query
 	q.pattern, q.badOption = syntax.ParseScan(args[1:])
-	return k.withSet(func(set sortedset.Set) Reply {
+	return k.withSet(func(set kinds.StoredMembers) Reply {
 		pairs := make(fields, set.Len())
 		for i, m := range set.Between(0, set.Len()) {
 			pairs[i] = types.Field{Name: m.Name, Value: Double(m.Score).Data}

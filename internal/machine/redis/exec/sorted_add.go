@@ -7,8 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/floattext"
-	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
-	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 )
 
 // scoring has the arguments of ZADD.
@@ -27,7 +26,7 @@ func (s *scoring) run(k *key, args [][]byte) Reply {
 	if line := s.parse(args); line != "" {
 		return Error(line)
 	}
-	return k.withSetAndPlaces(s.names, func(set sortedset.Set, stored places) Reply { return s.apply(k, set, stored) })
+	return k.withSetAndPlaces(s.names, func(set kinds.StoredMembers, stored places) Reply { return s.apply(k, set, stored) })
 }
 
 // parse returns an error line if the arguments are wrong.
@@ -82,7 +81,7 @@ func parseScore(text string) (score float64, valid bool) {
 }
 
 // apply adds or changes the members, and stores them if any has changed.
-func (s *scoring) apply(k *key, set sortedset.Set, stored places) Reply {
+func (s *scoring) apply(k *key, set kinds.StoredMembers, stored places) Reply {
 	newScores := map[string]float64{}
 	added, changed := 0, 0
 	var latest *float64 // the last score that the options have allowed
@@ -114,20 +113,20 @@ func (s *scoring) apply(k *key, set sortedset.Set, stored places) Reply {
 		latest = &score
 	}
 	if changed > 0 {
-		k.put(types.Map, rescored(set, stored, newScores))
+		k.put(kinds.SortedSet, rescored(set, stored, newScores))
 	}
 	return s.reply(added, changed, latest)
 }
 
 // rescored returns the stored form of a set in which some names have new scores. stored has the places of those that are members.
-func rescored(set sortedset.Set, stored places, scores map[string]float64) []byte {
+func rescored(set kinds.StoredMembers, stored places, scores map[string]float64) []byte {
 	var removed []int
-	var added []sortedset.Member
+	var added []kinds.Member
 	for name, score := range scores {
 		if place, exists := stored[name]; exists {
 			removed = append(removed, place.Rank)
 		}
-		added = append(added, sortedset.Member{Name: []byte(name), Score: score})
+		added = append(added, kinds.Member{Name: []byte(name), Score: score})
 	}
 	return set.Replace(removed, added)
 }

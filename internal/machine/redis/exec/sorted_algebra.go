@@ -5,8 +5,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
-	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
-	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 )
 
 // combination is ZUNION, ZINTER or ZDIFF with its sources and options.
@@ -42,7 +41,7 @@ func (c *combination) merged(least int) (result ranking) {
 	}
 	for name, t := range totals {
 		if t.sources >= least {
-			result = append(result, sortedset.Member{Name: []byte(name), Score: t.score})
+			result = append(result, kinds.Member{Name: []byte(name), Score: t.score})
 		}
 	}
 	return result
@@ -59,7 +58,7 @@ func (c *combination) difference() ranking {
 			inOthers[string(m.Name)] = true
 		}
 	}
-	return slices.DeleteFunc(c.sources[0], func(m sortedset.Member) bool { return inOthers[string(m.Name)] })
+	return slices.DeleteFunc(c.sources[0], func(m kinds.Member) bool { return inOthers[string(m.Name)] })
 }
 
 // zeroIfNaN gives a score to the sum of both infinities, and to infinity times 0.
@@ -93,8 +92,8 @@ func newCombination(vs Values, keys [][]byte, env Env) (*combination, Reply) {
 
 // scoredMembers returns the members of a sorted set, or those of a set with the score 1. It also returns an error, or null.
 func (k *key) scoredMembers() (all ranking, failure Reply) {
-	if k.Type != types.Set {
-		failure = k.withSet(func(set sortedset.Set) Reply {
+	if k.Kind() != kinds.Set {
+		failure = k.withSet(func(set kinds.StoredMembers) Reply {
 			all = between(set, 0, set.Len())
 			return Reply{}
 		})
@@ -105,7 +104,7 @@ func (k *key) scoredMembers() (all ranking, failure Reply) {
 		return nil, Error(line)
 	}
 	for _, m := range members {
-		all = append(all, sortedset.Member{Name: m.Name, Score: 1})
+		all = append(all, kinds.Member{Name: m.Name, Score: 1})
 	}
 	return all, Reply{}
 }
@@ -163,7 +162,7 @@ func (op sortedOperation) run(vs Values, args [][]byte, env Env, showsScores boo
 		return Error(line)
 	}
 	result := op.combine(c)
-	slices.SortFunc(result, sortedset.Compare)
+	slices.SortFunc(result, kinds.CompareMembers)
 	return then(result, c.withScores)
 }
 
@@ -185,7 +184,7 @@ func (r ranking) save(k *key) Reply {
 		return k.tooManyMembers()
 	}
 	if len(r) > 0 {
-		k.put(types.Map, sortedset.Encode(r))
+		k.put(kinds.SortedSet, kinds.EncodeMembers(r))
 	}
 	return count(len(r))
 }

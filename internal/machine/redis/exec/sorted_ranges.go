@@ -8,7 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/floattext"
-	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -22,7 +22,7 @@ const (
 )
 
 // span returns the positions of the members in a range, with from <= to.
-type span func(set sortedset.Set) (from, to int)
+type span func(set kinds.StoredMembers) (from, to int)
 
 // parse returns the range between two bounds, or an error line.
 func (by measure) parse(lower, upper []byte) (span, string) {
@@ -38,7 +38,7 @@ func (by measure) parse(lower, upper []byte) (span, string) {
 	if low == nil || high == nil {
 		return nil, line
 	}
-	return func(set sortedset.Set) (from, to int) {
+	return func(set kinds.StoredMembers) (from, to int) {
 		from = low.countBelow(set, isExclusive(lower))
 		return from, max(from, high.countBelow(set, !isExclusive(upper)))
 	}, ""
@@ -51,7 +51,7 @@ func parseRanks(lower, upper []byte) (span, string) {
 	if !ok1 || !ok2 {
 		return nil, syntax.ErrInteger
 	}
-	return func(set sortedset.Set) (from, to int) {
+	return func(set kinds.StoredMembers) (from, to int) {
 		n := int64(set.Len())
 		position := func(rank int64) int {
 			if rank < 0 {
@@ -65,13 +65,13 @@ func parseRanks(lower, upper []byte) (span, string) {
 }
 
 // bound compares a member with one end of a range.
-type bound func(sortedset.Member) int
+type bound func(kinds.Member) int
 
 func isExclusive(bound []byte) bool { return bytes.HasPrefix(bound, []byte("(")) }
 
 // countBelow returns the number of members below the bound. With orEqual, those at the bound count too.
-func (b bound) countBelow(set sortedset.Set, orEqual bool) int {
-	return set.Search(func(m sortedset.Member) bool {
+func (b bound) countBelow(set kinds.StoredMembers, orEqual bool) int {
+	return set.Search(func(m kinds.Member) bool {
 		order := b(m)
 		return order > 0 || order == 0 && !orEqual
 	})
@@ -83,29 +83,29 @@ func scoreBound(arg []byte) bound {
 	if rest != "" || math.IsNaN(score) {
 		return nil
 	}
-	return func(m sortedset.Member) int { return cmp.Compare(m.Score, score) }
+	return func(m kinds.Member) int { return cmp.Compare(m.Score, score) }
 }
 
 // nameBound returns a bound such as [a, (a, - or +, or nil if the argument is none.
 func nameBound(arg []byte) bound {
 	switch {
 	case string(arg) == "-":
-		return func(sortedset.Member) int { return 1 }
+		return func(kinds.Member) int { return 1 }
 	case string(arg) == "+":
-		return func(sortedset.Member) int { return -1 }
+		return func(kinds.Member) int { return -1 }
 	case isExclusive(arg), bytes.HasPrefix(arg, []byte("[")):
-		return func(m sortedset.Member) int { return bytes.Compare(m.Name, arg[1:]) }
+		return func(m kinds.Member) int { return bytes.Compare(m.Name, arg[1:]) }
 	}
 	return nil
 }
 
 // withRange is withSet for a command that has two bounds. f also gets the positions of the members between them.
-func (k *key) withRange(by measure, lower, upper []byte, f func(set sortedset.Set, from, to int) Reply) Reply {
+func (k *key) withRange(by measure, lower, upper []byte, f func(set kinds.StoredMembers, from, to int) Reply) Reply {
 	find, line := by.parse(lower, upper)
 	if line != "" {
 		return Error(line)
 	}
-	return k.withSet(func(set sortedset.Set) Reply {
+	return k.withSet(func(set kinds.StoredMembers) Reply {
 		from, to := find(set)
 		return f(set, from, to)
 	})
@@ -113,7 +113,7 @@ func (k *key) withRange(by measure, lower, upper []byte, f func(set sortedset.Se
 
 func countRange(by measure) handler {
 	return func(k *key, args [][]byte) Reply {
-		return k.withRange(by, args[0], args[1], func(_ sortedset.Set, from, to int) Reply { return count(to - from) })
+		return k.withRange(by, args[0], args[1], func(_ kinds.StoredMembers, from, to int) Reply { return count(to - from) })
 	}
 }
 
@@ -157,7 +157,7 @@ func (o *rangeOptions) read(k *key, lower, upper []byte, then func(ranking) Repl
 	if o.direction == descending && o.by != byRank {
 		lower, upper = upper, lower
 	}
-	return k.withRange(o.by, lower, upper, func(set sortedset.Set, from, to int) Reply {
+	return k.withRange(o.by, lower, upper, func(set kinds.StoredMembers, from, to int) Reply {
 		from, to = o.choose(set.Len(), from, to)
 		return then(between(set, from, to))
 	})

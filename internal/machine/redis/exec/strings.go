@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -16,13 +17,13 @@ func stringHandlers() map[string]handler {
 
 // store writes a string, and replies as SET does.
 func (k *key) store(value []byte, o syntax.SetOptions, e syntax.Expiry) Reply {
-	if o.Get && k.isNot(types.Value) {
+	if o.Get && k.isNot(kinds.String) {
 		return Error(syntax.ErrWrongType)
 	}
 	before := k.value()
 	allowed := k.Exists() && !o.NX || !k.Exists() && !o.XX
 	if allowed {
-		k.put(types.Value, value)
+		k.put(kinds.String, value)
 		if !o.KeepTTL {
 			k.setExpiry(e)
 		}
@@ -37,7 +38,7 @@ func (k *key) store(value []byte, o syntax.SetOptions, e syntax.Expiry) Reply {
 }
 
 func (k *key) getAndDelete() Reply {
-	if k.isNot(types.Value) {
+	if k.isNot(kinds.String) {
 		return Error(syntax.ErrWrongType)
 	}
 	before := k.value()
@@ -50,7 +51,7 @@ func (k *key) getAndExpire(expires syntax.Expiry, line string) Reply {
 	switch {
 	case !k.Exists():
 		return Reply{}
-	case k.isNot(types.Value):
+	case k.isNot(kinds.String):
 		return Error(syntax.ErrWrongType)
 	case line != "":
 		return wrongArgument(line)
@@ -63,7 +64,7 @@ func (k *key) getAndExpire(expires syntax.Expiry, line string) Reply {
 }
 
 func appendTo(k *key, args [][]byte) Reply {
-	k.put(types.Value, slices.Concat(k.Data, args[0]))
+	k.put(kinds.String, slices.Concat(k.Data, args[0]))
 	return count(len(k.Data))
 }
 
@@ -75,7 +76,7 @@ func setrange(k *key, args [][]byte) Reply {
 		return Error(syntax.ErrInteger)
 	case offset < 0:
 		return Error("ERR offset is out of range")
-	case k.isNot(types.Value):
+	case k.isNot(kinds.String):
 		return Error(syntax.ErrWrongType)
 	case len(part) == 0:
 		return count(len(k.Data))
@@ -85,6 +86,6 @@ func setrange(k *key, args [][]byte) Reply {
 	data := make([]byte, max(len(k.Data), int(offset)+len(part)))
 	copy(data, k.Data)
 	copy(data[offset:], part)
-	k.put(types.Value, data)
+	k.put(kinds.String, data)
 	return count(len(data))
 }

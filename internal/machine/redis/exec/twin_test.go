@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/sortedset"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 )
 
 // twin is a hash, set or sorted set as a plain map. Each of its steps draws a command, executes it, and returns it with its reply.
@@ -154,11 +154,11 @@ func (w twin) encodeFields(hasValues bool) []byte {
 }
 
 func (w twin) encodeSorted() []byte {
-	var members []sortedset.Member
+	var members []kinds.Member
 	for _, name := range w.ranked() {
-		members = append(members, sortedset.Member{Name: []byte(name), Score: float64(w.entries[name])})
+		members = append(members, kinds.Member{Name: []byte(name), Score: float64(w.entries[name])})
 	}
-	return sortedset.Encode(members)
+	return kinds.EncodeMembers(members)
 }
 
 // show returns a reply as the twin writes it.

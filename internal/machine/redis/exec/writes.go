@@ -4,6 +4,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -60,7 +61,7 @@ func (k *key) write(w syntax.Write, e syntax.Expiry, line string) Reply {
 	if changesCollection(w) {
 		// For a set or hash, a wrong type is reported before a wrong argument.
 		var wrongType string
-		if c, wrongType = k.open(w.Kind.Type()); wrongType != "" {
+		if c, wrongType = k.open(kinds.OfOrdinary(w.Kind.Type())); wrongType != "" {
 			return Error(wrongType)
 		}
 	}

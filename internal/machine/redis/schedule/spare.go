@@ -3,7 +3,6 @@ package schedule
 import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // spareValues lets the commands that share a write alternate between two buffers. Each change of a hash or set copies all of it, so a pipeline
@@ -20,9 +19,8 @@ func (s *spareValues) apply(j *Job, before clientop.GuardedValue, env exec.Env) 
 	}
 	after, j.reply = j.Apply(before, env)
 	exec.NoteRemoval(&before, &after)
-	isCollection := after.Type == types.Map || after.Type == types.Set
 	switch {
-	case !j.Quick || j.reply.Kind != exec.KindInteger || !isCollection || len(after.Data) == 0:
+	case !j.Quick || j.reply.Kind != exec.KindInteger || !after.Kind().IsCollection() || len(after.Data) == 0:
 		// The reply may refer to the data, or the value to the arguments.
 		*s = spareValues{}
 	case len(before.Data) == 0 || &before.Data[0] != &after.Data[0]:

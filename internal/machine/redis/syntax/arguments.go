@@ -82,20 +82,6 @@ func Search(fields []types.Field, name []byte) (i int, found bool) {
 	return slices.BinarySearchFunc(fields, name, func(f types.Field, name []byte) int { return bytes.Compare(f.Name, name) })
 }
 
-// TypeName returns the name of a type for clients of Redis.
-func TypeName(t types.Type) string {
-	switch t {
-	case types.Value:
-		return "string"
-	case types.Set:
-		return "set"
-	case types.Map:
-		return "hash"
-	case types.None:
-	}
-	return "none"
-}
-
 // HasArity reports whether a command has an allowed number of arguments, with its name. A negative arity is the least number.
 func HasArity(args [][]byte, arity int) bool {
 	return len(args) == arity || arity < 0 && len(args) >= -arity

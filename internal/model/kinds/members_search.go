@@ -1,4 +1,4 @@
-package sortedset
+package kinds
 
 import (
 	"encoding/binary"
@@ -8,9 +8,9 @@ import (
 	"slices"
 )
 
-// Set searches and changes a sorted set in its stored form. Its methods walk over the members, and decode only those that they
-// return. It is immutable, and the zero Set is empty.
-type Set struct {
+// StoredMembers searches and changes a sorted set in its stored form. Its methods walk over the members, and decode only those
+// that they return. It is immutable, and the zero StoredMembers is empty.
+type StoredMembers struct {
 	members []byte // the stored form without its first byte
 	length  int    // the number of members
 }
@@ -21,10 +21,11 @@ const longName = 0x80
 // errCutOff is the error for a stored form whose last member is incomplete.
 var errCutOff = errors.New("a member of the sorted set is cut off")
 
-// Open returns the Set for a stored form, whose memory it shares. Unlike Decode, it does not check the order of the members.
-func Open(data []byte) (Set, error) {
-	if len(data) < 2 || data[0] != format {
-		return Set{}, errors.New("the value is not a sorted set")
+// OpenMembers returns the StoredMembers for a stored form, whose memory it shares. Unlike DecodeMembers, it does not check the
+// order of the members.
+func OpenMembers(data []byte) (StoredMembers, error) {
+	if len(data) < 2 || data[0] != membersFormat {
+		return StoredMembers{}, errors.New("the value is not a sorted set")
 	}
 	members, length, at := data[1:], 0, 0
 	for ; at < len(members); length++ {
@@ -35,12 +36,12 @@ func Open(data []byte) (Set, error) {
 		at = to + scoreBytes
 	}
 	if at != len(members) {
-		return Set{}, errCutOff
+		return StoredMembers{}, errCutOff
 	}
-	return Set{members: members, length: length}, nil
+	return StoredMembers{members: members, length: length}, nil
 }
 
-// longNameAt is Set.nameAt for any length. If that is damaged, the name ends with the members, so that its score is cut off.
+// longNameAt is StoredMembers.nameAt for any length. If that is damaged, the name ends with the members, so that its score is cut off.
 func longNameAt(members []byte, at int) (from, to int) {
 	size, n := binary.Uvarint(members[at:])
 	if n <= 0 || size > uint64(len(members)-at-n) {
@@ -50,10 +51,10 @@ func longNameAt(members []byte, at int) (from, to int) {
 }
 
 // Len returns the number of members.
-func (s Set) Len() int { return s.length }
+func (s StoredMembers) Len() int { return s.length }
 
 // nameAt returns the offsets of the name of the member that begins at an offset. Its score follows the name.
-func (s Set) nameAt(at int) (from, to int) {
+func (s StoredMembers) nameAt(at int) (from, to int) {
 	if size := int(s.members[at]); size < longName {
 		return at + 1, at + 1 + size
 	}
@@ -61,12 +62,12 @@ func (s Set) nameAt(at int) (from, to int) {
 }
 
 // memberWith returns the member whose name has these offsets.
-func (s Set) memberWith(from, to int) Member {
+func (s StoredMembers) memberWith(from, to int) Member {
 	return Member{Name: s.members[from:to:to], Score: scoreIn(s.members[to:])}
 }
 
 // skip returns the offset of the member that is n ranks behind the one at an offset.
-func (s Set) skip(at, n int) int {
+func (s StoredMembers) skip(at, n int) int {
 	for range n {
 		_, to := s.nameAt(at)
 		at = to + scoreBytes
@@ -75,7 +76,7 @@ func (s Set) skip(at, n int) int {
 }
 
 // Between returns the members from one rank up to, but not including, another, with their ranks.
-func (s Set) Between(first, end int) iter.Seq2[int, Member] {
+func (s StoredMembers) Between(first, end int) iter.Seq2[int, Member] {
 	return func(yield func(int, Member) bool) {
 		at := s.skip(0, first)
 		for rank := first; rank < end; rank++ {
@@ -89,7 +90,7 @@ func (s Set) Between(first, end int) iter.Seq2[int, Member] {
 }
 
 // Search returns the first rank whose member satisfies f, or Len.
-func (s Set) Search(f func(Member) bool) int {
+func (s StoredMembers) Search(f func(Member) bool) int {
 	for rank, m := range s.Between(0, s.length) {
 		if f(m) {
 			return rank
@@ -104,9 +105,9 @@ type Place struct {
 	Score float64
 }
 
-// Find returns the places of those names that are members of a stored form, which may be nil. It needs no Open, and stops at the last
-// of these members.
-func Find(data []byte, names ...[]byte) (map[string]Place, error) {
+// FindMembers returns the places of those names that are members of a stored form, which may be nil. It needs no OpenMembers, and
+// stops at the last of these members.
+func FindMembers(data []byte, names ...[]byte) (map[string]Place, error) {
 	// Most members differ from all names in their length or their last bytes, which is much faster to check than the map.
 	var filter [256]bool
 	wanted := map[string]bool{}
@@ -144,21 +145,21 @@ func fingerprint(name []byte) byte {
 }
 
 // Without returns the stored form without the members from one rank up to, but not including, another. At least one must remain.
-func (s Set) Without(first, end int) []byte {
+func (s StoredMembers) Without(first, end int) []byte {
 	from := s.skip(0, first)
-	return slices.Concat([]byte{format}, s.members[:from], s.members[s.skip(from, end-first):])
+	return slices.Concat([]byte{membersFormat}, s.members[:from], s.members[s.skip(from, end-first):])
 }
 
 // Replace returns the stored form without the members at some ranks, and with further members. It sorts both arguments. The result
 // must have at least one member, and no name twice.
-func (s Set) Replace(removed []int, added []Member) []byte {
+func (s StoredMembers) Replace(removed []int, added []Member) []byte {
 	slices.Sort(removed)
-	slices.SortFunc(added, Compare)
-	b := append(make([]byte, 0, len(s.members)+maxSize(added)), format)
+	slices.SortFunc(added, CompareMembers)
+	b := append(make([]byte, 0, len(s.members)+maxMembersSize(added)), membersFormat)
 	copied := 0 // the offset of the first member that is neither in b nor removed
 	for rank, at := 0, 0; rank < s.length && len(removed)+len(added) > 0; rank++ {
 		from, to := s.nameAt(at)
-		for len(added) > 0 && Compare(added[0], s.memberWith(from, to)) < 0 {
+		for len(added) > 0 && CompareMembers(added[0], s.memberWith(from, to)) < 0 {
 			b = appendMember(append(b, s.members[copied:at]...), added[0])
 			copied, added = at, added[1:]
 		}
