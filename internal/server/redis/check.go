@@ -146,7 +146,7 @@ func (k *Checker) try(c *seenCommand, u *Usage) {
 	spec := k.catalogue.specs[c.name]
 	c.ifOrdinary = k.ordinary.run(c, spec)
 	c.ifGuarded = k.guarded.run(c, spec)
-	if c.name != "publish" { // a message has a limit of its own
+	if !c.row.Has(commands.Publishes) { // a message has a limit of its own
 		u.LargestWrite = max(u.LargestWrite, c.largest, k.guarded.largestString())
 	}
 }
@@ -179,14 +179,14 @@ func (t *Target) add(command string, why refusal.Info, line int) {
 // checkSource compiles the script that a command loads or runs, and returns why it could not run.
 func (k *Checker) checkSource(c *seenCommand, u *Usage) refusal.Reason {
 	var s *script.Script
-	switch c.name {
-	case "script":
+	switch {
+	case c.name == "script":
 		if len(c.Args) == 3 && syntax.Is(c.Args[1], "load") {
 			k.scripts.Load(c.Args[2]) // for EVALSHA
 		}
-	case "eval", "eval_ro":
+	case c.row.Has(commands.HasSource):
 		s, _ = k.scripts.Load(c.Args[1]) // Redis refuses wrong syntax too
-	case "evalsha", "evalsha_ro":
+	case c.row.IsScript():
 		if s = k.scripts.Find(lowerName(c.Args[1])); s == nil {
 			u.UnseenScripts++
 		}
@@ -206,7 +206,7 @@ func (k *Checker) follow(c *seenCommand) *seenTransaction {
 		k.transactionOf(c.Client).began = true
 	case c.name == "watch" && !began:
 		k.transactionOf(c.Client).addKeys(c)
-	case slices.Contains([]string{"exec", "discard", "reset", "quit"}, c.name), c.name == "unwatch" && !began:
+	case c.row.Has(commands.EndsTransaction), c.name == "unwatch" && !began:
 		delete(k.transactions, c.Client)
 	case began:
 		t.addKeys(c)
@@ -242,7 +242,7 @@ func (t *seenTransaction) addKeys(c *seenCommand) {
 func (k *Checker) judge(c *seenCommand, t *Target) (string, refusal.Reason) {
 	cmd := k.catalogue.tableOf(t.stored(), false)[c.name]
 	hasConditions := t.stored() != 0
-	switch sub := refusedSubcommand(c.name, c.Args); {
+	switch sub := refusedSubcommand(&c.row, c.Args); {
 	case c.FromScript() && !hasConditions: // the script itself is refused
 		return "", refusal.None
 	case c.FromScript():
@@ -254,9 +254,9 @@ func (k *Checker) judge(c *seenCommand, t *Target) (string, refusal.Reason) {
 	case c.name == "cluster" && len(c.Args) > 1 && slices.Contains([]string{"slots", "shards", "nodes"}, lowerName(c.Args[1])):
 		// A node does not count these, because some clients send them on each new connection, and go on after the error.
 		return c.name, refusal.ClusterMode
-	case c.name == "set" && !hasConditions && hasCondition(c.Args[3:]):
+	case c.row.Has(commands.SetOptions) && !hasConditions && hasCondition(c.Args[3:]):
 		return c.name, refusal.NeedsConditions
-	case (c.name == "subscribe" || c.name == "psubscribe") && slices.ContainsFunc(c.Args[1:], isNotification):
+	case c.row.Has(commands.Subscribes) && slices.ContainsFunc(c.Args[1:], isNotification):
 		return c.name, refusal.Notifications
 	case c.exceedsLimit():
 		return c.name, refusal.Limit
@@ -270,10 +270,10 @@ func (k *Checker) judge(c *seenCommand, t *Target) (string, refusal.Reason) {
 
 // exceedsLimit reports whether the keys, channels, message or script of a command exceed a limit of all databases.
 func (c *seenCommand) exceedsLimit() bool {
-	switch c.name {
-	case "publish": // Add has checked the number of arguments
+	switch {
+	case c.row.Has(commands.Publishes): // Add has checked the number of arguments
 		return exec.IsTooLarge(core.Publication{Channel: c.Args[1], Data: c.Args[2]})
-	case "subscribe", "psubscribe":
+	case c.row.Has(commands.Subscribes):
 		return longest(c.Args) > id.MaxKeyBytes
 	}
 	for _, key := range c.keys {
@@ -282,9 +282,9 @@ func (c *seenCommand) exceedsLimit() bool {
 			return true
 		}
 	}
-	needsKeysTogether := c.row.Has(commands.Atomic) || c.name == "watch"
+	needsKeysTogether := c.row.Has(commands.Atomic | commands.BeginsTransaction)
 	tooManyKeys := needsKeysTogether && len(c.keys) > clientop.MaxTransactionKeys
-	return tooManyKeys || hasTooLongScript(c.name, c.Args)
+	return tooManyKeys || hasTooLongScript(&c.row, c.Args)
 }
 
 // judgeData returns why a target that has a command would refuse its data.
@@ -293,7 +293,7 @@ func (c *seenCommand) judgeData(t *Target) refusal.Reason {
 	if t.stored() != 0 {
 		ofTrial = c.ifGuarded
 	}
-	tooLargeArgument := c.largest > id.MaxValueBytes && c.name != "publish"
+	tooLargeArgument := c.largest > id.MaxValueBytes && !c.row.Has(commands.Publishes)
 	if tooLargeArgument || len(c.Args) > maxArgs || bytesOf(c.Args) > maxCommandBytes {
 		return refusal.TooLarge
 	}
@@ -319,7 +319,7 @@ func (k *Checker) judgeInScript(c *seenCommand, t *Target) (string, refusal.Reas
 	_, known := k.catalogue.specs[c.name]
 	switch {
 	case c.name == "select" && string(c.Args[1]) == strconv.Itoa(int(k.scriptDatabase)):
-	case !known && c.name != "time" && c.name != "publish":
+	case !known && !c.row.Has(commands.InScripts):
 		return c.name, refusal.InScript
 	case c.exceedsLimit():
 		return c.name, refusal.Limit

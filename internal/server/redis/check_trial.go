@@ -48,7 +48,7 @@ func (t *trial) largestString() (size int) {
 func (t *trial) run(c *seenCommand, spec *exec.Spec) refusal.Reason {
 	writes := spec != nil && spec.Has(commands.Writes)
 	switch {
-	case c.name == "publish":
+	case c.row.Has(commands.Publishes):
 		m := core.Publication{Channel: c.Args[1], Data: c.Args[2]}
 		t.published += m.Size()
 		if exec.IsTooLargeTotal(t.published) {

@@ -80,7 +80,7 @@ func (t *session) check(c *call, args [][]byte) string {
 		return unknownCommand(args)
 	case !syntax.HasArity(args, cmd.Arity):
 		return syntax.WrongArity(cmd.Name)
-	case t.onlyListens() && !isForSubscribers(cmd.Name):
+	case t.onlyListens() && !cmd.Has(commands.ForSubscribers):
 		return "ERR Can't execute '" + cmd.Name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
 	}
 	if t.access != nil && !cmd.Has(commands.Open) {

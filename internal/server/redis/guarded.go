@@ -25,7 +25,7 @@ func runAsJob(spec *exec.Spec) handler {
 		switch {
 		case line != "":
 			c.refuse(line)
-		case spec.Name == "set" && showsPrevious(args) && !c.allows(c.session.server.needs.read.In(c.database), c.key.String()):
+		case spec.Has(commands.SetOptions) && showsPrevious(args) && !c.allows(c.session.server.needs.read.In(c.database), c.key.String()):
 			c.session.transaction.abort()
 		default:
 			c.submit(cmd, sizeOf(args))
@@ -72,7 +72,7 @@ func (c *call) start(cmd exec.Command, size int64) *exec.Reply {
 	var reply exec.Reply
 	c.reply = func(_ *call, w *writer) { w.reply(reply) }
 	c.atomic = true
-	if cmd.Branches || c.command.Name == "exec" {
+	if cmd.Branches || c.command.Has(commands.Commits) {
 		cmd = c.collectEffects().Collect(cmd.Repeatable())
 		cmd.Apply = c.timed(cmd.Apply)
 	}
@@ -175,12 +175,8 @@ func (c *call) newJob(cmd exec.Command, size int64, then func(exec.Reply)) *sche
 
 // isQuick returns schedule.Job.Quick for a job of the call that needs size bytes.
 func (c *call) isQuick(size int64) bool {
-	switch c.command.Name {
-	case "srandmember", "zrandmember", "hrandfield": // a negative count may repeat the members very often
-		return false
-	}
 	isPlain := c.effects == nil // scripts and transactions may take long, and publish messages when they end
-	return isPlain && size <= maxQuickJobBytes
+	return isPlain && !c.command.Has(commands.Slow) && size <= maxQuickJobBytes
 }
 
 // addJob starts a job after beginKey, and passes its result to done.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
@@ -46,7 +47,7 @@ func (c *call) runAtomically(spec *exec.Spec, args [][]byte) {
 	if whole == nil {
 		return
 	}
-	whole.Deletes = spec.Name == "del" || spec.Name == "unlink"
+	whole.Deletes = spec.Has(commands.Deletes)
 	whole.Divide = func() (parts []*schedule.Job) {
 		c.atomic = false
 		c.release(size) // the parts reserve their own arguments
@@ -72,21 +73,21 @@ func partOf(spec *exec.Spec, args [][]byte, position int) [][]byte {
 // divide makes the reply of the call that of its parts. It returns a function like newJob for the part at a position.
 func (c *call) divide(spec *exec.Spec) func(args [][]byte, position int) *schedule.Job {
 	var then func(position int, r exec.Reply)
-	switch spec.Name {
-	case "mset":
-		c.reply = nil
-		then = func(int, exec.Reply) {}
-	case "mget":
+	switch {
+	case spec.Has(commands.Collects):
 		if !c.reserve(clientop.OpGuardedGet, int64(c.keys)*exec.ItemBytes) {
 			return func([][]byte, int) *schedule.Job { return nil }
 		}
 		values := make([]exec.Reply, c.keys)
 		c.reply = func(_ *call, w *writer) { w.reply(exec.Array(values...)) }
 		then = func(position int, r exec.Reply) { copy(values[position:], r.Items) }
-	default:
+	case spec.Has(commands.Sums):
 		var sum atomic.Int64
 		c.reply = func(_ *call, w *writer) { w.integer(sum.Load()) }
 		then = func(_ int, r exec.Reply) { sum.Add(r.Number) }
+	default:
+		c.reply = nil
+		then = func(int, exec.Reply) {}
 	}
 	return func(args [][]byte, position int) *schedule.Job {
 		cmd, _ := spec.Parse(args) // it has one key and the right number of arguments

@@ -14,7 +14,7 @@ const allKeys = 1 << 30
 
 // policyOf returns the policy of a command that check has accepted.
 func (t *session) policyOf(c *call) schedule.Policy {
-	isExec := c.command.Name == "exec"
+	isExec := c.command.Has(commands.Commits)
 	switch {
 	case c.keys == 0:
 		return schedule.NoKeys

@@ -20,9 +20,9 @@ const noConditions = "ERR NX and XX are not supported: two nodes could fulfil th
 
 // directlyOrAsJob returns a handler that calls directly, unless the command has a condition or is part of a transaction.
 func directlyOrAsJob(spec *exec.Spec, directly handler, conditions bool) handler {
-	asJob, isSet := runAsJob(spec), spec.Name == "set"
+	asJob := runAsJob(spec)
 	return func(c *call, args [][]byte) {
-		switch conditional := isSet && hasCondition(args[3:]); {
+		switch conditional := spec.Has(commands.SetOptions) && hasCondition(args[3:]); {
 		case conditional && !conditions:
 			c.unsupported(refusal.NeedsConditions, noConditions+commands.Conditions.Advice())
 		case conditional, c.session.transaction != nil:

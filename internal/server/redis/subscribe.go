@@ -148,10 +148,6 @@ func (c *call) replyAfterMessages(write func(*writer)) {
 // onlyListens reports whether the connection takes only the commands of subscribers. In RESP2, replies look like messages.
 func (t *session) onlyListens() bool { return t.subscribed && t.resp < 3 }
 
-func isForSubscribers(name string) bool {
-	return strings.HasSuffix(name, "subscribe") || name == "ping" || name == "quit" || name == "reset"
-}
-
 // pingOfSubscriber replies to PING in the form of a message.
 func (c *call) pingOfSubscriber(args [][]byte) {
 	text := slices.Concat(args[1:]...)

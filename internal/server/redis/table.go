@@ -46,7 +46,7 @@ func (k *catalogue) newCommand(row commands.Command, where commands.Where, direc
 	spec, worksOnKeys := k.specs[row.Name]
 	switch {
 	case row.Where > where:
-		cmd.Arity, cmd.Keys, cmd.Flags = -1, commands.NoKey, row.Flags&commands.Inspects
+		cmd.Arity, cmd.Keys, cmd.Flags = -1, commands.NoKey, row.Flags&commands.WhenRefused
 		cmd.refused = true
 		cmd.run = func(c *call, _ [][]byte) { c.fail(row.Refusal()) }
 	case !worksOnKeys:

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 )
 
 func TestRefusalsSayWhereCommandsWork(t *testing.T) {
@@ -52,5 +53,29 @@ func TestUsagesMatchTheArity(t *testing.T) {
 	}
 	if len(usages) > 0 {
 		t.Errorf("usages without a command: %q", usages)
+	}
+}
+
+func TestFlagsAgreeWithTheHandlers(t *testing.T) {
+	k := newCatalogue()
+	for name, spec := range k.specs {
+		isDivided := spec.Step() > 0 && !spec.Has(commands.Atomic)
+		needsFlag := isDivided && spec.Keys != commands.Pairs // MSET replies OK
+		if spec.Has(commands.Sums|commands.Collects) != needsFlag {
+			t.Errorf("%s must have Sums or Collects exactly if it combines the replies for its keys", name)
+		}
+		if spec.Has(commands.Peeks|commands.ByName) && spec.Has(commands.Writes) {
+			t.Errorf("%s writes, but gets only a part of its value", name)
+		}
+	}
+	for _, r := range exec.Readers() {
+		if row := k.find(r.Name); row.Has(commands.ByName) != (r.Form == exec.Named) {
+			t.Errorf("the row and the reader of %s disagree on ByName", r.Name)
+		}
+	}
+	for _, refused := range refusedSubcommands() {
+		if name, _, _ := strings.Cut(refused, " "); !k.find(name).Has(commands.PartlyRefused) {
+			t.Errorf("%s lacks PartlyRefused, so %s is not counted", name, refused)
+		}
 	}
 }

@@ -63,7 +63,7 @@ func (w *watch) keys() (keys [][]byte) {
 // checkInTransaction returns the error line for a command that is not allowed after MULTI, or nothing.
 func (t *session) checkInTransaction(c *call) string {
 	switch name := c.command.Name; {
-	case name == "exec" && len(t.transaction.keys) > 0:
+	case c.command.Has(commands.Commits) && len(t.transaction.keys) > 0:
 		c.keys, c.key, c.database = len(t.transaction.keys), kvstore.NewKey(t.transaction.keys[0]), t.transaction.database
 		for u := range t.transaction.uses {
 			if err := t.mayUse(u.access, c.database, kvstore.NewKey(u.key)); err != nil {
@@ -71,11 +71,11 @@ func (t *session) checkInTransaction(c *call) string {
 			}
 		}
 		c.writes = true
-	case c.command.Has(commands.Queues), slices.Contains([]string{"exec", "discard", "reset", "quit"}, name):
+	case c.command.Has(commands.Queues | commands.EndsTransaction):
 	case c.command.refused:
 		return c.command.Refusal()
 	default:
-		if name != "multi" && name != "watch" { // Redis refuses these too
+		if !c.command.Has(commands.BeginsTransaction) { // Redis refuses these too
 			c.countRefusal(name, t.server.catalogue.whyNotQueued(name))
 		}
 		return "ERR " + strings.ToUpper(name) + " cannot be part of a transaction; only scripts, the commands for keys, PUBLISH, PING, ECHO, TIME and SELECT can"
@@ -111,7 +111,7 @@ func (t *session) endWatch() {
 // transaction, because clients send no DISCARD after it.
 func (c *call) refuse(line string) {
 	t := c.session
-	if t.transaction != nil && c.command != nil && c.command.Name == "exec" {
+	if t.transaction != nil && c.command != nil && c.command.Has(commands.Commits) {
 		t.endTransaction()
 		line = "EXECABORT Transaction discarded because of: " + line
 	}

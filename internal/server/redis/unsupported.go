@@ -90,22 +90,22 @@ func refusedSubcommands() []string {
 }
 
 // refusedSubcommand returns the entry of refusedSubcommands for the arguments of a command, or nothing.
-func refusedSubcommand(name string, args [][]byte) string {
-	switch name {
-	case "client", "config", "script", "command", "acl", "memory":
-		if len(args) > 1 && slices.Contains(refusedSubcommands(), name+" "+lowerName(args[1])) {
-			return name + " " + lowerName(args[1])
-		}
+func refusedSubcommand(row *commands.Command, args [][]byte) string {
+	if !row.Has(commands.PartlyRefused) || len(args) < 2 {
+		return ""
+	}
+	if name := row.Name + " " + lowerName(args[1]); slices.Contains(refusedSubcommands(), name) {
+		return name
 	}
 	return ""
 }
 
 // hasTooLongScript reports whether a command sends a script above the limit.
-func hasTooLongScript(name string, args [][]byte) bool {
-	switch name {
-	case "eval", "eval_ro":
+func hasTooLongScript(row *commands.Command, args [][]byte) bool {
+	switch {
+	case row.Has(commands.HasSource):
 		return len(args) > 1 && len(args[1]) > script.MaxSourceBytes
-	case "script":
+	case row.Name == "script": // its subcommand LOAD
 		return len(args) > 2 && len(args[2]) > script.MaxSourceBytes
 	}
 	return false
@@ -134,10 +134,10 @@ func (c *call) countIfMissing(args [][]byte) {
 	case c.command == nil, c.command.refused:
 		name := lowerName(args[0])
 		c.countRefusal(name, t.server.catalogue.whyRefused(name, args))
-	case hasTooLongScript(c.command.Name, args):
+	case hasTooLongScript(&c.command.Command, args):
 		c.countRefusal(c.command.Name, refusal.Limit)
 	case c.keys == 0:
-		if name := refusedSubcommand(c.command.Name, args); name != "" {
+		if name := refusedSubcommand(&c.command.Command, args); name != "" {
 			c.countRefusal(name, t.server.catalogue.whyRefused(name, args))
 		}
 	}

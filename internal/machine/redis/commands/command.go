@@ -33,39 +33,6 @@ func All() (all []Command) {
 	return append(all, missing()...)
 }
 
-// Flags says how the server treats a command.
-type Flags uint16
-
-// The flags.
-const (
-	Reads    Flags = 1 << iota // it shows values, and so needs the right to read its keys
-	Writes                     // it changes keys
-	Atomic                     // it uses its guarded keys in one step, also outside of a transaction
-	Open                       // clients need not say who they are
-	Lists                      // it depends on any key
-	Barrier                    // it begins when all earlier commands with keys have ended
-	Queues                     // it can be part of a transaction; the server adds this flag to the commands that scripts can call
-	Quick                      // it has no key, and never takes long
-	Inspects                   // it only asks about the server, so a refusal is not a sign of a broken application
-	// With one of the next two flags, Writes applies only to that key.
-	IntoFirst
-	IntoSecond
-)
-
-// Has reports whether the command has one of some flags.
-func (c *Command) Has(f Flags) bool { return c.Flags&f != 0 }
-
-// AccessTo returns Reads, Writes or both for one of the command's keys, which count from 0.
-func (c *Command) AccessTo(key int) Flags {
-	if isSource := c.Has(IntoFirst) && key != 0 || c.Has(IntoSecond) && key != 1; isSource {
-		return Reads
-	}
-	return c.Flags & (Reads | Writes)
-}
-
-// IsScript reports whether the command runs a script.
-func (c *Command) IsScript() bool { return c.Keys == Counted }
-
 // Where says which databases have a command. Each has all commands of the lower values.
 type Where uint8
 
@@ -111,7 +78,7 @@ func (w Where) Advice() string {
 // Refusal returns the error line of a database that lacks the command.
 func (c *Command) Refusal() string {
 	code := "ERR"
-	if c.Name == "flushdb" || c.Name == "flushall" { // they cannot fail in Redis, so callers do not look at the reply
+	if c.Has(NeverFails) {
 		code = refusal.Loud
 	}
 	return code + " " + strings.ToUpper(c.Name) + " is not supported: " + c.WhyNot + c.Where.Advice()

@@ -2,6 +2,7 @@
 // The server's tables, its refusals, COMMAND, dynamo check-redis and the list in the manual are derived from these rows.
 //
 //	command.go  what a row says
+//	flags.go    the properties of a command
 //	keys.go     which arguments are keys
 //	usage.go    the arguments, for COMMAND DOCS
 //	table.go    the commands that some database has

@@ -7,6 +7,7 @@ func missing() (all []Command) {
 	const (
 		noType     = "this type of value is not supported; keep the data in strings"
 		useBackups = "use dynamo backup and dynamo restore"
+		notSharded = "channels are not sharded; use PUBLISH and SUBSCRIBE"
 		notOffered = "this database does not offer it"
 	)
 	for _, group := range []struct {
@@ -23,11 +24,12 @@ func missing() (all []Command) {
 		{"geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore", 0, noType},
 		{"bzmpop bzpopmax bzpopmin", 0, "no command waits for a key; poll with ZPOPMIN or ZPOPMAX"},
 		{"hexpire hpexpire hexpireat hpexpireat hpersist httl hpttl hexpiretime hpexpiretime", 0, "only a whole key can expire; use EXPIRE"},
-		{"ssubscribe sunsubscribe spublish", 0, "channels are not sharded; use PUBLISH and SUBSCRIBE"},
+		{"ssubscribe sunsubscribe", ForSubscribers, notSharded},
+		{"spublish", 0, notSharded},
 		{"pubsub", 0, "a node knows only its own subscribers, so its answer would be incomplete"},
 		{"dump restore restore-asking migrate save bgsave bgrewriteaof", 0, useBackups},
 		{"lastsave", Inspects, useBackups},
-		{"flushall", 0, "the keys are on many nodes, which cannot delete all of them in one step; delete the keys that SCAN finds"},
+		{"flushall", NeverFails, "the keys are on many nodes, which cannot delete all of them in one step; delete the keys that SCAN finds"},
 		{"swapdb move", 0, "keys cannot change their database; write the new key, and then delete the old one"},
 		{"replicaof slaveof failover psync sync replconf asking shutdown", 0, "use the dynamo command to inspect and change the cluster"},
 		{"monitor latency object", Inspects, "use dynamo top to find hot keys and slow requests, and dynamo keys --sizes to find large keys"},

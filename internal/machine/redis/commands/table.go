@@ -33,8 +33,8 @@ func Groups() []Group {
 func forStrings() []Command {
 	return []Command{
 		{"get", 2, OneKey, Reads, Everywhere, "the value of a key", ""},
-		{"set", -3, OneKey, Writes, Everywhere, "replaces a value; with EX, PX, EXAT, PXAT, KEEPTTL and GET, and for guarded keys NX and XX", ""},
-		{"mget", -2, OnlyKeys, Reads, Everywhere, "the values of several keys", ""},
+		{"set", -3, OneKey, Writes | SetOptions, Everywhere, "replaces a value; with EX, PX, EXAT, PXAT, KEEPTTL and GET, and for guarded keys NX and XX", ""},
+		{"mget", -2, OnlyKeys, Reads | Collects, Everywhere, "the values of several keys", ""},
 		{"mset", -3, Pairs, Writes, Everywhere, "writes several keys, atomically if they are guarded", ""},
 		{"getdel", 2, OneKey, Reads | Writes, Everywhere, "reads and deletes a key", ""},
 		{"getex", -2, OneKey, Reads | Writes, Everywhere, "reads a value and changes when it expires", ""},
@@ -66,12 +66,12 @@ func forSets() []Command {
 		{"sadd", -3, OneKey, Writes, Everywhere, "adds members to a set", ""},
 		{"srem", -3, OneKey, Writes, Everywhere, "removes members from a set", ""},
 		{"smembers", 2, OneKey, Reads, Everywhere, "all members of a set", ""},
-		{"sismember", 3, OneKey, Reads, Everywhere, "whether a set has a member", ""},
-		{"smismember", -3, OneKey, Reads, Everywhere, "whether a set has each of the given members", ""},
+		{"sismember", 3, OneKey, Reads | ByName, Everywhere, "whether a set has a member", ""},
+		{"smismember", -3, OneKey, Reads | ByName, Everywhere, "whether a set has each of the given members", ""},
 		{"scard", 2, OneKey, Reads, Everywhere, "the number of members", ""},
 		{"sscan", -3, OneKey, Reads, Everywhere, "all members of a set in one reply; with MATCH", ""},
 		{"spop", -2, OneKey, Reads | Writes, Guarded, "removes random members from a set", "two nodes could remove and return the same member"},
-		{"srandmember", -2, OneKey, Reads, Guarded, "random members of a set", "members of ordinary keys are not picked at random"},
+		{"srandmember", -2, OneKey, Reads | Slow, Guarded, "random members of a set", "members of ordinary keys are not picked at random"},
 		{"sunion", -2, OnlyKeys, Reads | Atomic, Guarded, "the members of any of the sets", noTwoKeys},
 		{"sinter", -2, OnlyKeys, Reads | Atomic, Guarded, "the members that all sets have", noTwoKeys},
 		{"sdiff", -2, OnlyKeys, Reads | Atomic, Guarded, "the members that only the first set has", noTwoKeys},
@@ -87,20 +87,20 @@ func forHashes() []Command {
 	return []Command{
 		{"hset", -4, OneKey, Writes, Everywhere, "sets fields of a hash", ""},
 		{"hmset", -4, OneKey, Writes, Everywhere, "HSET with the reply OK", ""},
-		{"hget", 3, OneKey, Reads, Everywhere, "the value of a field", ""},
-		{"hmget", -3, OneKey, Reads, Everywhere, "the values of the given fields", ""},
+		{"hget", 3, OneKey, Reads | ByName, Everywhere, "the value of a field", ""},
+		{"hmget", -3, OneKey, Reads | ByName, Everywhere, "the values of the given fields", ""},
 		{"hgetall", 2, OneKey, Reads, Everywhere, "all fields with their values", ""},
 		{"hdel", -3, OneKey, Writes, Everywhere, "removes fields from a hash", ""},
 		{"hkeys", 2, OneKey, Reads, Everywhere, "the names of all fields", ""},
 		{"hvals", 2, OneKey, Reads, Everywhere, "the values of all fields", ""},
 		{"hlen", 2, OneKey, Reads, Everywhere, "the number of fields", ""},
-		{"hexists", 3, OneKey, Reads, Everywhere, "whether a hash has a field", ""},
-		{"hstrlen", 3, OneKey, Reads, Everywhere, "the length of a field's value", ""},
+		{"hexists", 3, OneKey, Reads | ByName, Everywhere, "whether a hash has a field", ""},
+		{"hstrlen", 3, OneKey, Reads | ByName, Everywhere, "the length of a field's value", ""},
 		{"hincrby", 4, OneKey, Reads | Writes, Everywhere, "adds to the number in a field", ""},
 		{"hscan", -3, OneKey, Reads, Everywhere, "all fields in one reply; with MATCH", ""},
 		{"hsetnx", 4, OneKey, Writes, Conditions, "sets a field unless it exists", noConsensus},
 		{"hincrbyfloat", 4, OneKey, Reads | Writes, Guarded, "adds a fraction to the number in a field", noFractions},
-		{"hrandfield", -2, OneKey, Reads, Guarded, "random fields of a hash", "ordinary keys do not pick fields at random"},
+		{"hrandfield", -2, OneKey, Reads | Slow, Guarded, "random fields of a hash", "ordinary keys do not pick fields at random"},
 	}
 }
 
@@ -117,7 +117,7 @@ func forSortedSets() []Command {
 		{"zmscore", -3, OneKey, Reads, Guarded, "the scores of the given members", noSorted},
 		{"zrank", -3, OneKey, Reads, Guarded, "the rank of a member, from the lowest score", noSorted},
 		{"zrevrank", -3, OneKey, Reads, Guarded, "the rank of a member, from the highest score", noSorted},
-		{"zrandmember", -2, OneKey, Reads, Guarded, "random members of a sorted set", noSorted},
+		{"zrandmember", -2, OneKey, Reads | Slow, Guarded, "random members of a sorted set", noSorted},
 		{"zscan", -3, OneKey, Reads, Guarded, "all members of a sorted set in one reply; with MATCH", noSorted},
 		{"zrange", -4, OneKey, Reads, Guarded, "the members in a range; with BYSCORE, BYLEX, REV, LIMIT and WITHSCORES", noSorted},
 		{"zrevrange", -4, OneKey, Reads, Guarded, "ZRANGE with REV", noSorted},
@@ -144,16 +144,16 @@ func forSortedSets() []Command {
 
 func forKeys() []Command {
 	return []Command{
-		{"del", -2, OnlyKeys, Writes, Everywhere, "deletes keys", ""},
-		{"unlink", -2, OnlyKeys, Writes, Everywhere, "DEL", ""},
-		{"exists", -2, OnlyKeys, Reads, Everywhere, "the number of keys that exist", ""},
-		{"touch", -2, OnlyKeys, Reads, Everywhere, "EXISTS", ""},
-		{"type", 2, OneKey, Reads, Everywhere, "the type of a value", ""},
+		{"del", -2, OnlyKeys, Writes | Deletes | Sums, Everywhere, "deletes keys", ""},
+		{"unlink", -2, OnlyKeys, Writes | Deletes | Sums, Everywhere, "DEL", ""},
+		{"exists", -2, OnlyKeys, Reads | Peeks | Sums, Everywhere, "the number of keys that exist", ""},
+		{"touch", -2, OnlyKeys, Reads | Sums, Everywhere, "EXISTS", ""},
+		{"type", 2, OneKey, Reads | Peeks, Everywhere, "the type of a value", ""},
 		{"rename", 3, TwoKeys, Reads | Writes | Atomic, Everywhere, "moves a value to another key; for ordinary keys it copies the value, and then deletes it", ""},
 		{"renamenx", 3, TwoKeys, Reads | Writes | Atomic, Guarded, "RENAME unless the new key exists", noConsensus},
-		{"copy", -3, TwoKeys, Reads | Writes | IntoSecond | Atomic, Guarded, "copies a value and its TTL to another key of the same database", noTwoKeys},
-		{"guard.version", 2, OneKey, Reads, Guarded, "the value of a key and its version, which is a fencing token", "ordinary keys have no versions"},
-		{"flushdb", -1, NoKey, Lists | Writes, Caches, "deletes all keys one by one", "all interfaces share the ordinary keys, and have their locks in database 1"},
+		{"copy", -3, TwoKeys, Reads | Writes | IntoSecond | Atomic | NamesDatabase, Guarded, "copies a value and its TTL to another key of the same database", noTwoKeys},
+		{"guard.version", 2, OneKey, Reads | ShowsVersion, Guarded, "the value of a key and its version, which is a fencing token", "ordinary keys have no versions"},
+		{"flushdb", -1, NoKey, Lists | Writes | NeverFails, Caches, "deletes all keys one by one", "all interfaces share the ordinary keys, and have their locks in database 1"},
 	}
 }
 
@@ -163,31 +163,31 @@ func forExpiry() []Command {
 		{"pexpire", -3, OneKey, Writes, Everywhere, "sets when a value expires", ""},
 		{"expireat", -3, OneKey, Writes, Everywhere, "sets when a value expires", ""},
 		{"pexpireat", -3, OneKey, Writes, Everywhere, "sets when a value expires", ""},
-		{"ttl", 2, OneKey, Reads, Everywhere, "the time until a value expires", ""},
-		{"pttl", 2, OneKey, Reads, Everywhere, "the time until a value expires", ""},
-		{"expiretime", 2, OneKey, Reads, Everywhere, "when a value expires", ""},
-		{"pexpiretime", 2, OneKey, Reads, Everywhere, "when a value expires", ""},
+		{"ttl", 2, OneKey, Reads | Peeks | ShowsTTL, Everywhere, "the time until a value expires", ""},
+		{"pttl", 2, OneKey, Reads | Peeks | ShowsTTL, Everywhere, "the time until a value expires", ""},
+		{"expiretime", 2, OneKey, Reads | Peeks, Everywhere, "when a value expires", ""},
+		{"pexpiretime", 2, OneKey, Reads | Peeks, Everywhere, "when a value expires", ""},
 		{"persist", 2, OneKey, Writes, Everywhere, "removes a value's TTL", ""},
 	}
 }
 
 func forTransactions() []Command {
 	return []Command{
-		{"multi", 1, NoKey, Quick, Everywhere, "begins a transaction; for ordinary keys its commands must have the same key", ""},
-		{"exec", 1, NoKey, 0, Everywhere, "executes a transaction in one step", ""},
-		{"discard", 1, NoKey, 0, Everywhere, "ends a transaction without executing it", ""},
-		{"watch", -2, OnlyKeys, Reads, Guarded, "makes the next transaction fail if one of the keys changes", noWatch},
+		{"multi", 1, NoKey, Quick | BeginsTransaction, Everywhere, "begins a transaction; for ordinary keys its commands must have the same key", ""},
+		{"exec", 1, NoKey, EndsTransaction | Commits, Everywhere, "executes a transaction in one step", ""},
+		{"discard", 1, NoKey, EndsTransaction, Everywhere, "ends a transaction without executing it", ""},
+		{"watch", -2, OnlyKeys, Reads | BeginsTransaction, Guarded, "makes the next transaction fail if one of the keys changes", noWatch},
 		{"unwatch", 1, NoKey, Queues, Guarded, "ends WATCH", noWatch},
 	}
 }
 
 func forScripts() []Command {
 	return []Command{
-		{"eval", -3, Counted, Reads | Writes | Atomic | Queues, Conditions, "runs a Lua script", noScripts},
+		{"eval", -3, Counted, Reads | Writes | Atomic | Queues | HasSource, Conditions, "runs a Lua script", noScripts},
 		{"evalsha", -3, Counted, Reads | Writes | Atomic | Queues, Conditions, "EVAL for a script that was loaded at any node", noScripts},
-		{"eval_ro", -3, Counted, Reads | Atomic | Queues, Conditions, "EVAL for a script that only reads", noScripts},
+		{"eval_ro", -3, Counted, Reads | Atomic | Queues | HasSource, Conditions, "EVAL for a script that only reads", noScripts},
 		{"evalsha_ro", -3, Counted, Reads | Atomic | Queues, Conditions, "EVALSHA for a script that only reads", noScripts},
-		{"script", -2, NoKey, 0, Conditions, "LOAD, EXISTS and FLUSH", noScripts},
+		{"script", -2, NoKey, PartlyRefused, Conditions, "LOAD, EXISTS and FLUSH", noScripts},
 	}
 }
 
@@ -202,11 +202,11 @@ func forListings() []Command {
 
 func forMessages() []Command {
 	return []Command{
-		{"publish", 3, NoKey, Barrier | Queues, Everywhere, "sends a message to the subscribers at all nodes, and counts those at this node", ""},
-		{"subscribe", -2, NoKey, 0, Everywhere, "receives the messages of the given channels", ""},
-		{"psubscribe", -2, NoKey, 0, Everywhere, "receives the messages of the channels that match the given patterns", ""},
-		{"unsubscribe", -1, NoKey, 0, Everywhere, "ends SUBSCRIBE", ""},
-		{"punsubscribe", -1, NoKey, 0, Everywhere, "ends PSUBSCRIBE", ""},
+		{"publish", 3, NoKey, Barrier | Queues | InScripts | Publishes, Everywhere, "sends a message to the subscribers at all nodes, and counts those at this node", ""},
+		{"subscribe", -2, NoKey, ForSubscribers | Subscribes, Everywhere, "receives the messages of the given channels", ""},
+		{"psubscribe", -2, NoKey, ForSubscribers | Subscribes, Everywhere, "receives the messages of the channels that match the given patterns", ""},
+		{"unsubscribe", -1, NoKey, ForSubscribers, Everywhere, "ends SUBSCRIBE", ""},
+		{"punsubscribe", -1, NoKey, ForSubscribers, Everywhere, "ends PSUBSCRIBE", ""},
 	}
 }
 
@@ -214,27 +214,27 @@ func forConnections() []Command {
 	return []Command{
 		{"auth", -2, NoKey, Open, Everywhere, "authenticates the client: AUTH [user] secret", ""},
 		{"hello", -1, NoKey, Open, Everywhere, "chooses RESP2 or RESP3; with AUTH and SETNAME", ""},
-		{"ping", -1, NoKey, Quick | Queues, Everywhere, "PONG, or the argument", ""},
+		{"ping", -1, NoKey, Quick | Queues | ForSubscribers, Everywhere, "PONG, or the argument", ""},
 		{"echo", 2, NoKey, Quick | Queues, Everywhere, "the argument", ""},
 		{"select", 2, NoKey, Queues, Everywhere, "chooses a database; 0 to 15 have guarded keys, and 100 has the ordinary keys", ""},
-		{"client", -2, NoKey, 0, Everywhere, "ID, INFO, LIST, GETNAME, SETNAME, SETINFO, REPLY, NO-EVICT and NO-TOUCH", ""},
+		{"client", -2, NoKey, PartlyRefused, Everywhere, "ID, INFO, LIST, GETNAME, SETNAME, SETINFO, REPLY, NO-EVICT and NO-TOUCH", ""},
 		{"sentinel", -2, NoKey, 0, Everywhere, "names a serving node: GET-MASTER-ADDR-BY-NAME, MASTER, MASTERS, SENTINELS, REPLICAS and SLAVES", ""},
 		{"wait", 3, NoKey, Barrier, Everywhere, "the number of additional copies of the connection's writes", ""},
-		{"reset", 1, NoKey, Open, Everywhere, "resets the connection", ""},
-		{"quit", -1, NoKey, Open, Everywhere, "closes the connection", ""},
+		{"reset", 1, NoKey, Open | ForSubscribers | EndsTransaction, Everywhere, "resets the connection", ""},
+		{"quit", -1, NoKey, Open | ForSubscribers | EndsTransaction, Everywhere, "closes the connection", ""},
 	}
 }
 
 func forTools() []Command {
 	return []Command{
 		{"info", -1, NoKey, 0, Everywhere, "information about the node, for tools that expect it", ""},
-		{"config", -2, NoKey, 0, Everywhere, "only GET", ""},
-		{"command", -1, NoKey, Inspects, Everywhere, "COUNT, LIST, INFO, DOCS and GETKEYS", ""},
+		{"config", -2, NoKey, PartlyRefused, Everywhere, "only GET", ""},
+		{"command", -1, NoKey, Inspects | PartlyRefused, Everywhere, "COUNT, LIST, INFO, DOCS and GETKEYS", ""},
 		{"role", 1, NoKey, 0, Everywhere, "master, because every node accepts writes", ""},
-		{"time", 1, NoKey, Queues, Everywhere, "the node's time", ""},
-		{"acl", -2, NoKey, 0, Everywhere, "only WHOAMI", ""},
+		{"time", 1, NoKey, Queues | InScripts, Everywhere, "the node's time", ""},
+		{"acl", -2, NoKey, PartlyRefused, Everywhere, "only WHOAMI", ""},
 		{"cluster", -2, NoKey, 0, Everywhere, "not supported: any node serves any key", ""},
-		{"memory", -2, SecondKey, Reads | Inspects, Everywhere, "only USAGE: the bytes of a key in one replica", ""},
+		{"memory", -2, SecondKey, Reads | Inspects | PartlyRefused, Everywhere, "only USAGE: the bytes of a key in one replica", ""},
 		{"readonly", 1, NoKey, Quick, Everywhere, "OK, because any node serves reads", ""},
 		{"readwrite", 1, NoKey, Quick, Everywhere, "OK, because any node serves writes", ""},
 		{"slowlog", -2, NoKey, 0, Everywhere, "GET, LEN and RESET for the slow requests of this node, from all interfaces", ""},

@@ -7,12 +7,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
-// versionCommand is the only command that Redis does not have.
-const versionCommand = "guard.version"
-
 func keyHandlers() map[string]handler {
 	return map[string]handler{
-		versionCommand: version,
+		"guard.version": version, // the only command that Redis does not have
 	}
 }
 

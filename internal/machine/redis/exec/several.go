@@ -70,8 +70,8 @@ func (s *Spec) parseSeveral(args [][]byte) (Command, string) {
 		return s.atomic(vs, args, env)
 	})
 	c.ReadOnly = !s.Has(commands.Writes)
-	c.HeadOnly = peeks(s.Name) || s.Name == "del" || s.Name == "unlink"
-	c.Peeks = peeks(s.Name)
+	c.HeadOnly = s.Has(commands.Peeks | commands.Deletes)
+	c.Peeks = s.Has(commands.Peeks)
 	return c, ""
 }
 

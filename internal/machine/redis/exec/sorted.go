@@ -29,7 +29,7 @@ func sortedSetHandlers() map[string]handler {
 		"zrevrank":         zrank(descending),
 		"zcount":           countRange(byScore),
 		"zlexcount":        countRange(byName),
-		"zrange":           readRange(byRank, ascending),
+		"zrange":           zrange(),
 		"zrevrange":        readRange(byRank, descending),
 		"zrangebyscore":    readRange(byScore, ascending),
 		"zrevrangebyscore": readRange(byScore, descending),

@@ -131,10 +131,16 @@ type rangeOptions struct {
 	offset, limit int64 // of LIMIT; a negative limit is none
 }
 
-func readRange(by measure, d direction) handler {
+// readRange returns the handler of a command whose name says how it measures, and in which direction.
+func readRange(by measure, d direction) handler { return rangeHandler(by, d, false) }
+
+// zrange returns the handler of ZRANGE, whose options say that.
+func zrange() handler { return rangeHandler(byRank, ascending, true) }
+
+func rangeHandler(by measure, d direction, mayOrder bool) handler {
 	return func(k *key, args [][]byte) Reply {
 		o := rangeOptions{by: by, direction: d, limit: -1}
-		if line := cmp.Or(o.parse(args[2:], k.command == "zrange"), o.check()); line != "" {
+		if line := cmp.Or(o.parse(args[2:], mayOrder), o.check()); line != "" {
 			return Error(line)
 		}
 		return o.read(k, args[0], args[1], func(r ranking) Reply { return r.turn(o.direction).reply(o.withScores) })

@@ -97,8 +97,8 @@ func (s *Spec) Parse(args [][]byte) (Command, string) {
 		return k.result(v, reply)
 	}
 	return Command{
-		Key: args[1], Apply: apply, ReadOnly: !s.Has(commands.Writes), If: clientop.IfVersion, Versioned: s.Name == versionCommand,
-		Names: namesOf(s.Name, args[2:]), Peeks: peeks(s.Name), HeadOnly: peeks(s.Name), ShowsTTL: s.Name == "ttl" || s.Name == "pttl",
+		Key: args[1], Apply: apply, ReadOnly: !s.Has(commands.Writes), If: clientop.IfVersion, Versioned: s.Has(commands.ShowsVersion),
+		Names: s.namesIn(args[2:]), Peeks: s.Has(commands.Peeks), HeadOnly: s.Has(commands.Peeks), ShowsTTL: s.Has(commands.ShowsTTL),
 	}, ""
 }
 
@@ -110,23 +110,13 @@ func (s *Spec) RefusalForOrdinaryKeys() refusal.Reason {
 	return refusal.None
 }
 
-// namesOf returns Command.Names. args begin after the key.
-func namesOf(name string, args [][]byte) types.Names {
-	switch name {
-	case "hget", "hmget", "hexists", "hstrlen", "sismember", "smismember":
+// namesIn returns Command.Names. args begin after the key.
+func (s *Spec) namesIn(args [][]byte) types.Names {
+	switch {
+	case s.Has(commands.ByName):
 		return types.NamesOf(args...)
-	}
-	if peeks(name) {
+	case s.Has(commands.Peeks):
 		return types.NoNames()
 	}
 	return nil
-}
-
-// peeks returns Command.Peeks.
-func peeks(name string) bool {
-	switch name {
-	case "ttl", "pttl", "expiretime", "pexpiretime", "exists", "type":
-		return true
-	}
-	return false
 }
