@@ -15,13 +15,11 @@
 //	recent.go      the latest writes of a connection, which its requests must see
 //	table.go       joins the rows of package commands with their handlers, for each kind of database
 //	describe.go    COMMAND, which describes these tables
-//	reading.go     fetches keys for the commands that only read; package exec has their replies, for all databases
-//	writing.go     starts the writes that package syntax has parsed
-//	strings.go …   the requests of these writes, one file for each group
 //	databases.go   which stored database a client's number stands for
 //	guarded.go     the commands of guarded keys, which are in package exec and run in package schedule
 //	manykeys.go    MGET, MSET, DEL and EXISTS with several guarded keys
 //	ordinary.go    transactions, conditions and scripts for ordinary keys, which use these packages too
+//	ordinary_*.go  the other handlers for ordinary keys; begin with ordinary_reading.go and ordinary_writing.go
 //	scripts.go     EVAL and SCRIPT; package script runs them
 //	subscribe.go   subscribers and their queue of messages; package pubsub connects the nodes
 //	publish.go     PUBLISH
