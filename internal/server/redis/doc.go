@@ -31,10 +31,29 @@
 //	check.go       judges the commands that package monitor has read, for dynamo check-redis
 //	check_trial.go executes their writes, to meet the limits
 //
-// A new command needs a row in package commands. If it only reads, its code goes into exec.Readers, and if it changes a key, into
-// syntax.Writers. Any other needs an entry in directHandlers. The handler checks the arguments, starts requests with call.get and its
-// like, and sets call.reply, which writes the reply when all requests have ended.
-//
 // The package reads the protocol itself. The usual library, tidwall/redcon, has no limit for the size of a command,
 // and its parser panics on a negative length such as $-2.
+//
+// # Adding a command
+//
+// A command for guarded keys, such as ZADD, changes no Go file of this package. The first three paths are below internal/machine/redis.
+//
+//  1. commands/table.go gets its row, with all its flags; see commands/flags.go. If commands/missing.go has the name, remove it there.
+//  2. commands/usage.go gets its arguments.
+//  3. Package exec gets its handler, in the file of its data type. Add it to the map at the top of that file, as exec/sorted.go does
+//     for ZADD. The handler of an Atomic command, such as ZUNION, goes into the map of exec/several.go.
+//  4. A file in testdata gets calls of the command with their replies. A line in test/redis/testdata/commands.grammar compares random
+//     calls with Redis.
+//  5. Run make docs, which lists the command in docs/redis.md.
+//
+// The node panics at its start if a row lacks a handler, and tests demand the usage, the calls and the manual. Other commands differ
+// only in step 3:
+//
+//   - A command that only reads, and that ordinary keys have too, goes into exec/readers.go.
+//   - A write that ordinary keys have too goes into syntax/writers.go. A new syntax.Kind needs a case in exec/writes.go for guarded
+//     keys, in ordinary_writing.go for ordinary keys, and in exec/steps.go for their transactions.
+//   - A command without keys goes into directHandlers, in table.go. Its handler checks the arguments, may start requests, and sets
+//     call.reply, which writes the reply when all requests have ended.
+//
+// Package internal/model/kinds has the steps for a new data type.
 package redis

@@ -7,4 +7,6 @@
 //	usage.go    the arguments, for COMMAND DOCS
 //	table.go    the commands that some database has
 //	missing.go  those that no database has
+//
+// Package internal/server/redis has the steps for adding a command.
 package commands
