@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // A waiter of this client learns first that a lock is free. Regular pauses let other clients win it too.
@@ -19,7 +21,7 @@ type lockQueues struct {
 }
 
 type lockName struct {
-	database uint8
+	database kvstore.Database
 	key      string
 }
 

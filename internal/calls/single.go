@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/box"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/request"
 	"github.com/dynamo-kv/dynamo/store"
@@ -169,7 +170,7 @@ func (k *guardedKey) Do(ctx context.Context, q *Request) (*State, error) {
 	return r.State, err
 }
 
-func (k *guardedKey) AwaitTurn(ctx context.Context, database uint8) (pass func(), ok bool) {
+func (k *guardedKey) AwaitTurn(ctx context.Context, database kvstore.Database) (pass func(), ok bool) {
 	return k.store.locks.await(ctx, lockName{database, k.key})
 }
 

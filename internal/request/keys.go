@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -33,7 +34,7 @@ type GuardedKey[Request any] interface {
 	Do(ctx context.Context, q *Request) (*State, error)
 	// AwaitTurn waits behind the other callers of this node or client that want the key as a lock. ok is false if ctx has ended
 	// first. Otherwise the caller must call pass, which is idempotent.
-	AwaitTurn(ctx context.Context, database uint8) (pass func(), ok bool)
+	AwaitTurn(ctx context.Context, database kvstore.Database) (pass func(), ok bool)
 	// Closed returns a channel that is closed when the node has stopped or the client is closed.
 	Closed() <-chan struct{}
 }

@@ -65,7 +65,7 @@ type Page struct {
 
 // Guarded has the parts of a request that only guarded keys have.
 type Guarded struct {
-	Database   uint8 // 0: the default
+	Database   kvstore.Database // 0: the default
 	If         Condition
 	KeepExpiry bool
 	// Losses is how often the caller has lost with this change. With Present it wants the value if it loses again.
@@ -132,7 +132,7 @@ func (q *Request[_, _, _]) ListsValues() bool {
 }
 
 // DatabaseOrNone returns the database of a request for guarded keys, and 0 for ordinary keys.
-func (q *Request[_, _, _]) DatabaseOrNone() uint8 {
+func (q *Request[_, _, _]) DatabaseOrNone() kvstore.Database {
 	if !q.Op.IsGuarded() {
 		return 0
 	}

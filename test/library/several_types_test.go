@@ -81,7 +81,7 @@ func TestEachInterfaceSeesItsType(t *testing.T) {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", addr)
 	}
-	db := resp.New([]string{n.Addr()}, kvstore.RedisOrdinary, 1, dial, credentials.Credentials{})
+	db := resp.New([]string{n.Addr()}, int(kvstore.RedisOrdinary), 1, dial, credentials.Credentials{})
 	defer db.Close()
 	for _, step := range []struct {
 		command []any

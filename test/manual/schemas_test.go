@@ -122,7 +122,7 @@ func (g goSchemas) ofType(pkg, goType string) *object {
 		return newObject("type", "number")
 	case slices.Contains([]string{"int64", "uint64"}, goType):
 		return newObject("type", "integer", "format", "int64")
-	case strings.HasPrefix(strings.TrimPrefix(goType, "u"), "int"):
+	case strings.HasPrefix(strings.TrimPrefix(goType, "u"), "int"), goType == "kvstore.Database", goType == "kvstore.DatabaseNumber":
 		return newObject("type", "integer")
 	}
 	return newObject("type", "string")

@@ -20,7 +20,7 @@ type Need struct {
 }
 
 // In returns the need for a request that uses only one database, which is 0 for ordinary keys and rows.
-func (n Need) In(database uint8) Need {
+func (n Need) In(database kvstore.Database) Need {
 	n.databases = kvstore.OnlyDatabase(database)
 	return n
 }

@@ -122,7 +122,7 @@ func (r *Runtime) sampleKeys(in keyRange, first ring.Position, count *byDatabase
 
 // databaseOf returns the database of a record, and whether its key has a value. Rows do not count, because a few
 // collections would spoil the samples.
-func databaseOf(key, record []byte, now int64) (database uint8, exists bool) {
+func databaseOf(key, record []byte, now int64) (database kvstore.Database, exists bool) {
 	if !kvstore.IsGuardedKey(key) {
 		set, err := replica.StoredSet(record)
 		return 0, err == nil && expiry.Exists(set, now) && !kvstore.IsRowRecord(key)

@@ -19,13 +19,14 @@ func guardedDatabases() *Limits {
 
 // ParseDatabases returns the stored databases with guarded keys that a text such as "1,4-6" names, in ascending order. An empty text
 // names none.
-func ParseDatabases(text string) (databases []uint8, ok bool) {
+func ParseDatabases(text string) (databases []kvstore.Database, ok bool) {
 	if text == "" {
 		return nil, true
 	}
-	set, ok := kvstore.ParseDatabases(text)
-	if set.Has(0) {
-		set = set&^kvstore.OnlyDatabase(0) | kvstore.OnlyDatabase(kvstore.GuardedZero)
+	numbers, ok := kvstore.ParseDatabases(text)
+	var set kvstore.Databases
+	for number := range numbers.All() {
+		set |= kvstore.OnlyDatabase(kvstore.DatabaseNumber(number).Stored(kvstore.GuardedZero))
 	}
 	return slices.Collect(set.All()), ok
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -98,7 +99,7 @@ func (p *Parts) haveKeys(ctx context.Context, databases []decision.Meaning, time
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, database := range databases {
-		q := rules.KeysQuery{Database: uint8(database), Limit: 1, Timeout: timeout}
+		q := rules.KeysQuery{Database: kvstore.Database(database), Limit: 1, Timeout: timeout}
 		for more := true; more; more = q.Cursor != "" {
 			page, result, err := rules.ListKeys(ctx, p.Runtime, q)
 			switch {

@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/host/tracing"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
@@ -52,11 +53,11 @@ type Options struct {
 
 	RequestMemory int64 // bytes for the requests of all clients; 0: see rules.NewBudget
 
-	RedisAdvertise  string   // host:port that Sentinel names for this node; if empty, it follows from RedisAddr and Advertise
-	SentinelAddr    string   // host:port of the Sentinel port; empty: none
-	MasterAliases   []string // further names for the node of mymaster
-	LocalConditions bool     // see redis.Options
-	RedisUnordered  []uint8  // see redis.Options.Unordered
+	RedisAdvertise  string             // host:port that Sentinel names for this node; if empty, it follows from RedisAddr and Advertise
+	SentinelAddr    string             // host:port of the Sentinel port; empty: none
+	MasterAliases   []string           // further names for the node of mymaster
+	LocalConditions bool               // see redis.Options
+	RedisUnordered  []kvstore.Database // see redis.Options.Unordered
 
 	MeasureSpace bool            // refuse writes if the storage is full
 	Buckets      []time.Duration // bounds of histograms; without them there are no metrics

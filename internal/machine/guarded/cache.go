@@ -42,7 +42,7 @@ func newCaches(m *Machine) caches {
 }
 
 // evictorOf returns the evictor of a database, or nil if it has no limit.
-func (m *Machine) evictorOf(database uint8) *evictor {
+func (m *Machine) evictorOf(database kvstore.Database) *evictor {
 	for _, e := range m.evictors {
 		if e.database == database {
 			return e

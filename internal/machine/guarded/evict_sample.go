@@ -34,7 +34,7 @@ const (
 // sampler finds keys of one cache that have not been used for long. Each owner hears of each read, also if it is not asked.
 type sampler struct {
 	m         *Machine
-	database  uint8
+	database  kvstore.Database
 	uses      *recency.Sketch // on core.VoteClock.Run; writes are in the cache index instead
 	pages     []samplePage    // of the next sample; nil until it is planned
 	victims   []victim        // of the latest sample, the least recently used first
@@ -52,7 +52,7 @@ type victim struct {
 // idle returns for how long the key has not been used. It is at least minIdle.
 func (v *victim) idle(run time.Duration) time.Duration { return max(minIdle, run-v.used) }
 
-func newSampler(m *Machine, database uint8, caches int) sampler {
+func newSampler(m *Machine, database kvstore.Database, caches int) sampler {
 	keys := min(m.config.CacheLimits[database]/bytesPerUse, uint64(maxSketchBytes/recency.SlotBytes/caches))
 	return sampler{m: m, database: database, uses: recency.New(int(keys) / m.config.Shards)}
 }

@@ -37,7 +37,7 @@ type cluster struct {
 	reads   int           // records that all nodes have read
 	compare time.Duration // Config.CompareInterval from the next restart on
 
-	database uint8            // of the next requests
+	database kvstore.Database // of the next requests
 	limits   core.CacheLimits // from the next restart on
 	caches   bool             // the nodes keep all records in memory, from the next restart on
 }

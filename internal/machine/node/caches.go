@@ -212,7 +212,7 @@ func writeDelay(backlog, scale uint64) time.Duration {
 
 // divide returns core.CacheTarget.Bytes and MinIdle. It takes the excess from the shards whose keys have not been used for the longest
 // time, so that all evict to the same age.
-func (l *cacheLimiter) divide(database uint8, excess uint64) (targets []uint64, minIdle time.Duration) {
+func (l *cacheLimiter) divide(database kvstore.Database, excess uint64) (targets []uint64, minIdle time.Duration) {
 	taken := make([]uint64, len(l.reports))
 	// idle estimates the age of a shard's victims after it has evicted its part, as if the ages of its keys were spread evenly.
 	idle := func(shard int) float64 {

@@ -113,8 +113,8 @@ func (w *GuardedWrite) Holds(v *GuardedValue) bool {
 // Result.Guarded is set. After a successful write it has only the version of this write, also for a delete, and the Time.
 // After a failed condition it has what the key had then or a moment later.
 type Guarded struct {
-	// Database is that of Request.Key. An OpGuardedList with 0 lists all databases.
-	Database uint8
+	// Database is that of Request.Key. An OpGuardedList may have kvstore.AnyDatabase.
+	Database kvstore.Database
 	Write    GuardedWrite // of OpGuardedWrite
 	Step     *GuardedStep // nil unless the request is part of a transaction; it replaces the condition of Write
 	// Until is a Mono at which the step ends at the latest, however late it has reached the node; 0: only Request.Deadline counts.

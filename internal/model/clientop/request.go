@@ -146,7 +146,7 @@ type Client interface {
 }
 
 // Database returns the database of the request's key, which is 0 unless the key is guarded.
-func (q *Request) Database() uint8 {
+func (q *Request) Database() kvstore.Database {
 	if q.Guarded == nil {
 		return 0
 	}

@@ -30,7 +30,7 @@ type CacheLimits [kvstore.MaxDatabase + 1]uint64
 
 // Databases returns the databases that have a limit.
 func (l *CacheLimits) Databases() (limited kvstore.Databases) {
-	for database := uint8(FirstCacheDatabase); database <= kvstore.MaxDatabase; database++ {
+	for database := kvstore.Database(FirstCacheDatabase); database <= kvstore.MaxDatabase; database++ {
 		if l[database] != 0 {
 			limited |= kvstore.OnlyDatabase(database)
 		}
@@ -144,7 +144,7 @@ type ShardCache struct {
 
 // CacheTarget tells the shards what to do about a cache that exceeds its limit, or has many tombstones. It is immutable.
 type CacheTarget struct {
-	Database uint8
+	Database kvstore.Database
 	Bytes    []uint64 // by shard; UnlimitedSpace if the shard need not evict
 	// MinIdle spares the keys that were used more recently, because other shards have older ones.
 	MinIdle time.Duration

@@ -155,7 +155,7 @@ type (
 	Scan struct {
 		Guard    ring.Name
 		After    kvstore.GuardedKey // zero: from the beginning
-		Database uint8              // 0: all
+		Database kvstore.Database   // or kvstore.AnyDatabase
 		clientop.ListOptions
 		// Spans, unless it is empty, limits the scan to these parts of the partition. They ascend.
 		Spans []TreeSpan

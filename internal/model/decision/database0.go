@@ -8,12 +8,12 @@ import (
 )
 
 // Meaning is the stored database that Redis clients get as database 0. Those from 1 to 15 also keep their own numbers.
-type Meaning uint8
+type Meaning kvstore.Database
 
 // The meanings that have names.
 const (
-	Ordinary Meaning = 0
-	Guarded  Meaning = kvstore.GuardedZero
+	Ordinary = Meaning(kvstore.OrdinaryDatabase)
+	Guarded  = Meaning(kvstore.GuardedZero)
 )
 
 // String returns ordinary, guarded, or the number of the database.
@@ -27,15 +27,12 @@ func (m Meaning) String() string {
 	return strconv.Itoa(int(m))
 }
 
+// Database returns the stored database that Redis clients get as database 0.
+func (m Meaning) Database() kvstore.Database { return kvstore.Database(m) }
+
 // Stored returns the stored database for the number that a Redis client selects.
-func (m Meaning) Stored(number uint8) uint8 {
-	switch number {
-	case 0:
-		return uint8(m)
-	case kvstore.RedisOrdinary:
-		return 0
-	}
-	return number
+func (m Meaning) Stored(number kvstore.DatabaseNumber) kvstore.Database {
+	return number.Stored(m.Database())
 }
 
 // ParseMeaning is the inverse of Meaning.String.

@@ -28,13 +28,13 @@ func CacheEntryKey(p ring.Partition, key GuardedKey) []byte {
 }
 
 // CacheEntryRange returns the range [from, to) of a partition's entries for the databases first to last, both included.
-func CacheEntryRange(p ring.Partition, first, last uint8) (from, to []byte) {
+func CacheEntryRange(p ring.Partition, first, last Database) (from, to []byte) {
 	return cacheEntryHeader(p, first, 0), cacheEntryHeader(p, last+1, 0)
 }
 
-func cacheEntryHeader(p ring.Partition, database uint8, more int) []byte {
+func cacheEntryHeader(p ring.Partition, database Database, more int) []byte {
 	b := append(make([]byte, 0, cacheEntryHeaderBytes+more), prefixCacheEntry)
-	return append(binary.BigEndian.AppendUint32(b, uint32(p)), database)
+	return append(binary.BigEndian.AppendUint32(b, uint32(p)), byte(database))
 }
 
 // ParseCacheIndexKey returns the partition of a tally or an entry, and the key of an entry. ok is false for other store keys.

@@ -7,26 +7,63 @@ import (
 	"strings"
 )
 
-// Guarded keys are stored in the databases 1 to MaxDatabase. Database 0 has the ordinary keys.
+// Database is a database as disks, messages and backups have it. Users have other numbers; see DatabaseNumber.
+type Database uint8
+
+// The databases that have names. Guarded keys are stored in the databases 1 to MaxDatabase.
 const (
-	DefaultDatabase = 1
+	// OrdinaryDatabase has the ordinary keys and the rows.
+	OrdinaryDatabase Database = 0
+	// DefaultDatabase has the guarded keys of requests that name no database.
+	DefaultDatabase Database = 1
 	// GuardedZero is the database that Redis clients of a new cluster know as 0. Release 0.9 cannot read its keys.
-	GuardedZero = 16
-	MaxDatabase = GuardedZero
+	GuardedZero Database = MaxDatabase
 )
 
+// MaxDatabase is the highest Database, for range checks and for arrays that are indexed by database.
+const MaxDatabase = 16
+
+// AnyDatabase stands for all databases in a request that lists guarded keys.
+const AnyDatabase Database = 0
+
+// IsOrdinary reports whether the database has the ordinary keys. All others have guarded keys.
+func (d Database) IsOrdinary() bool { return d == OrdinaryDatabase }
+
+// Number returns the number under which the users of a new cluster find the database.
+func (d Database) Number() DatabaseNumber {
+	switch d {
+	case OrdinaryDatabase:
+		return RedisOrdinary
+	case GuardedZero:
+		return 0
+	default:
+		return DatabaseNumber(d)
+	}
+}
+
+// DatabaseNumber is a database as users name it: 0 to 15, or RedisOrdinary. Outside of the Redis protocol, 16 names GuardedZero too.
+type DatabaseNumber uint8
+
 // RedisOrdinary is the number under which Redis clients find the ordinary keys in every cluster.
-const RedisOrdinary = 100
+const RedisOrdinary DatabaseNumber = 100
+
+// Stored returns the database that the number names. zero is the one that the number 0 names, which operators can choose for Redis clients.
+func (n DatabaseNumber) Stored(zero Database) Database {
+	switch n {
+	case 0:
+		return zero
+	case RedisOrdinary:
+		return OrdinaryDatabase
+	}
+	return Database(n)
+}
 
 // GuardedDatabase returns the stored database for a user's number of a database with guarded keys, in which 0 stands for GuardedZero.
-func GuardedDatabase[N int | uint64](number N) (database uint8, err error) {
-	switch {
-	case number < 0 || number > MaxDatabase:
+func GuardedDatabase[N int | uint64](number N) (Database, error) {
+	if number < 0 || number > MaxDatabase {
 		return 0, fmt.Errorf("the database is %d; guarded keys are in databases 0 to 15", number)
-	case number == 0:
-		return GuardedZero, nil
 	}
-	return uint8(number), nil
+	return DatabaseNumber(number).Stored(GuardedZero), nil
 }
 
 // Databases is a set of databases. Database 0 stands for ordinary keys and rows.
@@ -36,15 +73,15 @@ type Databases uint32
 const AllDatabases Databases = 1<<(MaxDatabase+1) - 1
 
 // OnlyDatabase returns the set with one database, which must not exceed MaxDatabase.
-func OnlyDatabase(database uint8) Databases { return 1 << database }
+func OnlyDatabase(database Database) Databases { return 1 << database }
 
 // Has reports whether the set contains a database.
-func (d Databases) Has(database uint8) bool { return d&OnlyDatabase(database) != 0 }
+func (d Databases) Has(database Database) bool { return d&OnlyDatabase(database) != 0 }
 
 // All returns the databases in ascending order.
-func (d Databases) All() iter.Seq[uint8] {
-	return func(yield func(uint8) bool) {
-		for database := range uint8(MaxDatabase + 1) {
+func (d Databases) All() iter.Seq[Database] {
+	return func(yield func(Database) bool) {
+		for database := range Database(MaxDatabase + 1) {
 			if d.Has(database) && !yield(database) {
 				return
 			}
@@ -71,15 +108,15 @@ func ParseDatabases(text string) (set Databases, ok bool) {
 	return set, true
 }
 
-func parseDatabase(text string) (database uint8, ok bool) {
+func parseDatabase(text string) (database Database, ok bool) {
 	n, err := strconv.ParseUint(strings.TrimSpace(text), 10, 8)
-	return uint8(n), err == nil && n <= MaxDatabase
+	return Database(n), err == nil && n <= MaxDatabase
 }
 
 // String returns the set as ParseDatabases reads it.
 func (d Databases) String() string {
 	var parts []string
-	for database := uint8(0); database <= MaxDatabase; database++ {
+	for database := Database(0); database <= MaxDatabase; database++ {
 		if !d.Has(database) {
 			continue
 		}

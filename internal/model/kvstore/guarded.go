@@ -14,10 +14,10 @@ import (
 type GuardedKey struct{ data []byte }
 
 // NewGuardedKey returns a key in a database from 1 to MaxDatabase.
-func NewGuardedKey(database uint8, key Key) GuardedKey {
+func NewGuardedKey(database Database, key Key) GuardedKey {
 	b := make([]byte, guardedHeaderBytes, guardedHeaderBytes+key.Len())
 	copy(b, key.data[:KeyHeaderBytes])
-	b[0], b[KeyHeaderBytes] = prefixGuarded, database
+	b[0], b[KeyHeaderBytes] = prefixGuarded, byte(database)
 	return GuardedKey{append(b, key.Bytes()...)}
 }
 
@@ -30,7 +30,7 @@ func ParseGuardedKey(database uint64, client []byte) (GuardedKey, error) {
 	if err != nil {
 		return GuardedKey{}, err
 	}
-	return NewGuardedKey(uint8(database), key), nil
+	return NewGuardedKey(Database(database), key), nil
 }
 
 // GuardedKeyAt returns the GuardedKey of a store key for which IsGuardedKey holds. It shares its memory.
@@ -40,11 +40,11 @@ func GuardedKeyAt(storeKey []byte) GuardedKey { return GuardedKey{storeKey} }
 func (k GuardedKey) IsZero() bool { return k.data == nil }
 
 // Database returns the database, or 0 for the zero key.
-func (k GuardedKey) Database() uint8 {
+func (k GuardedKey) Database() Database {
 	if k.data == nil {
 		return 0
 	}
-	return k.data[KeyHeaderBytes]
+	return Database(k.data[KeyHeaderBytes])
 }
 
 // Bytes returns the client's key, or nil for the zero key.

@@ -57,12 +57,12 @@ type Limit struct {
 // KeyFilter selects data records, hints and guarded records by the client's key. The zero value matches all records.
 type KeyFilter struct {
 	Prefix   string
-	Database uint8 // of guarded keys; 0: any
+	Database Database // of guarded keys, or AnyDatabase
 }
 
 // Matches reports whether the filter selects the record at a store key.
 func (f KeyFilter) Matches(storeKey []byte) bool {
-	if f.Database != 0 && (!IsGuardedKey(storeKey) || GuardedKeyAt(storeKey).Database() != f.Database) {
+	if f.Database != AnyDatabase && (!IsGuardedKey(storeKey) || GuardedKeyAt(storeKey).Database() != f.Database) {
 		return false
 	}
 	client := storeKey[HeaderLen(storeKey):]

@@ -39,7 +39,7 @@ func (c *Cache) String() string {
 }
 
 // number returns the number that the database has in --cache-limit.
-func (c *Cache) number() int { return c.Database % kvstore.GuardedZero }
+func (c *Cache) number() kvstore.DatabaseNumber { return kvstore.Database(c.Database).Number() }
 
 func cachesOf(st *telemetry.ClusterStatus) (caches []Cache) {
 	for _, c := range st.Caches {

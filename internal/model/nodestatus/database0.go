@@ -47,7 +47,7 @@ func (n *noteList) addDatabase0(st *Status) {
 		"finds depend on its node; give all nodes the same value: %s", describeByValue(st.DifferentRedisDatabase0))
 	n.when(d.IgnoredSetting != "", "this node ignores --redis-database-0 %s, because the cluster's Redis database 0 is %s; "+
 		"remove the setting, or use 'dynamo layout set --redis-database-0 %[1]s'", d.IgnoredSetting, d.Meaning)
-	isLimited := slices.ContainsFunc(st.Caches, func(c Cache) bool { return c.Database == kvstore.GuardedZero })
+	isLimited := slices.ContainsFunc(st.Caches, func(c Cache) bool { return c.Database == int(kvstore.GuardedZero) })
 	n.when(isLimited && d.Meaning != "" && d.Meaning != decision.Guarded.String(),
 		"--cache-limit for database 0 does not apply to Redis clients, because the cluster's Redis database 0 is %s", d.Meaning)
 }

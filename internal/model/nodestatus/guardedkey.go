@@ -54,7 +54,7 @@ type GuardedValue struct {
 func GuardedKeyOf(st *telemetry.ClusterStatus, key kvstore.GuardedKey) GuardedKey {
 	p := st.Layouts.Newest().At(key.Position())
 	out := GuardedKey{
-		Database: key.Database(), Node: string(st.Self), Position: fmt.Sprintf("%016x", uint64(key.Position())), Partition: int(p),
+		Database: uint8(key.Database()), Node: string(st.Self), Position: fmt.Sprintf("%016x", uint64(key.Position())), Partition: int(p),
 		Groups: []Group{},
 	}
 	if st.Guard == nil {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Background is the state of a node's background work, for status and metrics.
@@ -37,7 +38,7 @@ type SpaceStatus struct {
 // CacheStatus describes a cache at one node.
 type CacheStatus struct {
 	core.CacheUsage
-	Database uint8
+	Database kvstore.Database
 	State    core.CacheState
 	Obstacle core.CacheObstacle
 	Limit    uint64        // the configured one

@@ -20,7 +20,7 @@ import (
 // Record is a key with its values.
 type Record struct {
 	Key      kvstore.Key
-	Database uint8 // of a guarded key; 0 for an ordinary one
+	Database kvstore.Database
 	// Digest tells apart the states of a key in one cluster; see Digest. That of a guarded key is its version. It is 0 if
 	// the key is gone.
 	Digest uint64
@@ -162,7 +162,7 @@ func appendName(b []byte, k kind, n Name) []byte {
 	if n.Key.IsRow() {
 		b = append(b, rowDatabase)
 	} else if k.hasDatabases() {
-		b = append(b, n.Database)
+		b = append(b, byte(n.Database))
 	}
 	return appendBytes(b, n.Key.Bytes())
 }
@@ -296,5 +296,5 @@ func (d *decoder) name(k kind) Name {
 		d.Check(errMalformed)
 		return Name{}
 	}
-	return Name{uint8(database), key}
+	return Name{kvstore.Database(database), key}
 }

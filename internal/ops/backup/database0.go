@@ -59,13 +59,11 @@ func (r *restoring) prepareDatabase0(head *Head, hasGuardedZero bool) error {
 	meaning, isKnown := decision.ParseMeaning(source)
 	switch {
 	case r.Database == nil:
-	case *r.Database == kvstore.RedisOrdinary:
-		r.only = new(uint8(0))
-	case *r.Database == 0 && meaning == decision.Guarded && hasGuardedZero:
-		// Without such keys the number can only mean the ordinary ones, as it does for operators who have no Redis clients.
-		r.only = new(uint8(kvstore.GuardedZero))
+	case meaning == decision.Guarded && hasGuardedZero:
+		r.only = new(decision.Guarded.Stored(*r.Database))
 	default:
-		r.only = r.Database
+		// Without such keys the number 0 can only mean the ordinary ones, as it does for operators who have no Redis clients.
+		r.only = new(decision.Ordinary.Stored(*r.Database))
 	}
 	if r.SkipGuarded && meaning != decision.Ordinary {
 		r.Nodes.tell(SkipWarning)
@@ -74,7 +72,7 @@ func (r *restoring) prepareDatabase0(head *Head, hasGuardedZero bool) error {
 		return CheckDatabase0(r.Database0, r.Nodes.Database0)
 	}
 	isEmpty := meaning == decision.Guarded && !hasGuardedZero
-	if isKnown && (isEmpty || !r.selectsDatabase(uint8(meaning))) {
+	if isKnown && (isEmpty || !r.selectsDatabase(meaning.Database())) {
 		return nil
 	}
 	return CheckDatabase0(source, r.Nodes.Database0)

@@ -60,8 +60,8 @@ func TestRestoreOfGuardedDatabase0(t *testing.T) {
 		"same meaning":     {"guarded", backup.RestoreOptions{}, 3},
 		"other meaning":    {"ordinary", backup.RestoreOptions{}, 0},
 		"overridden":       {"ordinary", backup.RestoreOptions{Database0: "ordinary"}, 3},
-		"database 0":       {"guarded", backup.RestoreOptions{Database: new(uint8(0))}, 1},
-		"database 100":     {"ordinary", backup.RestoreOptions{Database: new(uint8(kvstore.RedisOrdinary))}, 2},
+		"database 0":       {"guarded", backup.RestoreOptions{Database: new(kvstore.DatabaseNumber(0))}, 1},
+		"database 100":     {"ordinary", backup.RestoreOptions{Database: new(kvstore.RedisOrdinary)}, 2},
 		"skipping guarded": {"ordinary", backup.RestoreOptions{SkipGuarded: true}, 2},
 	} {
 		to, o := newCluster(t, 2, 2), test.options

@@ -12,7 +12,7 @@ import (
 
 // Name names an ordinary or a guarded key. The zero Name stands for no key.
 type Name struct {
-	Database uint8 // of a guarded key; 0 for an ordinary one
+	Database kvstore.Database
 	Key      kvstore.Key
 }
 
@@ -25,7 +25,7 @@ func GuardedName(key kvstore.GuardedKey) Name {
 func (n Name) IsZero() bool { return n.Key.IsZero() }
 
 // IsGuarded reports whether n names a guarded key.
-func (n Name) IsGuarded() bool { return n.Database != 0 }
+func (n Name) IsGuarded() bool { return !n.Database.IsOrdinary() }
 
 // Compare orders the keys of a partition: first the ordinary and then the guarded ones, each in the order of the store.
 func (n Name) Compare(o Name) int {
@@ -54,7 +54,7 @@ func (v *Value) Guarded() clientop.GuardedValue {
 
 // HasGuarded reports whether a block names guarded keys, which need a newer format than ordinary ones.
 func (b *Block) HasGuarded() bool {
-	return b.Through.IsGuarded() || slices.ContainsFunc(b.Records, func(r Record) bool { return r.Database != 0 })
+	return b.Through.IsGuarded() || slices.ContainsFunc(b.Records, func(r Record) bool { return !r.Database.IsOrdinary() })
 }
 
 // StoresGuarded reports whether a program that sends this FormatHeader can store guarded keys.

@@ -77,12 +77,12 @@ func (c *cluster) listGuarded(q *clientop.Request) *clientop.GuardedPage {
 	return page
 }
 
-func guardedKey(database uint8, key string) string {
+func guardedKey(database kvstore.Database, key string) string {
 	return string(kvstore.NewGuardedKey(database, kvstore.NewKey(key)).Data())
 }
 
 // putGuarded writes a guarded key, and gives the cluster a guard.
-func (c *cluster) putGuarded(database uint8, key string, v clientop.GuardedValue) {
+func (c *cluster) putGuarded(database kvstore.Database, key string, v clientop.GuardedValue) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v.Version = 1<<60 + c.guarded[guardedKey(database, key)].Version%1000 + 1
@@ -99,13 +99,13 @@ func text(s string) clientop.GuardedValue {
 // fillGuarded writes guarded keys of all kinds, also with the names of ordinary ones.
 func (c *cluster) fillGuarded() {
 	for i := range 60 {
-		c.putGuarded(uint8(1+i%15), fmt.Sprint("key-", i/2), text(fmt.Sprint("guarded-", i)))
+		c.putGuarded(kvstore.Database(1+i%15), fmt.Sprint("key-", i/2), text(fmt.Sprint("guarded-", i)))
 	}
 	c.putGuarded(1, "\xff\x00", clientop.GuardedValue{Type: types.Value})
 	c.putGuarded(2, "set", clientop.GuardedValue{Type: types.Set, Data: []byte("only Redis reads this")})
 	c.putGuarded(3, "map", clientop.GuardedValue{Type: types.Map, Data: []byte{1}, Expires: time.Now().Add(time.Hour).UnixNano()})
 	for i := range 4 {
-		c.putGuarded(uint8(4+i), "large", clientop.GuardedValue{Type: types.Value, Data: make([]byte, clientop.SmallGuardedBytes)})
+		c.putGuarded(kvstore.Database(4+i), "large", clientop.GuardedValue{Type: types.Value, Data: make([]byte, clientop.SmallGuardedBytes)})
 	}
 }
 

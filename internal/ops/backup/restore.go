@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -42,7 +43,7 @@ type RestoreOptions struct {
 	Prefix []byte
 	// Database, if not nil, is the only database to restore. kvstore.RedisOrdinary has the ordinary keys and the rows. So has 0,
 	// unless the backup has keys in a guarded Redis database 0.
-	Database *uint8
+	Database *kvstore.DatabaseNumber
 	// Database0, if not empty, counts in place of Head.RedisDatabase0.
 	Database0 string
 	// Replace also replaces the values of keys that differ from the backup.
@@ -82,7 +83,7 @@ type batch struct {
 type restoring struct {
 	*RestoreOptions
 	codec *Codec
-	only  *uint8 // the stored database for RestoreOptions.Database
+	only  *kvstore.Database // the stored database for RestoreOptions.Database
 
 	mu     sync.Mutex // guards the fields below
 	result Restoration
@@ -99,9 +100,9 @@ func (r *restoring) selects(rec *Record) bool {
 	return r.selectsDatabase(rec.Database) && bytes.HasPrefix(rec.Key.Name(), r.Prefix)
 }
 
-func (r *restoring) selectsDatabase(database uint8) bool {
+func (r *restoring) selectsDatabase(database kvstore.Database) bool {
 	otherDatabase := r.only != nil && database != *r.only
-	skipped := r.SkipGuarded && database != 0
+	skipped := r.SkipGuarded && !database.IsOrdinary()
 	return !otherDatabase && !skipped
 }
 

@@ -21,11 +21,11 @@ type Restored struct {
 
 // ListedKey is the name of a key in JSON.
 type ListedKey struct {
-	Key       string `json:"key,omitempty"`
-	KeyBase64 []byte `json:"key_base64,omitempty"` // in place of Key, if it is not UTF-8
-	Row       string `json:"row,omitempty"`        // the sort key, if Key is the name of a collection
-	RowBase64 []byte `json:"row_base64,omitempty"` // in place of Row, if it is not UTF-8
-	Database  uint8  `json:"database,omitzero"`    // of a guarded key
+	Key       string           `json:"key,omitempty"`
+	KeyBase64 []byte           `json:"key_base64,omitempty"` // in place of Key, if it is not UTF-8
+	Row       string           `json:"row,omitempty"`        // the sort key, if Key is the name of a collection
+	RowBase64 []byte           `json:"row_base64,omitempty"` // in place of Row, if it is not UTF-8
+	Database  kvstore.Database `json:"database,omitzero"`    // of a guarded key
 }
 
 // DifferentKey is a key that has kept other values than those of the backup.

@@ -32,5 +32,5 @@ func (n Name) ID() string {
 	if n.Key.IsRow() {
 		return string(append([]byte{rowDatabase}, RowOf(n.Key.Name(), n.Key.SortKey()).Bytes()...))
 	}
-	return string(append([]byte{n.Database}, n.Key.Bytes()...))
+	return string(append([]byte{byte(n.Database)}, n.Key.Bytes()...))
 }

@@ -54,7 +54,7 @@ func (c chain) highestVersion() (highest uint64) {
 // HighestIn returns the highest version of the guarded keys among records, or 0.
 func HighestIn(records []Record) (highest uint64) {
 	for i := range records {
-		if records[i].Database != 0 {
+		if !records[i].Database.IsOrdinary() {
 			highest = max(highest, records[i].Digest)
 		}
 	}

@@ -121,7 +121,7 @@ func (w *writer) note(f *frame, b *Block, counts []int, p ring.Partition) error 
 			continue
 		}
 		w.totals.Keys++
-		if b.Records[i].Database != 0 {
+		if !b.Records[i].Database.IsOrdinary() {
 			w.totals.Guarded++
 		}
 		if b.Records[i].Database == kvstore.GuardedZero {

@@ -14,7 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/ops/doctor"
 )
 
-func lockIn(database uint8) string {
+func lockIn(database kvstore.Database) string {
 	return string(kvstore.NewGuardedKey(database, kvstore.NewKey("lock")).Data())
 }
 

@@ -3,6 +3,7 @@ package doctor
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -66,15 +67,15 @@ const (
 
 // Damage is a damaged place.
 type Damage struct {
-	File      string  `json:"file,omitempty"`    // in the engine's folder
-	Offset    *int64  `json:"offset,omitempty"`  // in the file; nil if unknown
-	Record    string  `json:"record,omitempty"`  // description of the record, with its key escaped
-	Key       string  `json:"key,omitempty"`     // the client's key, escaped as in Go; empty if the record has none
-	Row       string  `json:"row,omitempty"`     // the sort key, escaped too, if Key is the name of a collection
-	Database  uint8   `json:"database,omitzero"` // of a guarded key
-	Partition *uint32 `json:"partition,omitempty"`
-	What      string  `json:"what"`
-	Cost      Cost    `json:"cost"`
+	File      string           `json:"file,omitempty"`    // in the engine's folder
+	Offset    *int64           `json:"offset,omitempty"`  // in the file; nil if unknown
+	Record    string           `json:"record,omitempty"`  // description of the record, with its key escaped
+	Key       string           `json:"key,omitempty"`     // the client's key, escaped as in Go; empty if the record has none
+	Row       string           `json:"row,omitempty"`     // the sort key, escaped too, if Key is the name of a collection
+	Database  kvstore.Database `json:"database,omitzero"` // of a guarded key
+	Partition *uint32          `json:"partition,omitempty"`
+	What      string           `json:"what"`
+	Cost      Cost             `json:"cost"`
 
 	position *ring.Position // of the key, which gives the partition when the layout is known; nil if there is no key
 }

@@ -16,21 +16,21 @@ import (
 // placement says in which databases of a cluster the lines of an import belong.
 type placement struct {
 	cluster nodestatus.RedisDatabase0
-	source  string // see ImportOptions.Database0
-	moveTo  *uint8 // see ImportOptions.MoveTo
+	source  string                  // see ImportOptions.Database0
+	moveTo  *kvstore.DatabaseNumber // see ImportOptions.MoveTo
 }
 
 // origin is what a line says about its database.
 type origin struct {
-	number  *uint8 // its field db
-	meaning string // its field redis_db0
+	number  *kvstore.DatabaseNumber // its field db
+	meaning string                  // its field redis_db0
 }
 
 // hiddenError is the error of a line whose key Redis clients might not find. It ends the import.
 type hiddenError struct{ error }
 
 // databaseOf returns the stored database for the number that Redis clients use.
-func (pl *placement) databaseOf(number uint8) uint8 {
+func (pl *placement) databaseOf(number kvstore.DatabaseNumber) kvstore.Database {
 	meaning, _ := decision.ParseMeaning(pl.cluster.Meaning) // ordinary in release 0.9
 	return meaning.Stored(number)
 }
@@ -39,15 +39,13 @@ func (pl *placement) databaseOf(number uint8) uint8 {
 func (p *parser) readDatabase(token json.Token) {
 	text := p.text("db", token)
 	n, err := strconv.ParseUint(text, 10, 8)
-	if err != nil || n > kvstore.MaxDatabase && n != kvstore.RedisOrdinary {
+	number := kvstore.DatabaseNumber(n)
+	if err != nil || n > kvstore.MaxDatabase && number != kvstore.RedisOrdinary {
 		p.failf("db is %s; it must be between 0 and 15, or %d", quote(text), kvstore.RedisOrdinary)
 		return
 	}
-	number := uint8(n)
 	p.origin.number = &number
-	if number != kvstore.RedisOrdinary {
-		p.record.Database = number
-	}
+	p.record.Database = decision.Ordinary.Stored(number) // place resolves the number 0
 }
 
 // readMeaning reads the field redis_db0.
@@ -65,7 +63,7 @@ func (p *parser) place(pl *placement) {
 	database := p.record.Database
 	saysZero := p.origin.number != nil && *p.origin.number == 0
 	// If the source had a guarded database 0, a move can only be meant for its ordinary keys.
-	moves := saysZero || database == uint8(meaning) || database == 0 && meaning == decision.Guarded
+	moves := saysZero || database == meaning.Database() || database.IsOrdinary() && meaning == decision.Guarded
 	// Only dynamo export writes timestamps and versions as a rule. Other lines were written for this cluster.
 	isExported := p.own.Timestamp != 0 || p.record.Digest != 0 || p.hasDatedSibling
 	switch {
@@ -74,7 +72,7 @@ func (p *parser) place(pl *placement) {
 		p.moveTo(pl.databaseOf(*pl.moveTo))
 	case saysZero:
 		p.moveTo(pl.databaseOf(0))
-	case pl.moveTo == nil && (isKnown && database == uint8(meaning) || !isKnown && isExported):
+	case pl.moveTo == nil && (isKnown && database == meaning.Database() || !isKnown && isExported):
 		if err := backup.CheckDatabase0(source, pl.cluster); err != nil && p.err == nil {
 			p.err = hiddenError{err}
 		}
@@ -82,19 +80,19 @@ func (p *parser) place(pl *placement) {
 }
 
 // moveTo changes the database of the record, and drops what that kind of key lacks.
-func (p *parser) moveTo(database uint8) {
+func (p *parser) moveTo(database kvstore.Database) {
 	r := &p.record
-	switch wasGuarded := r.Database != 0; {
-	case wasGuarded && database == 0:
+	switch wasGuarded := !r.Database.IsOrdinary(); {
+	case wasGuarded && database.IsOrdinary():
 		r.Digest = 0
-	case !wasGuarded && database != 0 && r.CountSiblings() < len(r.Values):
+	case !wasGuarded && !database.IsOrdinary() && r.CountSiblings() < len(r.Values):
 		p.failf("a sibling is a set or a map, but a guarded key has only one type; give each type a key and a line of its own")
-	case !wasGuarded && database != 0 && len(r.Values) > 0:
+	case !wasGuarded && !database.IsOrdinary() && len(r.Values) > 0:
 		// Redis clients have seen only the newest sibling.
 		newest := slices.MaxFunc(r.Values, func(a, b backup.Value) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
 		p.own.Type, p.own.Data, p.own.Expires = types.Value, newest.Data, newest.Expires
 		r.Values = nil
-	case !wasGuarded && database != 0:
+	case !wasGuarded && !database.IsOrdinary():
 		p.own.Timestamp = 0
 	}
 	r.Database = database

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
 
@@ -15,7 +16,7 @@ func TestPlacement(t *testing.T) {
 	)
 	guarded := nodestatus.RedisDatabase0{Meaning: "guarded"}
 	ordinary := nodestatus.RedisDatabase0{Meaning: "ordinary", Explicit: true}
-	toZero := new(uint8(0))
+	toZero := new(kvstore.DatabaseNumber(0))
 	for _, test := range []struct {
 		fields string
 		place  placement

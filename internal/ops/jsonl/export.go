@@ -74,7 +74,7 @@ func (e *Exported) add(lines *marker, r *backup.Record, database0 string) error 
 		return err
 	}
 	e.Keys++
-	if r.Database != 0 {
+	if !r.Database.IsOrdinary() {
 		e.Guarded++
 	}
 	return lines.add(text)

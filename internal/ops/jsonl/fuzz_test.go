@@ -31,7 +31,7 @@ func checkRoundTrip(t rapid.TB, want *backup.Record) {
 		t.Fatalf("%q, %v", text, err)
 	}
 	got, _, err := new(placement).parse(text, now, nil)
-	if got.Database == 0 {
+	if got.Database.IsOrdinary() {
 		got.Digest = want.Digest // it is not exported
 	}
 	got.HasTTL = want.HasTTL // an export has the expiry instead
@@ -110,13 +110,13 @@ func TestAnyRecordSurvives(t *testing.T) {
 		r := backup.Record{Key: kvstore.NewKey(data.Draw(t, "key") + "k")}
 		typ, siblings := rapid.SampledFrom([]types.Type{types.None, types.Set, types.Map}).Draw(t, "type"), 1
 		if rapid.Bool().Draw(t, "guarded") {
-			r.Database, r.Digest = rapid.Uint8Range(1, kvstore.MaxDatabase).Draw(t, "db"), rapid.Uint64Max(clientop.MaxRestoredVersion).Draw(t, "version")
+			r.Database, r.Digest = kvstore.Database(rapid.Uint8Range(1, kvstore.MaxDatabase).Draw(t, "db")), rapid.Uint64Max(clientop.MaxRestoredVersion).Draw(t, "version")
 		} else if typ == types.None {
 			siblings = rapid.IntRange(1, 3).Draw(t, "siblings")
 		}
 		for range siblings {
 			v := backup.Value{Type: typ, Data: []byte(data.Draw(t, "value")), Expires: rapid.OneOf(rapid.Just[int64](0), times).Draw(t, "expires")}
-			if r.Database == 0 {
+			if r.Database.IsOrdinary() {
 				v.Timestamp = times.Draw(t, "timestamp")
 			}
 			if typ != types.None {
@@ -129,7 +129,7 @@ func TestAnyRecordSurvives(t *testing.T) {
 					fields = append(fields, types.Field{Name: []byte(name), Value: []byte(content[name])})
 				}
 				v.Data = kinds.NewStoredFields(fields)
-				if r.Database != 0 {
+				if !r.Database.IsOrdinary() {
 					v.Data = kinds.EncodeFields(fields)
 				}
 			}

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 )
 
@@ -33,7 +34,7 @@ type ImportOptions struct {
 	// Database0, if not empty, is the meaning of Redis database 0 in the cluster of the lines, whatever they record.
 	Database0 string
 	// MoveTo, if not nil, is the Redis database that gets the keys of that database 0, and the ordinary ones.
-	MoveTo  *uint8
+	MoveTo  *kvstore.DatabaseNumber
 	Mapping Mapping
 	Zone    *time.Location // of times that have none; nil: their lines are bad
 	// Progress is called often, from several goroutines, with the bytes that were read from the input.
@@ -140,8 +141,8 @@ func (m *importing) accept(object []byte) (_ backup.Record, ok bool) {
 		m.noteBad(r.Name(), err)
 		return r, false
 	}
-	if !bytes.HasPrefix(r.Key.Name(), m.Prefix) || m.SkipGuarded && r.Database != 0 {
-		if m.SkipGuarded && r.Database != 0 && r.Database == m.placement.databaseOf(0) && !slices.Contains(m.result.Warnings, skipWarning) {
+	if !bytes.HasPrefix(r.Key.Name(), m.Prefix) || m.SkipGuarded && !r.Database.IsOrdinary() {
+		if m.SkipGuarded && !r.Database.IsOrdinary() && r.Database == m.placement.databaseOf(0) && !slices.Contains(m.result.Warnings, skipWarning) {
 			m.warn(skipWarning)
 		}
 		m.result.Skipped++

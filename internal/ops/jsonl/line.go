@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kinds"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/osutil/safejson"
@@ -17,11 +18,11 @@ import (
 
 // line is a key as it is exported. Bytes that are not UTF-8 are in base64, in the same fields as in the HTTP API.
 type line struct {
-	Key       string `json:"key,omitempty"`
-	KeyBase64 []byte `json:"key_base64,omitempty"`
-	Row       string `json:"row,omitempty"` // the sort key, if the key is the name of a collection
-	RowBase64 []byte `json:"row_base64,omitempty"`
-	Database  uint8  `json:"db,omitzero"`
+	Key       string           `json:"key,omitempty"`
+	KeyBase64 []byte           `json:"key_base64,omitempty"`
+	Row       string           `json:"row,omitempty"` // the sort key, if the key is the name of a collection
+	RowBase64 []byte           `json:"row_base64,omitempty"`
+	Database  kvstore.Database `json:"db,omitzero"`
 	content
 	Siblings []content `json:"siblings,omitempty"`
 	Version  uint64    `json:"version,omitzero,string"` // a string, because jq and JavaScript round large numbers
@@ -51,7 +52,7 @@ func encode(r *backup.Record, database0 string) ([]byte, error) {
 	} else {
 		l.Database0 = database0
 	}
-	if r.Database != 0 {
+	if !r.Database.IsOrdinary() {
 		l.Version = r.Digest
 	}
 	for i := range r.Values {
@@ -70,9 +71,9 @@ func encode(r *backup.Record, database0 string) ([]byte, error) {
 }
 
 // fill sets c to a value of a key in a database.
-func (c *content) fill(database uint8, v *backup.Value) error {
+func (c *content) fill(database kvstore.Database, v *backup.Value) error {
 	c.Expires, c.Timestamp = timeOf(v.Expires), timeOf(v.Timestamp)
-	if database != 0 {
+	if !database.IsOrdinary() {
 		return c.fillGuarded(v.Guarded())
 	}
 	if v.Type != types.Set && v.Type != types.Map {

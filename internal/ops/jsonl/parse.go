@@ -45,7 +45,7 @@ func (pl *placement) parse(object []byte, now time.Time, zone *time.Location) (b
 		p.completeRow(p.record.Key.Bytes(), *p.row)
 	}
 	p.complete()
-	if p.record.Database == 0 {
+	if p.record.Database.IsOrdinary() {
 		// Nodes derive the ID of the write from the digest, and execute an ID only once. So it must be the same when a
 		// line is imported again, and differ when the line has changed.
 		p.record.Digest = max(1, xxhash.Sum64(object))
@@ -193,7 +193,7 @@ func (p *parser) addField(typ types.Type, name, value []byte) {
 // completeRow turns the key into the name of a collection.
 func (p *parser) completeRow(collection, sortKey []byte) {
 	switch {
-	case p.record.Database != 0:
+	case !p.record.Database.IsOrdinary():
 		p.failf("a row cannot be guarded; remove row or db")
 	case len(collection) > id.MaxCollectionBytes:
 		p.failf("the key has %d bytes; a collection name has at most %d", len(collection), id.MaxCollectionBytes)
@@ -207,7 +207,7 @@ func (p *parser) completeRow(collection, sortKey []byte) {
 // complete checks the fields against each other, and gives the record its values.
 func (p *parser) complete() {
 	r, v := &p.record, p.own
-	guarded, hasSiblings := r.Database != 0, len(r.Values) > 0
+	guarded, hasSiblings := !r.Database.IsOrdinary(), len(r.Values) > 0
 	switch {
 	case r.Key.IsZero():
 		p.failf("it has no key; write, for example, %s", example)
@@ -242,7 +242,7 @@ func (p *parser) encodeFields(typ types.Type) []byte {
 	if len(p.fields) == 0 {
 		p.failf("the %s is empty, and such a key does not exist; remove the line", typ)
 	}
-	if p.record.Database == 0 && len(p.fields) > types.MaxFields {
+	if p.record.Database.IsOrdinary() && len(p.fields) > types.MaxFields {
 		p.failf("the %s has more than %d members or fields; use several keys, or add db for a guarded key", typ, types.MaxFields)
 	}
 	slices.SortFunc(p.fields, func(a, b types.Field) int { return bytes.Compare(a.Name, b.Name) })
@@ -254,11 +254,11 @@ func (p *parser) encodeFields(typ types.Type) []byte {
 		return same
 	})
 	for _, f := range unique {
-		if p.record.Database == 0 && len(f.Name) > id.MaxKeyBytes {
+		if p.record.Database.IsOrdinary() && len(f.Name) > id.MaxKeyBytes {
 			p.failf("a member or the name of a field has %d bytes; at most %d are allowed", len(f.Name), id.MaxKeyBytes)
 		}
 	}
-	if p.record.Database == 0 {
+	if p.record.Database.IsOrdinary() {
 		return kinds.NewStoredFields(unique)
 	}
 	return kinds.EncodeFields(unique)

@@ -64,7 +64,7 @@ func (p *parser) readScores(field string, first json.Token) {
 // encodeScores checks and encodes the sorted set.
 func (p *parser) encodeScores() []byte {
 	switch {
-	case p.record.Database == 0:
+	case p.record.Database.IsOrdinary():
 		p.failf("only guarded databases have sorted sets; add db")
 	case len(p.scores) == 0:
 		p.failf("the sorted set is empty, and such a key does not exist; remove the line")

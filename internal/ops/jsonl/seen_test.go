@@ -18,7 +18,7 @@ func TestSeen(t *testing.T) {
 	const keys = firstBuckets*bucketBytes/slotBytes + 1000
 	for round := range uint64(2) {
 		for i := range uint64(keys) {
-			name := backup.Name{Database: uint8(i % 2), Key: kvstore.NewKey(fmt.Sprint(i / 2))}
+			name := backup.Name{Database: kvstore.Database(i % 2), Key: kvstore.NewKey(fmt.Sprint(i / 2))}
 			if got, err := s.first(name, round*keys+i+1); got != round*(i+1) || err != nil {
 				t.Fatalf("round %d: key %d was on line %d, %v", round, i, got, err)
 			}

@@ -25,7 +25,7 @@ func digests(items []clientop.Item, at int64) []backup.Record {
 
 // knownOrdinary returns the number of ordinary keys among the known ones, which they begin with.
 func (r *Reader) knownOrdinary() int {
-	return sort.Search(len(r.query.Known.Records), func(i int) bool { return r.query.Known.Records[i].Database != 0 })
+	return sort.Search(len(r.query.Known.Records), func(i int) bool { return !r.query.Known.Records[i].Database.IsOrdinary() })
 }
 
 // clip returns how far an answer may reach whose page ends at through: no further than the known keys.

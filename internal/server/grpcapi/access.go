@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -86,7 +87,7 @@ func (s *Service) turnAway(ctx context.Context, op clientop.Op, f *failure) erro
 
 // usedKeys names the keys for which a request needs rights.
 type usedKeys struct {
-	database uint8  // 0 for ordinary keys and rows
+	database kvstore.Database
 	name     string // a key, a collection or a prefix
 }
 
@@ -148,7 +149,7 @@ func keysIn(message any) string {
 }
 
 // databaseIn returns the database of a request. The result for an invalid number does not matter, because the method refuses it.
-func databaseIn(message any) (database uint8) {
+func databaseIn(message any) (database kvstore.Database) {
 	switch m := message.(type) {
 	case *dynamov1.GetExpiryRequest:
 		database, _ = parseAnyDatabase(m.Database)

@@ -7,6 +7,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -43,7 +44,7 @@ func (s *Service) parseSetExpiry(q *clientop.Request, m *dynamov1.SetExpiryReque
 }
 
 // parseAnyDatabase returns a database of guarded keys, or 0 for ordinary keys.
-func parseAnyDatabase(n uint32) (uint8, error) {
+func parseAnyDatabase(n uint32) (kvstore.Database, error) {
 	if n == 0 {
 		return 0, nil
 	}

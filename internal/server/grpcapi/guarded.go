@@ -70,8 +70,8 @@ func parseGuardedKey(q *clientop.Request, op clientop.Op, m guardedKeyed) (err e
 	return err
 }
 
-func parseDatabase(n uint32) (uint8, error) {
-	return rules.DatabaseOf(uint64(cmp.Or(n, kvstore.DefaultDatabase)))
+func parseDatabase(n uint32) (kvstore.Database, error) {
+	return rules.DatabaseOf(uint64(cmp.Or(n, uint32(kvstore.DefaultDatabase))))
 }
 
 // parseGuardedWrite parses a delete, or all of a put except its value.

@@ -70,7 +70,7 @@ func (s *Server) accessTo(r *http.Request, keys string) func(context.Context) er
 
 // inDatabaseOf limits a need to the database of a request. Requests such as backups keep their need for all databases.
 func inDatabaseOf(r *http.Request, pattern string, need users.Need) users.Need {
-	var database uint8
+	var database kvstore.Database
 	switch pattern {
 	case keyPrefix, keysPath, countersPrefix, setsPrefix, mapsPrefix, rowsPrefix, rangePrefix, watchPrefix, collectionPrefix, collectionsPath:
 		return need.In(0)

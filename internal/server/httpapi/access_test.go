@@ -192,7 +192,7 @@ func TestTransfersWithRightsForPrefix(t *testing.T) {
 	const restore = "POST /v1/restore?dry_run"
 	for _, tt := range []struct {
 		request, prefix, key string
-		database             uint8
+		database             kvstore.Database
 		want                 int
 	}{
 		{restore, "cart%2F", "cart/1", 0, http.StatusOK},

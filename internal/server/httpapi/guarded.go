@@ -197,7 +197,7 @@ func eachGuardedParam(r *http.Request, names []string, f func(name, value string
 	return eachParam(r.URL.RawQuery, names, "", f)
 }
 
-func parseDatabase(name, value string) (uint8, error) {
+func parseDatabase(name, value string) (kvstore.Database, error) {
 	n, err := strconv.ParseUint(strings.TrimSpace(value), 10, 64)
 	if err != nil {
 		return 0, rules.Invalidf("%s is %q; it must be a number between 0 and 15", name, value)

@@ -77,7 +77,7 @@ func (s *Server) sendKeys(w http.ResponseWriter, r *http.Request, q rules.KeysQu
 
 // parseConfirmDeletes adds the value of HeaderConfirmDeletes, which may be empty, to the query of a list.
 func (s *Server) parseConfirmDeletes(q *rules.KeysQuery, value string) (err error) {
-	q.Options.ForWrite = value != "" && q.Database == 0
+	q.Options.ForWrite = value != "" && q.Database.IsOrdinary()
 	if !q.Options.ForWrite || value == "default" {
 		return nil
 	}

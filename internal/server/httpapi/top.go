@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
@@ -47,7 +48,7 @@ func (s *Server) top(w http.ResponseWriter, r *http.Request) {
 	s.overviews.Release(1) // before the answer, which a client may read slowly
 	ctx := r.Context()
 	session := s.sessionOf(r)
-	report.Hide(func(database uint8, name string) bool {
+	report.Hide(func(database kvstore.Database, name string) bool {
 		return session.Check(ctx, users.NeedOfOp(clientop.OpGet).In(database), name) == nil
 	})
 	if session.Check(ctx, users.NeedOfAdmin(), "") != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -37,7 +38,7 @@ func (s *Server) getTTL(w http.ResponseWriter, r *http.Request) {
 func (s *Server) setTTL(w http.ResponseWriter, r *http.Request) {
 	c := &keyRequest{Op: clientop.OpUpdate}
 	database, err := s.parseTTLRequest(c, r)
-	if err == nil && database == 0 {
+	if err == nil && database.IsOrdinary() {
 		err = c.parseAttemptHeaders(r)
 	}
 	err = cmp.Or(err, refuseReplacing(c), rules.SetExpiry(&c.Request, database, c.lifetime, time.Now()))
@@ -47,7 +48,7 @@ func (s *Server) setTTL(w http.ResponseWriter, r *http.Request) {
 }
 
 // parseTTLRequest parses a request for an expiry, and returns its database. That is 0 for an ordinary key.
-func (s *Server) parseTTLRequest(c *keyRequest, r *http.Request) (database uint8, err error) {
+func (s *Server) parseTTLRequest(c *keyRequest, r *http.Request) (database kvstore.Database, err error) {
 	if r.URL.Query().Has("db") {
 		c.Guarded = new(clientop.Guarded)
 		err = cmp.Or(s.parseGuarded(c, r), refuseTTLConditions(r.Header))

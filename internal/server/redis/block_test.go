@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
@@ -160,7 +161,7 @@ func TestCommandsWithSeveralKeysAreAtomic(t *testing.T) {
 		s.pipe([]string{"MSET a 1 b 2", "MGET a b c", "EXISTS a a c", "DEL a b c"}, "+OK", "*3", "1", "2", "$-1", ":2", ":2")
 		s.pipe([]string{"MSET a 1 a 2", "MGET a a", "EXISTS a a", "DEL a a"}, "+OK", "*2", "2", "2", ":2", ":1")
 		s.wantWrites(4)
-		s.server.Unordered = []uint8{1}
+		s.server.Unordered = []kvstore.Database{1}
 		s.pipe([]string{"MSET a 1 b 2"}, "+OK")
 		s.wantWrites(6)
 	})

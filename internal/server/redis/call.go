@@ -37,7 +37,7 @@ type call struct {
 	observed observed
 
 	// The order of calls depends on these fields. The goroutine that reads commands sets them.
-	database uint8
+	database kvstore.Database
 	keys     int         // number of keys, or allKeys
 	key      kvstore.Key // the first one
 	writes   bool

@@ -27,13 +27,13 @@ const maxSeenTransactions = 10_000
 
 // Target is a kind of database, and what it would refuse of an application's commands.
 type Target struct {
-	Database        uint8     `json:"database"`         // as clients select it; 0 stands for 0 and 2 to 15
-	LocalConditions bool      `json:"local_conditions"` // always false; release 0.9 has also judged --redis-conditions
-	Refused         []Finding `json:"refused"`          // in the order of their first lines
+	Database        kvstore.DatabaseNumber `json:"database"`         // as clients select it; 0 stands for 0 and 2 to 15
+	LocalConditions bool                   `json:"local_conditions"` // always false; release 0.9 has also judged --redis-conditions
+	Refused         []Finding              `json:"refused"`          // in the order of their first lines
 }
 
 // stored returns the stored database of the target in a new cluster.
-func (t *Target) stored() uint8 { return decision.Guarded.Stored(t.Database) }
+func (t *Target) stored() kvstore.Database { return decision.Guarded.Stored(t.Database) }
 
 // Finding counts the commands that a Target would refuse for one reason.
 type Finding struct {
@@ -46,21 +46,21 @@ type Finding struct {
 
 // Usage is what an application does with one database of its Redis.
 type Usage struct {
-	Database        uint8    `json:"redis_database"`
-	Commands        int      `json:"commands"`
-	LargestArgument int      `json:"largest_argument_bytes"`
-	LargestWrite    int      `json:"largest_write_bytes"` // what MaxValueBytes must allow
-	UnseenScripts   int      `json:"unseen_scripts"`      // calls of EVALSHA whose source is not in the input
-	Targets         []Target `json:"targets"`
+	Database        kvstore.DatabaseNumber `json:"redis_database"`
+	Commands        int                    `json:"commands"`
+	LargestArgument int                    `json:"largest_argument_bytes"`
+	LargestWrite    int                    `json:"largest_write_bytes"` // what MaxValueBytes must allow
+	UnseenScripts   int                    `json:"unseen_scripts"`      // calls of EVALSHA whose source is not in the input
+	Targets         []Target               `json:"targets"`
 }
 
 // Checker finds out what a node would refuse of the commands that a Redis has executed. It uses the tables and the commands of the server.
 type Checker struct {
 	catalogue      catalogue
 	scripts        *script.Engine
-	usages         map[uint8]*Usage
+	usages         map[kvstore.DatabaseNumber]*Usage
 	transactions   map[string]*seenTransaction // by client
-	scriptDatabase uint8                       // of the latest command that is not part of a script
+	scriptDatabase kvstore.DatabaseNumber      // of the latest command that is not part of a script
 
 	// Redis shows the commands of a script or transaction without others between them, so only the latest one needs trials.
 	ordinary, guarded *trial
@@ -69,8 +69,8 @@ type Checker struct {
 
 // seenTransaction describes the commands since a MULTI, and the WATCH before it.
 type seenTransaction struct {
-	keys      map[uint64]bool // hashes, and at most one more than a transaction can have
-	databases map[uint8]bool  // of the keys
+	keys      map[uint64]bool                 // hashes, and at most one more than a transaction can have
+	databases map[kvstore.DatabaseNumber]bool // of the keys
 	size      int64
 	began     bool // false: there was only WATCH so far
 }
@@ -94,7 +94,7 @@ func (c *seenCommand) isAlone() bool { return !c.FromScript() && c.transaction =
 
 // NewChecker returns a Checker that has seen no command.
 func NewChecker() *Checker {
-	k := &Checker{catalogue: newCatalogue(), usages: map[uint8]*Usage{}, transactions: map[string]*seenTransaction{}}
+	k := &Checker{catalogue: newCatalogue(), usages: map[kvstore.DatabaseNumber]*Usage{}, transactions: map[string]*seenTransaction{}}
 	k.scripts = script.NewEngine(k.catalogue.specs)
 	k.beginTrials(nil)
 	return k
@@ -158,11 +158,11 @@ func longest(args [][]byte) (n int) {
 	return n
 }
 
-func (k *Checker) usageOf(database uint8) *Usage {
+func (k *Checker) usageOf(database kvstore.DatabaseNumber) *Usage {
 	if k.usages[database] == nil {
 		none := []Finding{}
 		k.usages[database] = &Usage{Database: database, Targets: []Target{
-			{Database: 0, Refused: none}, {Database: kvstore.DefaultDatabase, Refused: none}, {Database: kvstore.RedisOrdinary, Refused: none},
+			{Database: 0, Refused: none}, {Database: kvstore.DefaultDatabase.Number(), Refused: none}, {Database: kvstore.RedisOrdinary, Refused: none},
 		}}
 	}
 	return k.usages[database]
@@ -224,7 +224,7 @@ func (k *Checker) transactionOf(client string) *seenTransaction {
 	if len(k.transactions) == maxSeenTransactions {
 		clear(k.transactions)
 	}
-	t := &seenTransaction{keys: map[uint64]bool{}, databases: map[uint8]bool{}}
+	t := &seenTransaction{keys: map[uint64]bool{}, databases: map[kvstore.DatabaseNumber]bool{}}
 	k.transactions[client] = t
 	return t
 }
@@ -241,7 +241,7 @@ func (t *seenTransaction) addKeys(c *seenCommand) {
 // judge returns why a target would refuse a command, and the name under which a node would count that.
 func (k *Checker) judge(c *seenCommand, t *Target) (string, refusal.Reason) {
 	cmd := k.catalogue.tableOf(t.stored(), false)[c.name]
-	hasConditions := t.stored() != 0
+	hasConditions := !t.stored().IsOrdinary()
 	switch sub := refusedSubcommand(&c.row, c.Args); {
 	case c.FromScript() && !hasConditions: // the script itself is refused
 		return "", refusal.None
@@ -290,7 +290,7 @@ func (c *seenCommand) exceedsLimit() bool {
 // judgeData returns why a target that has a command would refuse its data.
 func (c *seenCommand) judgeData(t *Target) refusal.Reason {
 	ofTrial := c.ifOrdinary
-	if t.stored() != 0 {
+	if !t.stored().IsOrdinary() {
 		ofTrial = c.ifGuarded
 	}
 	tooLargeArgument := c.largest > id.MaxValueBytes && !c.row.Has(commands.Publishes)
@@ -307,7 +307,7 @@ func (k *Checker) judgeInTransaction(c *seenCommand, cmd *command, t *Target) (s
 	case len(c.keys) == 0:
 	case len(seen.databases) > 1:
 		return c.name, refusal.InTransaction
-	case t.stored() == 0 && len(seen.keys) > 1:
+	case t.stored().IsOrdinary() && len(seen.keys) > 1:
 		return "multi", refusal.NeedsGuarded
 	case len(seen.keys) > clientop.MaxTransactionKeys, seen.size > transactionLimit(t.stored()):
 		return c.name, refusal.Limit

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kinds"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // trial executes one command, script or transaction of a recording with the server's own code, so that a Checker meets the same
@@ -67,7 +68,7 @@ func (t *trial) run(c *seenCommand, spec *exec.Spec) refusal.Reason {
 	return refusal.None
 }
 
-func (t *trial) runForEachKey(spec *exec.Spec, database uint8, args [][]byte) refusal.Reason {
+func (t *trial) runForEachKey(spec *exec.Spec, database kvstore.DatabaseNumber, args [][]byte) refusal.Reason {
 	for part := range slices.Chunk(args[1:], spec.Step()) {
 		undo := t.env.Recording.Mark()
 		if why := t.runTogether(spec, database, slices.Concat(args[:1], part)); why != refusal.None {
@@ -81,7 +82,7 @@ func (t *trial) runForEachKey(spec *exec.Spec, database uint8, args [][]byte) re
 }
 
 // runTogether executes a command on the values that the earlier ones have left.
-func (t *trial) runTogether(spec *exec.Spec, database uint8, args [][]byte) refusal.Reason {
+func (t *trial) runTogether(spec *exec.Spec, database kvstore.DatabaseNumber, args [][]byte) refusal.Reason {
 	cmd, line := spec.ParseIn(database, args)
 	if line != "" || len(cmd.Key) == 0 { // Redis refuses wrong arguments too, and exceedsLimit finds an empty key
 		return refusal.None

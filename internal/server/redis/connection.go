@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -62,15 +63,15 @@ func selectDB(c *call, args [][]byte) {
 	case !isDatabase(n):
 		c.refuse("ERR DB index is out of range")
 	case c.session.transaction != nil:
-		c.session.transaction.selected = uint8(n)
+		c.session.transaction.selected = kvstore.DatabaseNumber(n)
 		c.queue(args, replyOK)
 	default:
-		c.session.use(uint8(n))
+		c.session.use(kvstore.DatabaseNumber(n))
 	}
 }
 
 // use selects a database.
-func (t *session) use(number uint8) {
+func (t *session) use(number kvstore.DatabaseNumber) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.selected = number

@@ -7,11 +7,11 @@ import (
 
 // redisDatabases is the number of databases that clients are told. Tools select each of them, so it does not count
 // kvstore.RedisOrdinary.
-const redisDatabases = kvstore.GuardedZero
+const redisDatabases = kvstore.MaxDatabase
 
 // isDatabase reports whether clients can select a number.
 func isDatabase(number int) bool {
-	return number >= 0 && number < redisDatabases || number == kvstore.RedisOrdinary
+	return number >= 0 && number < redisDatabases || number == int(kvstore.RedisOrdinary)
 }
 
 // followDatabase0 takes the present meaning of database 0 for the next command. It returns false if the connection must end.
@@ -36,27 +36,30 @@ func (t *session) followDatabase0() bool {
 }
 
 // databaseOf returns the stored database for a client's number.
-func (t *session) databaseOf(number uint8) uint8 { return t.database0.Stored(number) }
+func (t *session) databaseOf(number kvstore.DatabaseNumber) kvstore.Database {
+	return t.database0.Stored(number)
+}
 
 // numberOf returns the number under which the client finds a stored database. ok is false if there is none.
-func (t *session) numberOf(database uint8) (number uint8, ok bool) {
+func (t *session) numberOf(database kvstore.Database) (number kvstore.DatabaseNumber, ok bool) {
 	switch database {
 	case t.databaseOf(t.selected):
 		return t.selected, true
 	case t.databaseOf(0):
 		return 0, true
-	case 0:
-		return kvstore.RedisOrdinary, true
+	default:
+		return database.Number(), database != kvstore.GuardedZero
 	}
-	return database, database != kvstore.GuardedZero
 }
 
 // reportedNumber returns the number that the status gives a stored database, so that operators recognize their clients' URLs.
-func (s *Server) reportedNumber(database uint8) uint8 {
-	if database == 0 && s.Database0 != nil {
-		if meaning, _ := s.Database0(); meaning != decision.Ordinary {
-			return kvstore.RedisOrdinary
-		}
+func (s *Server) reportedNumber(database kvstore.Database) kvstore.DatabaseNumber {
+	meaning := decision.Ordinary
+	if s.Database0 != nil {
+		meaning, _ = s.Database0()
 	}
-	return database % kvstore.GuardedZero
+	if database.IsOrdinary() && meaning == decision.Ordinary {
+		return 0
+	}
+	return database.Number()
 }

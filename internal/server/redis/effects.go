@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/sentinel"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -29,7 +30,7 @@ func (c *call) collectEffects() *exec.Effects {
 }
 
 // MayUse implements exec.Client.
-func (e *effects) MayUse(database uint8, name []byte, readOnly bool) string {
+func (e *effects) MayUse(database kvstore.Database, name []byte, readOnly bool) string {
 	t := e.call.session
 	if database != e.call.database {
 		e.Refuse("eval", refusal.InTransaction)

@@ -52,7 +52,7 @@ func (t *session) execute(args [][]byte) error {
 }
 
 // nextSelected returns the client's number for the database of the next command.
-func (t *session) nextSelected() uint8 {
+func (t *session) nextSelected() kvstore.DatabaseNumber {
 	if t.transaction != nil {
 		return t.transaction.selected
 	}
@@ -60,7 +60,7 @@ func (t *session) nextSelected() uint8 {
 }
 
 // database returns the stored database of the next command.
-func (t *session) database() uint8 { return t.databaseOf(t.nextSelected()) }
+func (t *session) database() kvstore.Database { return t.databaseOf(t.nextSelected()) }
 
 // table returns the commands of the selected database.
 func (t *session) table() map[string]*command {
@@ -170,7 +170,7 @@ func (c *call) allows(need users.Need, keys string) bool {
 }
 
 // mayUse returns a *rules.Refused if the client may not use a key as Command.AccessTo says.
-func (t *session) mayUse(access commands.Flags, database uint8, key kvstore.Key) error {
+func (t *session) mayUse(access commands.Flags, database kvstore.Database, key kvstore.Key) error {
 	if access&commands.Reads != 0 {
 		if err := t.allows(t.server.needs.read.In(database), key.String()); err != nil {
 			return err

@@ -1,7 +1,9 @@
 package redis
 
+import "github.com/dynamo-kv/dynamo/internal/model/kvstore"
+
 // Commands returns the names of all commands of a database, and whether each is refused.
-func Commands(database uint8) map[string]bool {
+func Commands(database kvstore.Database) map[string]bool {
 	k := newCatalogue()
 	out := map[string]bool{}
 	for name, cmd := range k.tableOf(database, false) {

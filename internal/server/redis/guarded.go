@@ -83,11 +83,11 @@ func (c *call) start(cmd exec.Command, size int64) *exec.Reply {
 	switch {
 	case len(cmd.Others) >= clientop.MaxTransactionKeys:
 		c.unsupported(refusal.Limit, exec.TooManyKeys())
-	case len(cmd.Others) > 0 && c.database == 0:
+	case len(cmd.Others) > 0 && c.database.IsOrdinary():
 		c.startWithOthers(cmd, size, keep)
 	case len(cmd.Others) > 0 && schedule.CheckKeys(cmd.Keys()) != "":
 		c.unsupported(refusal.Limit, schedule.CheckKeys(cmd.Keys()))
-	case cmd.Key != nil && c.database == 0:
+	case cmd.Key != nil && c.database.IsOrdinary():
 		c.startOrdinary(cmd, size, keep)
 	case cmd.Key != nil:
 		c.startJob(cmd, size, keep)

@@ -120,7 +120,7 @@ func (t *session) describeKeys(st *telemetry.ClusterStatus) string {
 	}
 	var lines [kvstore.RedisOrdinary + 1]string
 	for database, stored := range s.StoredKeys() {
-		if number, visible := t.numberOf(uint8(database)); visible && stored > 0 {
+		if number, visible := t.numberOf(kvstore.Database(database)); visible && stored > 0 {
 			keys := stored * uint64(layout.Partitions()) / uint64(layout.Load(st.Self))
 			lines[number] = fmt.Sprintf("db%d:keys=%d,expires=0,avg_ttl=0\n", number, keys)
 		}

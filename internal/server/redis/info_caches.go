@@ -5,11 +5,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // evictionPolicy returns Redis' name for the policy of a database. Job queues check it, and warn if their keys can be evicted.
-func evictionPolicy(caches []telemetry.CacheStatus, database uint8) string {
+func evictionPolicy(caches []telemetry.CacheStatus, database kvstore.Database) string {
 	if slices.ContainsFunc(caches, func(c telemetry.CacheStatus) bool { return c.Database == database }) {
 		return "allkeys-lru"
 	}

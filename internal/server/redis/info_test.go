@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
@@ -39,7 +40,7 @@ func TestKeyspaceHasTheNumbersOfTheClient(t *testing.T) {
 	for selected, want := range []string{
 		"db0:keys=12 db1:keys=11 db100:keys=10 ", "db0:keys=12 db1:keys=11 db100:keys=10 ", "db1:keys=11 db2:keys=12 db100:keys=10 ",
 	} {
-		s := &session{server: server, selected: uint8(selected), database0: 2}
+		s := &session{server: server, selected: kvstore.DatabaseNumber(selected), database0: 2}
 		if got := strings.ReplaceAll(s.describeKeys(&st), ",expires=0,avg_ttl=0\n", " "); got != want {
 			t.Errorf("in database %d: %q, want %q", selected, got, want)
 		}

@@ -189,7 +189,7 @@ func (l *listing) filterByType(keys [][]byte) (kept [][]byte, ok bool) {
 func (l *listing) typeOf(key []byte) (name string, ok bool) {
 	s := l.call.session.server
 	q := &clientop.Request{Op: clientop.OpGet, Key: kvstore.NewKey(key), Names: types.NoNames(), Options: clientop.Options{Typed: true}}
-	if l.call.database != 0 {
+	if !l.call.database.IsOrdinary() {
 		q = &clientop.Request{Op: clientop.OpGuardedGet, Key: q.Key, Guarded: &clientop.Guarded{Database: l.call.database, Peeks: true}}
 	}
 	q.Connection = l.call.connection()
@@ -245,17 +245,17 @@ func before(keys [][]byte, cursor uint64) [][]byte {
 type bookmarks [1024]atomic.Pointer[bookmark]
 
 type bookmark struct {
-	database uint8
+	database kvstore.Database
 	cursor   uint64
 	after    kvstore.Key
 }
 
-func (b *bookmarks) add(database uint8, cursor uint64, after []byte) {
+func (b *bookmarks) add(database kvstore.Database, cursor uint64, after []byte) {
 	b[cursor%uint64(len(b))].Store(&bookmark{database, cursor, kvstore.NewKey(after)})
 }
 
 // find returns a key before a cursor, or the zero key.
-func (b *bookmarks) find(database uint8, cursor uint64) kvstore.Key {
+func (b *bookmarks) find(database kvstore.Database, cursor uint64) kvstore.Key {
 	if mark := b[cursor%uint64(len(b))].Load(); mark != nil && mark.database == database && mark.cursor == cursor {
 		return mark.after
 	}

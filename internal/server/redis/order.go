@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // The schedule.Pipeline of a session decides which earlier commands a command waits for. This file chooses each command's policy, and waits.
@@ -21,7 +22,7 @@ func (t *session) policyOf(c *call) schedule.Policy {
 	case t.transaction != nil && !isExec && c.keys != allKeys:
 		// A command after MULTI does nothing with its keys until EXEC. If it waited, two transactions could never share a write.
 		return schedule.NoKeys
-	case c.database == 0:
+	case c.database.IsOrdinary():
 		return schedule.Ordinary
 	case c.keys == allKeys:
 		return schedule.Alone
@@ -34,7 +35,9 @@ func (t *session) policyOf(c *call) schedule.Policy {
 }
 
 // isUnordered reports whether the commands of a database wait only for earlier ones with a common key.
-func (s *Server) isUnordered(database uint8) bool { return slices.Contains(s.Unordered, database) }
+func (s *Server) isUnordered(database kvstore.Database) bool {
+	return slices.Contains(s.Unordered, database)
+}
 
 // scope returns what the order of the call depends on.
 func (c *call) scope() schedule.Scope {

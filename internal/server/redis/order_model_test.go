@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -257,7 +258,7 @@ func (s *faultyStore) compare(operations []operation, replies string, seen map[s
 // The seed decides the operations. The faults also depend on the order in which goroutines run.
 func TestOrderAgainstModel(t *testing.T) {
 	seeds := long.Or(600, 60)
-	for name, unordered := range map[string][]uint8{"ordered": nil, "unordered": {1}} {
+	for name, unordered := range map[string][]kvstore.Database{"ordered": nil, "unordered": {1}} {
 		seen := map[string]int{}
 		for seed := range uint64(seeds) {
 			t.Run(fmt.Sprint(name, "-seed-", seed), func(t *testing.T) {
@@ -283,7 +284,7 @@ func TestOrderAgainstModel(t *testing.T) {
 }
 
 func TestSameKeysShareOneWrite(t *testing.T) {
-	for _, unordered := range [][]uint8{nil, {1}} {
+	for _, unordered := range [][]kvstore.Database{nil, {1}} {
 		withStepper(t, func(b *stepper) {
 			b.server.Unordered = unordered
 			var operations []operation

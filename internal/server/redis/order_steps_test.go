@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
 
@@ -47,7 +48,7 @@ func TestWhatWaits(t *testing.T) {
 		"SELECT 2; SET a 1; SCAN wrong; SET b 1":                  "a; b",
 	} {
 		withStepper(t, func(b *stepper) {
-			b.server.Unordered = []uint8{2, 3}
+			b.server.Unordered = []kvstore.Database{2, 3}
 			if got := strings.Join(b.runInRounds(strings.Split(commands, "; ")...), "; "); got != want {
 				b.t.Errorf("%s: the rounds are %q; want %q", commands, got, want)
 			}
@@ -57,7 +58,7 @@ func TestWhatWaits(t *testing.T) {
 
 func TestUnorderedKeysAreLimited(t *testing.T) {
 	withStepper(t, func(b *stepper) {
-		b.server.Unordered = []uint8{1}
+		b.server.Unordered = []kvstore.Database{1}
 		b.ask("SELECT 1", "+OK")
 		b.send(strings.Join(each("SET %d v", 1, schedule.MaxRunningLanes+1), "\r\n"))
 		b.wantWaiting(schedule.MaxRunningLanes)
@@ -72,7 +73,7 @@ func TestUnorderedKeysAreLimited(t *testing.T) {
 
 func TestStatusSuggestsUnordered(t *testing.T) {
 	withStepper(t, func(b *stepper) {
-		b.server.Unordered = []uint8{2}
+		b.server.Unordered = []kvstore.Database{2}
 		fewKeys := each("SET %d v", 1, 5)
 		for database, commands := range map[string][]string{
 			"0": fewKeys, "1": fewKeys, "2": fewKeys,

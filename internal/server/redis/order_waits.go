@@ -36,7 +36,7 @@ type waitCounts struct {
 func (c *waitCounts) mostlyWaited() bool { return c.waited >= minWaits && 2*c.waited > c.commands }
 
 // add counts a command.
-func (w *orderWaits) add(now time.Time, database uint8, waited bool, client net.Addr) {
+func (w *orderWaits) add(now time.Time, database kvstore.Database, waited bool, client net.Addr) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	d := &w.databases[database]

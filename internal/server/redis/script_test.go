@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis"
 )
 
@@ -99,7 +100,7 @@ func TestRefusals(t *testing.T) {
 	c := connect(t, startNode(t, nil).Addr())
 	for database := range 2 {
 		c.want("+OK", "SELECT", strconv.Itoa(database))
-		for name, refused := range redis.Commands(uint8(database)) {
+		for name, refused := range redis.Commands(kvstore.Database(database)) {
 			if !refused {
 				continue
 			}

@@ -53,7 +53,7 @@ type Options struct {
 	// LocalConditions lets ordinary keys take NX, XX and scripts, and sends all their writes to the first live owner of their key.
 	LocalConditions bool
 	// Unordered has the guarded databases in which a command waits only for earlier ones with a common key.
-	Unordered []uint8
+	Unordered []kvstore.Database
 }
 
 // Server serves clients of Redis. It is safe for concurrent use.

@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/osutil/watchdog"
@@ -95,10 +96,10 @@ type input struct {
 	// database0 is the meaning of database 0 for the present command. A change needs session.mu.
 	database0 decision.Meaning
 	// Changes of the next two need session.mu, because other connections read them for CLIENT LIST.
-	selected    uint8        // the client's number for its database
-	resp        int          // version of the protocol
-	transaction *transaction // from MULTI until EXEC or DISCARD; otherwise nil
-	watch       *watch       // from WATCH until the transaction ends; otherwise nil
+	selected    kvstore.DatabaseNumber // the client's number for its database
+	resp        int                    // version of the protocol
+	transaction *transaction           // from MULTI until EXEC or DISCARD; otherwise nil
+	watch       *watch                 // from WATCH until the transaction ends; otherwise nil
 }
 
 // serve serves the commands of one connection, and calls ended at its end. It may return before that.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
 
@@ -52,7 +53,9 @@ func (c *call) slowEntries(args [][]byte) {
 	isAdmin := t.allows(t.server.needs.admin, "") == nil
 	size := 0
 	for i := range entries {
-		entries[i].Hide(func(database uint8, name string) bool { return t.allows(t.server.needs.read.In(database), name) == nil })
+		entries[i].Hide(func(database kvstore.Database, name string) bool {
+			return t.allows(t.server.needs.read.In(database), name) == nil
+		})
 		if !isAdmin {
 			entries[i].Client.HideFrom(t.access.ClaimedName())
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 )
 
@@ -64,7 +65,7 @@ func (k *catalogue) newCommand(row commands.Command, where commands.Where, direc
 }
 
 // tableOf returns the commands of a database.
-func (k *catalogue) tableOf(database uint8, localConditions bool) map[string]*command {
+func (k *catalogue) tableOf(database kvstore.Database, localConditions bool) map[string]*command {
 	return k.tables[commands.WhereOf(database, localConditions)]
 }
 

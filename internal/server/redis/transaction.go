@@ -24,9 +24,9 @@ const (
 
 // transaction has the commands that wait for EXEC.
 type transaction struct {
-	keys     [][]byte // of the commands and of WATCH, each once
-	database uint8    // of the keys, or else of the latest command
-	selected uint8    // the client's number for the database of the next command, and of the connection after EXEC
+	keys     [][]byte               // of the commands and of WATCH, each once
+	database kvstore.Database       // of the keys, or else of the latest command
+	selected kvstore.DatabaseNumber // the client's number for the database of the next command, and of the connection after EXEC
 	commands []exec.Command
 	uses     map[use]bool // EXEC checks the rights for them again
 	size     int64        // their memory, in bytes
@@ -42,7 +42,7 @@ type use struct {
 
 // watch is what WATCH has read.
 type watch struct {
-	database uint8
+	database kvstore.Database
 	renewal  *runner.Renewal // nil: no key is watched
 }
 
@@ -128,7 +128,7 @@ func (t *transaction) add(c *call, cmd exec.Command, size int64) {
 	switch t.size += size; {
 	case cmd.Key != nil && len(t.keys) > 0 && c.database != t.database:
 		c.unsupported(refusal.InTransaction, errSecondDatabase)
-	case cmd.Key != nil && c.database == 0 && len(t.keys)+len(added) > 1:
+	case cmd.Key != nil && c.database.IsOrdinary() && len(t.keys)+len(added) > 1:
 		c.countRefusal("multi", refusal.NeedsGuarded)
 		c.refuse(errSecondKey)
 	case len(t.keys)+len(added) > clientop.MaxTransactionKeys:
@@ -150,8 +150,8 @@ func (t *transaction) add(c *call, cmd exec.Command, size int64) {
 }
 
 // transactionLimit returns how many bytes of memory the commands of a transaction can have in a database.
-func transactionLimit(database uint8) int64 {
-	if database == 0 {
+func transactionLimit(database kvstore.Database) int64 {
+	if database.IsOrdinary() {
 		return maxTransactionBytes
 	}
 	return maxGuardedTransactionBytes

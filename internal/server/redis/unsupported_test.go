@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/monitor"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
@@ -149,7 +150,7 @@ func counted(n *dynamo.Node, f func()) string {
 }
 
 // predict returns what dynamo check-redis says about commands, for each of its databases.
-func predict(commands string) map[uint8]string {
+func predict(commands string) map[kvstore.DatabaseNumber]string {
 	checker := redis.NewChecker()
 	for command := range strings.SplitSeq(commands, "; ") {
 		var m monitor.Command
@@ -161,7 +162,7 @@ func predict(commands string) map[uint8]string {
 		}
 		checker.Add(&m)
 	}
-	all := map[uint8]string{}
+	all := map[kvstore.DatabaseNumber]string{}
 	for _, target := range checker.Usages()[0].Targets {
 		var refused []string
 		for _, f := range target.Refused {

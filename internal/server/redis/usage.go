@@ -13,7 +13,7 @@ func memoryUsage(c *call, args [][]byte) {
 		c.fail(line)
 		return
 	}
-	if c.database != 0 {
+	if !c.database.IsOrdinary() {
 		c.start(guardedUsage(c.key.Bytes()), sizeOf(args))
 		return
 	}

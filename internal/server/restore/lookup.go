@@ -41,7 +41,7 @@ type target struct {
 // each part becomes a table at its owners, and many small tables make all reads slow.
 func (w *Writer) lookUp(ctx context.Context, records []backup.Record, most func() int, yield func([]target)) {
 	slices.SortFunc(records, func(a, b backup.Record) int { return a.Name().Compare(b.Name()) })
-	for ; len(records) > 0 && records[len(records)-1].Database != 0; records = records[:len(records)-1] {
+	for ; len(records) > 0 && !records[len(records)-1].Database.IsOrdinary(); records = records[:len(records)-1] {
 		yield([]target{{Record: &records[len(records)-1]}}) // guarded keys are always read
 	}
 	layout := w.Backend.Status().Layouts.Reading()

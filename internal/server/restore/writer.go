@@ -163,7 +163,7 @@ func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused
 	if err := w.checkValues(values); err != nil {
 		return 0, err
 	}
-	if r.Database != 0 {
+	if !r.Database.IsOrdinary() {
 		return w.restoreGuarded(ctx, r.Record)
 	}
 	stored := r.stored

@@ -36,7 +36,7 @@ func (p place) cursor(l *ring.Layout, q *KeysQuery) string {
 	if !p.after.IsZero() {
 		at = p.after.Position()
 	}
-	b := binary.BigEndian.AppendUint64([]byte{cursorFormat | p.database<<databaseShift}, uint64(at))
+	b := binary.BigEndian.AppendUint64([]byte{cursorFormat | byte(p.database)<<databaseShift}, uint64(at))
 	if b = append(b, p.after.Bytes()...); p.after.IsRow() {
 		b[0] = cursorAtRow
 	}
@@ -87,8 +87,8 @@ func parseCursor(q *KeysQuery, l *ring.Layout) (place, error) {
 	p := place{partition: l.At(at)}
 	if key := body[cursorHead:]; len(key) > 0 {
 		after, err := kvstore.ParseKeyOrRow(key, isAtRow(body[0]))
-		p.mark = mark{after: after, database: body[0] >> databaseShift, searching: body[0] == cursorSearching}
-		if p.database == 0 && q.Database != 0 {
+		p.mark = mark{after: after, database: kvstore.Database(body[0] >> databaseShift), searching: body[0] == cursorSearching}
+		if p.database == 0 && !q.Database.IsOrdinary() {
 			p.database = kvstore.GuardedZero
 		}
 		if err != nil || p.after.Position() != at || !p.belongsTo(q, l) { // a client can compute the checksum
@@ -108,7 +108,7 @@ func parseCursor(q *KeysQuery, l *ring.Layout) (place, error) {
 // belongsTo reports whether a list can have this mark. A client must not make it search a collection without the prefix.
 func (m mark) belongsTo(q *KeysQuery, l *ring.Layout) bool {
 	if !q.Collections {
-		return !m.searching && (m.database == 0) == (q.Database == 0)
+		return !m.searching && m.database.IsOrdinary() == q.Database.IsOrdinary()
 	}
 	c := m.after.Collection()
 	return !c.IsZero() && c.Partitions() == l.Partitions() && strings.HasPrefix(c.Name(), string(q.Prefix))

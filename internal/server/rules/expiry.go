@@ -5,22 +5,23 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // ReadExpiry makes q read when its key expires. The database is 0 for an ordinary key.
-func ReadExpiry(q *clientop.Request, database uint8) {
+func ReadExpiry(q *clientop.Request, database kvstore.Database) {
 	q.Op, q.Options.OnlyExpiry, q.Options.Typed = clientop.OpGet, true, true
-	if database != 0 {
+	if !database.IsOrdinary() {
 		q.Op, q.Guarded = clientop.OpGuardedGet, &clientop.Guarded{Database: database}
 	}
 }
 
 // SetExpiry makes q give its key a lifetime from now on, or returns a *Refused. The database is 0 for an ordinary key.
-func SetExpiry(q *clientop.Request, database uint8, l contract.Lifetime, now time.Time) error {
+func SetExpiry(q *clientop.Request, database kvstore.Database, l contract.Lifetime, now time.Time) error {
 	expires, err := l.Expiry(now)
 	q.Options.OnlyExpiry = true
-	if database == 0 {
+	if database.IsOrdinary() {
 		q.Op, q.Update = clientop.OpUpdate, types.ExpireUpdate()
 		q.Options.Expires, q.TTL = expires, l.TTL
 	} else {

@@ -10,7 +10,7 @@ import (
 )
 
 // DatabaseOf returns the stored database of guarded keys that a client has named, or a *Refused.
-func DatabaseOf(n uint64) (uint8, error) {
+func DatabaseOf(n uint64) (kvstore.Database, error) {
 	database, err := kvstore.GuardedDatabase(n)
 	if err != nil {
 		return 0, Invalidf("%v", err)

@@ -25,7 +25,7 @@ type guardedLister struct {
 func newGuardedLister(t *testing.T, keys []string) *guardedLister {
 	b := &guardedLister{newLister(t, 4), []kvstore.GuardedKey{kvstore.NewGuardedKey(1, kvstore.NewKey("a/other"))}}
 	for _, key := range keys {
-		for database := range uint8(3) {
+		for database := range kvstore.Database(3) {
 			b.keys = append(b.keys, kvstore.NewGuardedKey(database+1, kvstore.NewKey(key)))
 		}
 	}
@@ -105,10 +105,10 @@ func TestGuardedKeysAreListedOnce(t *testing.T) {
 
 func TestCursorBelongsToItsDatabase(t *testing.T) {
 	l := newLister(t, 8).status.Layouts.Live[0]
-	for _, ofKey := range []uint8{15, kvstore.GuardedZero} {
+	for _, ofKey := range []kvstore.Database{15, kvstore.GuardedZero} {
 		at := place{l.Partition([]byte("key")), mark{after: kvstore.NewKey("key"), database: ofKey}}
 		cursor := at.cursor(l, &KeysQuery{Database: 2})
-		for database := range uint8(kvstore.MaxDatabase + 1) {
+		for database := range kvstore.Database(kvstore.MaxDatabase + 1) {
 			got, err := parseCursor(&KeysQuery{Database: database, Cursor: cursor}, l)
 			if (err == nil) != (database == 2) || err == nil && !got.equal(at.mark) {
 				t.Errorf("in database %d the cursor is %v, %v", database, got, err)

@@ -45,7 +45,7 @@ const (
 // KeysQuery asks for a page of the keys that exist. The caller has checked its Options and its Timeout.
 type KeysQuery struct {
 	// Database is 0 for ordinary keys, or that of guarded keys, to which Options do not apply.
-	Database uint8
+	Database kvstore.Database
 	// Collections asks for the names of the collections that have a row, in place of keys.
 	Collections bool
 
@@ -66,7 +66,7 @@ type KeysQuery struct {
 
 // Op returns the operation of the query's requests.
 func (q *KeysQuery) Op() clientop.Op {
-	if q.Database != 0 {
+	if !q.Database.IsOrdinary() {
 		return clientop.OpGuardedList
 	}
 	return clientop.OpList
@@ -74,7 +74,7 @@ func (q *KeysQuery) Op() clientop.Op {
 
 // PassesOtherKeys reports whether the list reads keys that the client has not asked for: those without the prefix, or those of
 // other databases, which are stored together. With users, such a list must be Private.
-func (q *KeysQuery) PassesOtherKeys() bool { return len(q.Prefix) > 0 || q.Database != 0 }
+func (q *KeysQuery) PassesOtherKeys() bool { return len(q.Prefix) > 0 || !q.Database.IsOrdinary() }
 
 // KeysPage is a page of keys, in no order. It may be empty although there are more.
 type KeysPage struct {
@@ -150,7 +150,7 @@ type place struct {
 type mark struct {
 	after kvstore.Key
 	// database is that of the key. The guarded keys of all databases are stored together, so it may not be the listed one.
-	database uint8
+	database kvstore.Database
 	// searching says that a list of collections has found no row up to this one, and must read the rest of its collection.
 	// Otherwise such a list continues with the next collection.
 	searching bool
@@ -264,7 +264,7 @@ func (w *walk) ahead(all room, read int) int {
 	}
 	if keys := all.keys - w.room.keys; keys > 0 {
 		n = min(n, w.room.keys*read/keys)
-		if w.query.Database != 0 {
+		if !w.query.Database.IsOrdinary() {
 			// These lists wait for no background slot, so other clients would wait behind all of them.
 			n = min(n, max(2, maxAheadGuardedKeys*read/keys))
 		}
@@ -325,7 +325,7 @@ func (w *walk) read(ctx context.Context, at place, left room) stretch {
 		switch {
 		case w.query.Collections:
 			w.readCollections(ctx, q, &s)
-		case w.query.Database == 0:
+		case w.query.Database.IsOrdinary():
 			w.readOrdinary(ctx, q, &s)
 		default:
 			w.readGuarded(ctx, q, &s)

@@ -43,7 +43,7 @@ type keyRun struct {
 // start takes the first step. The caller must flush the result, unless it is nil.
 func (k *keyRun) start() clientop.Flusher {
 	r := k.runner
-	if k.name.database == 0 {
+	if k.name.database.IsOrdinary() {
 		k.queue = schedule.NewOrdinaryQueue(r.options.Limits, kvstore.NewKey(k.name.key), r.random)
 	} else {
 		k.queue = schedule.NewKeyQueue(r.options.Limits, k.name.database, kvstore.NewKey(k.name.key), r.random)

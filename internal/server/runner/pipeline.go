@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Pipeline runs the schedule.Pipeline of one connection. It is safe for concurrent use.
@@ -95,7 +96,7 @@ func (p *Pipeline) Abandon() {
 }
 
 // userOf returns the connection of the latest job for one key, if the key has jobs. The caller holds r.mu.
-func (r *Runner) userOf(database uint8, key string) (clientop.Connection, bool) {
+func (r *Runner) userOf(database kvstore.Database, key string) (clientop.Connection, bool) {
 	if k := r.keys[name{database, key}]; k != nil {
 		return k.latest, true
 	}

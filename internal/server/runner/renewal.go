@@ -9,13 +9,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Renewal keeps the WATCH of a connection valid. It reads the watched keys that are missing again and again, before their owners
 // can forget a write. So a WATCH lasts until Stop, unless these reads fail.
 type Renewal struct {
 	runner     *Runner
-	database   uint8
+	database   kvstore.Database
 	connection clientop.Connection
 	stopped    chan struct{}
 
@@ -24,7 +25,7 @@ type Renewal struct {
 }
 
 // KeepWatching starts the Renewal of some watches that have begun.
-func (r *Runner) KeepWatching(database uint8, connection clientop.Connection, watches []*exec.Watch) *Renewal {
+func (r *Runner) KeepWatching(database kvstore.Database, connection clientop.Connection, watches []*exec.Watch) *Renewal {
 	n := &Renewal{runner: r, database: database, connection: connection, stopped: make(chan struct{}), watches: watches}
 	if slices.ContainsFunc(watches, (*exec.Watch).IsMissing) {
 		r.running.Go(n.run)

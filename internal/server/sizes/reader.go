@@ -28,7 +28,7 @@ type record struct {
 	position      ring.Position
 	name, sortKey []byte
 	kind          string
-	database      uint8
+	database      kvstore.Database
 	typeName      string
 	bytes         int
 	hasTTL        bool
@@ -57,7 +57,7 @@ type reader struct {
 	first, last ring.Position // of the partition
 	// after is the last key that was read, and afterDatabase its database if it is guarded. It need not exist.
 	after         kvstore.Key
-	afterDatabase uint8
+	afterDatabase kvstore.Database
 	done          bool
 }
 

@@ -1,5 +1,7 @@
 package sizes
 
+import "github.com/dynamo-kv/dynamo/internal/model/kvstore"
+
 // Path is the route of the HTTP API that answers with a Report.
 const Path = "/v1/sizes"
 
@@ -40,10 +42,10 @@ type Usage struct {
 
 // Prefix is the disk space of the keys of one kind that have the same next part in their names.
 type Prefix struct {
-	Prefix       string `json:"prefix,omitempty"`        // for keys without a further part, the prefix of the request
-	PrefixBase64 []byte `json:"prefix_base64,omitempty"` // instead of prefix, if that is not UTF-8
-	Kind         string `json:"kind"`                    // ordinary, guarded or rows
-	Database     uint8  `json:"database,omitempty"`      // of guarded keys
+	Prefix       string           `json:"prefix,omitempty"`        // for keys without a further part, the prefix of the request
+	PrefixBase64 []byte           `json:"prefix_base64,omitempty"` // instead of prefix, if that is not UTF-8
+	Kind         string           `json:"kind"`                    // ordinary, guarded or rows
+	Database     kvstore.Database `json:"database,omitempty"`      // of guarded keys
 	Usage
 }
 
@@ -52,15 +54,15 @@ func (p *Prefix) Name() string { return p.Prefix + string(p.PrefixBase64) }
 
 // Key is the size of one key or row.
 type Key struct {
-	Key       string `json:"key,omitempty"`        // for a row, the name of its collection
-	KeyBase64 []byte `json:"key_base64,omitempty"` // instead of key, if that is not UTF-8
-	Row       string `json:"row,omitempty"`        // the sort key of a row
-	RowBase64 []byte `json:"row_base64,omitempty"` // instead of row, if that is not UTF-8
-	Kind      string `json:"kind"`                 // ordinary, guarded or rows
-	Database  uint8  `json:"database,omitempty"`   // of a guarded key
-	Type      string `json:"type"`                 // value, set, map or sorted set
-	Bytes     uint64 `json:"bytes"`
-	HasTTL    bool   `json:"has_ttl"`
+	Key       string           `json:"key,omitempty"`        // for a row, the name of its collection
+	KeyBase64 []byte           `json:"key_base64,omitempty"` // instead of key, if that is not UTF-8
+	Row       string           `json:"row,omitempty"`        // the sort key of a row
+	RowBase64 []byte           `json:"row_base64,omitempty"` // instead of row, if that is not UTF-8
+	Kind      string           `json:"kind"`                 // ordinary, guarded or rows
+	Database  kvstore.Database `json:"database,omitempty"`   // of a guarded key
+	Type      string           `json:"type"`                 // value, set, map or sorted set
+	Bytes     uint64           `json:"bytes"`
+	HasTTL    bool             `json:"has_ttl"`
 }
 
 // Name returns the key, or the collection of a row.

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 )
 
@@ -42,7 +43,7 @@ func amountOf(u Usage) amount {
 type groupID struct {
 	prefix   string
 	kind     string
-	database uint8
+	database kvstore.Database
 }
 
 type group struct {

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
@@ -124,7 +125,7 @@ func (r *Report) setTables(keys, clients loads, limit int) {
 }
 
 // Hide removes the names of all keys that mayRead does not allow. Their rows stay, so that the user sees that one key is busy.
-func (r *Report) Hide(mayRead func(database uint8, name string) bool) {
+func (r *Report) Hide(mayRead func(database kvstore.Database, name string) bool) {
 	for i := range r.KeysByRequests {
 		r.KeysByRequests[i].Hide(mayRead)
 	}

@@ -3,6 +3,8 @@ package top
 import (
 	"time"
 	"unicode/utf8"
+
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Report is the body of /v1/top. It covers the last minute at all nodes that have answered.
@@ -40,11 +42,11 @@ type Node struct {
 
 // Key names what a request was for. All its fields are absent if a request had no key.
 type Key struct {
-	Kind     string `json:"kind,omitempty"`       // key, guarded, or collection, under which all its rows count
-	Database uint8  `json:"database,omitzero"`    // of a guarded key
-	Text     string `json:"key,omitempty"`        // the name
-	Base64   []byte `json:"key_base64,omitempty"` // instead of key, if the name is not UTF-8
-	Hidden   bool   `json:"hidden,omitzero"`      // the name is absent, because the user may not read the key
+	Kind     string           `json:"kind,omitempty"`       // key, guarded, or collection, under which all its rows count
+	Database kvstore.Database `json:"database,omitzero"`    // of a guarded key
+	Text     string           `json:"key,omitempty"`        // the name
+	Base64   []byte           `json:"key_base64,omitempty"` // instead of key, if the name is not UTF-8
+	Hidden   bool             `json:"hidden,omitzero"`      // the name is absent, because the user may not read the key
 }
 
 // The kinds of keys.
@@ -58,7 +60,7 @@ const (
 func (k *Key) Name() string { return k.Text + string(k.Base64) }
 
 // Hide removes the name of the key, unless mayRead allows it.
-func (k *Key) Hide(mayRead func(database uint8, name string) bool) {
+func (k *Key) Hide(mayRead func(database kvstore.Database, name string) bool) {
 	if k.Kind != "" && !mayRead(k.Database, k.Name()) {
 		*k = Key{Kind: k.Kind, Database: k.Database, Hidden: true}
 	}
@@ -72,7 +74,7 @@ func keyOf(t Target) Key {
 		return Key{}
 	case t.Space == Collections:
 		k.Kind = KindCollection
-	case t.Space != 0:
+	case !t.Space.IsOrdinary():
 		k.Kind = KindGuarded
 		k.Database = t.Space
 	}

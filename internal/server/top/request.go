@@ -14,7 +14,7 @@ const Collections = kvstore.MaxDatabase + 1
 
 // Target is the key or the collection of a request. The zero value stands for none.
 type Target struct {
-	Space uint8 // 0 for an ordinary key, the database of a guarded key, or Collections
+	Space kvstore.Database // the database of a key, or Collections
 	Name  []byte
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/spacesaving"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // buckets is the number of parts of a table, each with its own lock. With 16 slots in each, a table keeps the names that have
@@ -96,7 +97,7 @@ func (l Load) plus(o Load) Load {
 
 // name is a Target that can be the key of a map. The text of a client's name is its Sender.id.
 type name struct {
-	space uint8
+	space kvstore.Database
 	text  string
 }
 

@@ -154,7 +154,7 @@ func TestCollect(t *testing.T) {
 	n2 := NewRecorder("n2", new(fakeNode))
 	for i, r := range []*Recorder{n1, n2} {
 		from := NewSender(Client{Interface: HTTP, Address: fmt.Sprintf("[::1]:%d", i)})
-		for _, space := range []uint8{0, 0, 0, 2, 2, Collections} {
+		for _, space := range []kvstore.Database{0, 0, 0, 2, 2, Collections} {
 			r.Count(&Request{Sender: from, Target: Target{space, []byte("\xff")}})
 		}
 	}
@@ -240,7 +240,7 @@ func TestHide(t *testing.T) {
 		r.KeepIfSlow(get(key, time.Second))
 	}
 	report := r.Report()
-	report.Hide(func(_ uint8, name string) bool { return name == "public" })
+	report.Hide(func(_ kvstore.Database, name string) bool { return name == "public" })
 	text, err := json.Marshal(report)
 	if err != nil {
 		t.Fatal(err)

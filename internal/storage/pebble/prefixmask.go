@@ -34,8 +34,8 @@ type prefixMask struct {
 }
 
 // add adds a client's key, or a prefix of one. database is 0 for ordinary keys.
-func (m *prefixMask) add(database uint8, key []byte) {
-	if database != 0 {
+func (m *prefixMask) add(database kvstore.Database, key []byte) {
+	if !database.IsOrdinary() {
 		m.databases |= 1 << (database % 16) // database 16 has the bit that ordinary keys leave free
 	}
 	for i := 0; i < prefixLengths && len(key) >= 2<<i; i++ {

@@ -18,10 +18,10 @@ func TestFilteredScanSkipsOtherKeys(t *testing.T) {
 	}{
 		"prefix": {kvstore.KeyFilter{Prefix: "menu::"}, func(prefix string, i int) []byte { return kvstore.NewKey(prefix + strconv.Itoa(i)).Data() }},
 		"database": {kvstore.KeyFilter{Database: 15}, func(prefix string, i int) []byte {
-			return kvstore.NewGuardedKey(map[string]uint8{"menu::": 15, "session:": 2}[prefix], kvstore.NewKey(strconv.Itoa(i))).Data()
+			return kvstore.NewGuardedKey(map[string]kvstore.Database{"menu::": 15, "session:": 2}[prefix], kvstore.NewKey(strconv.Itoa(i))).Data()
 		}},
 		"database 16": {kvstore.KeyFilter{Database: 16}, func(prefix string, i int) []byte {
-			return kvstore.NewGuardedKey(map[string]uint8{"menu::": 16, "session:": 2}[prefix], kvstore.NewKey(strconv.Itoa(i))).Data()
+			return kvstore.NewGuardedKey(map[string]kvstore.Database{"menu::": 16, "session:": 2}[prefix], kvstore.NewKey(strconv.Itoa(i))).Data()
 		}},
 	} {
 		o := options(faultfs.NewDisk().FS(), true)

@@ -43,7 +43,7 @@ type filler struct {
 // fillerKey is a key that is written once.
 type fillerKey struct {
 	name     string
-	database uint8
+	database kvstore.Database
 	value    []byte
 	mustStay bool // its put was acknowledged, and nothing may have removed it since
 	deleted  bool
@@ -112,7 +112,7 @@ func (f *filler) runPass(step fillStep, then func()) {
 // fill returns a pass that writes new keys of some kinds and one size.
 func (f *filler) fill() fillStep {
 	w := f.w
-	databases := pick(f.rng, []uint8{0}, []uint8{1}, []uint8{fillerCache}, []uint8{0, 1, fillerCache})
+	databases := pick(f.rng, []kvstore.Database{0}, []kvstore.Database{1}, []kvstore.Database{fillerCache}, []kvstore.Database{0, 1, fillerCache})
 	size := pick(f.rng, 1, 10, 200, 1000)
 	w.trace.printf(w.now, "clients fill the databases %v with values of %d bytes", databases, size)
 	written, refusals, began := 0, 0, w.now
@@ -139,7 +139,7 @@ func (f *filler) fill() fillStep {
 	}
 }
 
-func (f *filler) newKey(database uint8, size int) *fillerKey {
+func (f *filler) newKey(database kvstore.Database, size int) *fillerKey {
 	f.names++
 	k := &fillerKey{name: fmt.Sprint("fill-", f.names), database: database, value: bytes.Repeat([]byte{byte(f.names)}, size)}
 	f.keys = append(f.keys, k)
@@ -279,7 +279,7 @@ func (f *filler) spaces() (all []string) {
 // checkWrites checks that no kind of key is refused for lack of space.
 func (f *filler) checkWrites() {
 	w := f.w
-	for _, database := range []uint8{0, 1, fillerCache} {
+	for _, database := range []kvstore.Database{0, 1, fillerCache} {
 		f.send(f.newKey(database, 1000).put(), func(r *clientop.Result) {
 			if r.Code == contract.CodeStorageFull {
 				w.fail("space", "database %d refuses a write after all keys were deleted", database)
@@ -291,7 +291,7 @@ func (f *filler) checkWrites() {
 
 // request returns an operation on an ordinary key, or else the one for a guarded key.
 func (k *fillerKey) request(ordinary, guarded clientop.Op) *clientop.Request {
-	if k.database == 0 {
+	if k.database.IsOrdinary() {
 		return &clientop.Request{Op: ordinary, Key: kvstore.NewKey(k.name)}
 	}
 	return &clientop.Request{Op: guarded, Key: kvstore.NewKey(k.name), Guarded: &clientop.Guarded{Database: k.database}}
@@ -301,7 +301,7 @@ func (k *fillerKey) get() *clientop.Request { return k.request(clientop.OpGet, c
 
 func (k *fillerKey) put() *clientop.Request {
 	q := k.request(clientop.OpPut, clientop.OpGuardedWrite)
-	if k.database == 0 {
+	if k.database.IsOrdinary() {
 		q.Value = k.value
 	} else {
 		q.Guarded.Write.Value = clientop.GuardedValue{Type: types.Value, Data: k.value}
@@ -311,14 +311,14 @@ func (k *fillerKey) put() *clientop.Request {
 
 func (k *fillerKey) delete() *clientop.Request {
 	q := k.request(clientop.OpDelete, clientop.OpGuardedWrite)
-	q.Options.Overwrite = k.database == 0
+	q.Options.Overwrite = k.database.IsOrdinary()
 	return q
 }
 
 func (k *fillerKey) expire(at int64) *clientop.Request {
 	q := k.request(clientop.OpUpdate, clientop.OpGuardedWrite)
 	q.Options.OnlyExpiry = true
-	if k.database == 0 {
+	if k.database.IsOrdinary() {
 		q.Update, q.Options.Expires = types.ExpireUpdate(), at
 	} else {
 		q.Guarded.Write.Value = clientop.GuardedValue{Expires: at, TTL: fillerTTL}

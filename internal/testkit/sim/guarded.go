@@ -124,7 +124,7 @@ type sentWrite struct {
 // guardedKey is a key with its history.
 type guardedKey struct {
 	name     kvstore.Key
-	database uint8
+	database kvstore.Database
 	expires  bool // its values may have an expiry
 	calls    []*guardedCall
 	holder   holder // if it is a lock
@@ -214,7 +214,7 @@ func (g *guardedRun) newKey(i int) *guardedKey {
 		return g.lock
 	}
 	name := kvstore.NewKey(fmt.Sprintf("g%d.%d", g.generation, i/2))
-	return &guardedKey{name: name, database: uint8(1 + i%2), expires: g.rng.IntN(2) == 0}
+	return &guardedKey{name: name, database: kvstore.Database(1 + i%2), expires: g.rng.IntN(2) == 0}
 }
 
 // startBurst lets all clients work for a while.

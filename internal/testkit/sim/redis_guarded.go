@@ -115,13 +115,13 @@ type redisKey struct {
 	kind    redisKind // for which most of its commands are
 	latest  string    // the value of the latest SET
 	calls   []*redisCall
-	cache   uint8 // its database, if that has a limit; otherwise 0
+	cache   kvstore.Database // its database, if that has a limit; otherwise 0
 
 	clients, unknown, watches int
 	retiredAt                 time.Duration // see guardedKey
 }
 
-func (k *redisKey) database() uint8 { return cmp.Or(k.cache, kvstore.DefaultDatabase) }
+func (k *redisKey) database() kvstore.Database { return cmp.Or(k.cache, kvstore.DefaultDatabase) }
 
 func (k *redisKey) member(i int) []byte { return fmt.Appendf(nil, "%s.%d", k.name, i) }
 
@@ -242,7 +242,7 @@ func (r *redisRun) chooseKey() *redisKey {
 		r.keys[i].members = 1 + i%2*(1+r.rng.IntN(redisMembers-1))
 		r.keys[i].pace.timeout = defaultRequest
 		if r.w.plan.hasCaches() {
-			r.keys[i].cache = pick[uint8](r.rng, 0, redisCache, redisCache)
+			r.keys[i].cache = pick[kvstore.Database](r.rng, 0, redisCache, redisCache)
 		}
 		r.all = append(r.all, r.keys[i])
 	}
@@ -534,7 +534,7 @@ func (r *redisRun) nodeOf(s redisServer) *redisNode {
 	return r.nodes[s]
 }
 
-func (n *redisNode) userOf(_ uint8, key string) (clientop.Connection, bool) {
+func (n *redisNode) userOf(_ kvstore.Database, key string) (clientop.Connection, bool) {
 	c, hasQueue := n.users[key]
 	return c, hasQueue
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // These scripts use keys that they do not declare. ARGV[1] is a new value, and the further arguments are the members of a redisKey.
@@ -72,7 +73,7 @@ type firstChoice struct {
 }
 
 // MayUse implements exec.Client.
-func (*firstChoice) MayUse(uint8, []byte, bool) string { return "" }
+func (*firstChoice) MayUse(kvstore.Database, []byte, bool) string { return "" }
 
 // Admit implements exec.Client.
 func (c *firstChoice) Admit(m core.Publication, _ int) exec.Reply {

@@ -200,7 +200,7 @@ func ListGuarded(ctx context.Context, addr string, database int) (keys []string,
 
 // RedisCommand executes a Redis command in the database of ordinary keys.
 func RedisCommand(ctx context.Context, addr string, args ...string) error {
-	database := kvstore.RedisOrdinary
+	database := int(kvstore.RedisOrdinary)
 	if _, err := inDatabase(ctx, addr, database); err != nil { // release 0.9 has these keys only in database 0
 		database = 0
 	}

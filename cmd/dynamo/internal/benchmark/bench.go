@@ -138,7 +138,7 @@ func (b *benchmark) register(cmd *cobra.Command) {
 	f.StringVar(&b.workload, "workload", "a", "YCSB workload: a, b, c, d or f")
 	f.StringVar(&b.op, "op", "", "run one operation instead of a workload: put or get")
 	f.StringVar(&b.jobName, "job", "", "run a job from the list above instead of a workload")
-	f.IntVar(&b.database, "db", kvstore.RedisOrdinary, "with --job: the Redis database; 100 has the ordinary keys, and 0 is that of the default URL")
+	f.IntVar(&b.database, "db", int(kvstore.RedisOrdinary), "with --job: the Redis database; 100 has the ordinary keys, and 0 is that of the default URL")
 	f.StringVar(&b.distribution, "distribution", "", "key distribution: uniform, zipfian or latest (default: the workload's; uniform with --op and --job)")
 	f.StringVar(&b.phase, "phase", phaseAll, "load writes the keys, run runs the workload, all does both")
 	f.BoolVar(&b.clean, "clean", false, "delete the keys at the end")

@@ -16,7 +16,7 @@ func registerDatabase0(cmd *cobra.Command, meaning *string) {
 
 // checkDatabases checks the flags --db and --redis-database-0.
 func checkDatabases(cmd *cobra.Command, database int, meaning string) error {
-	if database != kvstore.RedisOrdinary && (database < 0 || database > kvstore.MaxDatabase) {
+	if database != int(kvstore.RedisOrdinary) && (database < 0 || database > kvstore.MaxDatabase) {
 		return cli.Usagef(cmd, "db is %d; it must be between 0 and 15, or %d", database, kvstore.RedisOrdinary)
 	}
 	if _, err := rules.ParseDatabase0(meaning); err != nil && cmd.Flags().Changed("redis-database-0") {

@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 )
 
@@ -56,10 +55,8 @@ func keyText(k *backup.ListedKey) string {
 	switch key := k.Name().Key; {
 	case key.IsRow():
 		return fmt.Sprintf("%q, row %q", key.Name(), key.SortKey())
-	case k.Database == kvstore.GuardedZero:
-		return fmt.Sprintf("%q in database 0", key.Name())
-	case k.Database != 0:
-		return fmt.Sprintf("%q in database %d", key.Name(), k.Database)
+	case !k.Database.IsOrdinary():
+		return fmt.Sprintf("%q in database %d", key.Name(), k.Database.Number())
 	default:
 		return fmt.Sprintf("%q", key.Name())
 	}

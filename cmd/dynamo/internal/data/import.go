@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/ops/jsonl"
 )
 
@@ -133,7 +134,7 @@ func newImport() *cobra.Command {
 			return err
 		}
 		if cmd.Flags().Changed("db") {
-			m.options.MoveTo = new(uint8(m.database))
+			m.options.MoveTo = new(kvstore.DatabaseNumber(m.database))
 		}
 		path, err := fileOf(cmd, args)
 		switch {

@@ -71,7 +71,7 @@ If the command is interrupted, run it again to continue.`,
 		switch {
 		case slices.Contains(args, ""):
 			return cli.Usagef(cmd, "a file name is empty")
-		case r.database != 0 && r.database != kvstore.RedisOrdinary && r.skipGuarded:
+		case r.database != 0 && r.database != int(kvstore.RedisOrdinary) && r.skipGuarded:
 			return cli.Usagef(cmd, "database %d has only guarded keys; omit --skip-guarded", r.database)
 		}
 		if err := cmp.Or(checkPrefix(cmd), checkDatabases(cmd, r.database, r.database0), checkStdin(cmd, args)); err != nil {
@@ -96,7 +96,7 @@ func (r *restoration) run(cmd *cobra.Command, paths []string) error {
 		Database0: r.database0, Progress: ofWriting(p, "restoring", r.dryRun),
 	}
 	if cmd.Flags().Changed("db") {
-		o.Database = new(uint8(r.database))
+		o.Database = new(kvstore.DatabaseNumber(r.database))
 	}
 	if paths[0] == stdStream {
 		o.Paths, o.In = nil, cmd.InOrStdin()

@@ -20,7 +20,7 @@ import (
 // registerGuarded adds the flags for guarded keys.
 func (q *request) registerGuarded(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&q.guarded, "guarded", false, "use guarded keys, which are linearizable and support compare-and-set; they are separate from ordinary keys")
-	cmd.Flags().IntVar(&q.database, "db", kvstore.DefaultDatabase, "with --guarded: the database, 0 to 15")
+	cmd.Flags().IntVar(&q.database, "db", int(kvstore.DefaultDatabase.Number()), "with --guarded: the database, 0 to 15")
 }
 
 // registerConditions adds the flags for the condition of a write.

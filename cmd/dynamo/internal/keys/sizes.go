@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/space"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/server/sizes"
@@ -153,7 +154,7 @@ func (k *keyList) sizesSummary(r *sizes.Report) string {
 	return fmt.Sprintf("about %s, estimated from %s of them; --all reads all keys", total, percent(r.Total.KeysRead, r.Total.Keys))
 }
 
-func kindText(kind string, database uint8) string {
+func kindText(kind string, database kvstore.Database) string {
 	if kind == sizes.Guarded {
 		return fmt.Sprint("guarded, db ", database)
 	}

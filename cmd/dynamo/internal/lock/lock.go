@@ -62,7 +62,7 @@ lost, 126 if the command cannot be run, and 127 if it is not found.`,
 	f.SortFlags = false
 	f.DurationVar(&l.ttl, "ttl", store.DefaultLockTTL, "the lock expires this long after its last renewal; at least 1s")
 	f.DurationVar(&l.wait, "wait", 0, "give up after this time; 0s tries once (default: no limit)")
-	f.IntVar(&l.database, "db", kvstore.DefaultDatabase, "the database of the lock, 0 to 15")
+	f.IntVar(&l.database, "db", int(kvstore.DefaultDatabase.Number()), "the database of the lock, 0 to 15")
 	f.StringVar(&l.addr, "addr", remote.AddrFromEnv(), remote.AddrUsage)
 	l.node.Access.Register(cmd)
 	return cmd

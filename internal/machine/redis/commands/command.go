@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Command describes a command.
@@ -46,11 +47,11 @@ const (
 )
 
 // WhereOf returns the kind of a database.
-func WhereOf(database uint8, localConditions bool) Where {
+func WhereOf(database kvstore.Database, localConditions bool) Where {
 	switch {
 	case database >= core.FirstCacheDatabase:
 		return Caches
-	case database != 0:
+	case !database.IsOrdinary():
 		return Guarded
 	case localConditions:
 		return Conditions

@@ -7,10 +7,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // ParseIn is Parse for a client that has selected a database. COPY may name that database, as go-redis always does.
-func (s *Spec) ParseIn(selected uint8, args [][]byte) (Command, string) {
+func (s *Spec) ParseIn(selected kvstore.DatabaseNumber, args [][]byte) (Command, string) {
 	for i := 3; s.Has(commands.NamesDatabase) && i+1 < len(args); i++ {
 		if syntax.Is(args[i], "db") && string(args[i+1]) == strconv.Itoa(int(selected)) {
 			return s.Parse(slices.Concat(args[:i], args[i+2:]))

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -22,7 +23,7 @@ const (
 // Client decides what the client of a script or transaction may do.
 type Client interface {
 	// MayUse returns an error line if a script of a database must not use a key that it has not declared.
-	MayUse(database uint8, key []byte, readOnly bool) string
+	MayUse(database kvstore.Database, key []byte, readOnly bool) string
 	// Admit returns the reply of PUBLISH, which may be an error. totalBytes is the size of the run's messages with the new one.
 	Admit(m core.Publication, totalBytes int) Reply
 }
@@ -66,7 +67,7 @@ func (e *Effects) Refuse(command string, why refusal.Reason) {
 }
 
 // MayUse is Client.MayUse. A nil Effects allows all keys.
-func (e *Effects) MayUse(database uint8, key []byte, readOnly bool) string {
+func (e *Effects) MayUse(database kvstore.Database, key []byte, readOnly bool) string {
 	if e == nil {
 		return ""
 	}

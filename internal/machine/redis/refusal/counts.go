@@ -3,6 +3,7 @@ package refusal
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
 
@@ -19,7 +20,7 @@ type Counts struct {
 }
 
 // Add counts a refusal for the client at an address.
-func (c *Counts) Add(now time.Time, kind Kind, database uint8, client string) {
+func (c *Counts) Add(now time.Time, kind Kind, database kvstore.DatabaseNumber, client string) {
 	if c.byKind == nil {
 		c.byKind = map[Kind]nodestatus.RedisRefusal{}
 	}

@@ -27,7 +27,7 @@ const (
 // attempt has the steps of a Transaction, and knows nothing about jobs. It names keys by their indexes.
 type attempt struct {
 	id              uint64
-	database        uint8
+	database        kvstore.Database
 	keys            []kvstore.Key
 	age             uint32 // for its WaitStep
 	losses          uint32

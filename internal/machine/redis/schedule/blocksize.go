@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Without blocks, each group of a Pipeline takes a round trip. A block takes three or four, and two or three times as much work per key.
@@ -33,13 +34,13 @@ const (
 // Pipelines has what the pipelines of a node share. Its user must not call their methods at the same time.
 type Pipelines struct {
 	scheduler *Scheduler
-	userOf    func(database uint8, key string) (clientop.Connection, bool)
+	userOf    func(database kvstore.Database, key string) (clientop.Connection, bool)
 	hotUntil  map[name]time.Duration // Mono
 	busy      int                    // the pipelines that had at least minSaved waiting jobs when their latest group began
 }
 
 // NewPipelines returns the Pipelines of a node. userOf returns the connection of the latest job in the KeyQueue of a key, if it has one.
-func NewPipelines(s *Scheduler, userOf func(database uint8, key string) (clientop.Connection, bool)) *Pipelines {
+func NewPipelines(s *Scheduler, userOf func(database kvstore.Database, key string) (clientop.Connection, bool)) *Pipelines {
 	return &Pipelines{scheduler: s, userOf: userOf, hotUntil: map[name]time.Duration{}}
 }
 

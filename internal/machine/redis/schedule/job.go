@@ -7,13 +7,14 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // Job is a command that a client waits for.
 type Job struct {
 	exec.Command
-	Database   uint8
+	Database   kvstore.Database
 	Seen       version.Clock       // in database 100: the writes that the job must find
 	Connection clientop.Connection // a request for several jobs runs in the turn of the first one
 	Origin     clientop.Origin     // may be nil
@@ -53,7 +54,7 @@ type Job struct {
 
 // name identifies a key.
 type name struct {
-	database uint8
+	database kvstore.Database
 	key      string
 }
 

@@ -24,7 +24,7 @@ const (
 // executes the request, calls Finish, and repeats that while there are jobs.
 type KeyQueue struct {
 	backlog
-	database uint8
+	database kvstore.Database
 
 	known   *clientop.GuardedValue // what the key had at the latest request; nil: nothing is known
 	expires time.Duration          // Mono until which known lasts at least, if it has a time left
@@ -44,7 +44,7 @@ type request struct {
 }
 
 // NewKeyQueue returns the queue of a guarded key.
-func NewKeyQueue(l Limits, database uint8, key kvstore.Key, random *rand.Rand) *KeyQueue {
+func NewKeyQueue(l Limits, database kvstore.Database, key kvstore.Key, random *rand.Rand) *KeyQueue {
 	return &KeyQueue{limits: l, key: key, random: random, database: database}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // firstBlock gives a new pipeline jobs for the keys 1 to n, and returns the number of members of the block that it starts, or 0.
@@ -22,7 +23,7 @@ func firstBlock(ps *Pipelines, now time.Duration, c clientop.Connection, n int) 
 	return 0
 }
 
-func noUser(uint8, string) (clientop.Connection, bool) { return 0, false }
+func noUser(kvstore.Database, string) (clientop.Connection, bool) { return 0, false }
 
 func TestSizeOfBlocks(t *testing.T) {
 	for jobs, want := range map[int]int{minSaved - 1: 0, minSaved: minSaved, 1000: clientop.SmallTransactionKeys} {
@@ -36,7 +37,7 @@ func TestBlocksAvoidTheKeysOfOtherConnections(t *testing.T) {
 	queued := "21"
 	s := NewScheduler(Limits{}, newRandom())
 	s.Add(&Job{Key: []byte("31"), Others: [][]byte{[]byte("x")}, Database: 1, Connection: 2})
-	ps := NewPipelines(s, func(_ uint8, key string) (clientop.Connection, bool) { return 2, key == queued })
+	ps := NewPipelines(s, func(_ kvstore.Database, key string) (clientop.Connection, bool) { return 2, key == queued })
 	want := func(situation string, now time.Duration, c clientop.Connection, members int) {
 		t.Helper()
 		if got := firstBlock(ps, now, c, 40); got != members {

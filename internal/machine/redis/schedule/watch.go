@@ -5,10 +5,11 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // RemovalMemory returns for how long after a write the owners of a key certainly keep its record, even if the value is gone.
-func RemovalMemory(database uint8) time.Duration {
+func RemovalMemory(database kvstore.Database) time.Duration {
 	if database >= core.FirstCacheDatabase { // another node may have a limit for it
 		return core.MinCacheTombstoneAge
 	}

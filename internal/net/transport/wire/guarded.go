@@ -347,7 +347,7 @@ func guardedScan(in *dynamov1.Scan) (core.Message, error) {
 	options, optionsErr := listOptions(in.Prefix, in.Data, in.Keys, in.Bytes)
 	spans, spansErr := treeSpans(in.Spans)
 	m := &core.Scan{
-		Guard: name, After: key, Database: uint8(in.Database), ListOptions: options, Spans: spans, Parts: uint8(in.Parts),
+		Guard: name, After: key, Database: kvstore.Database(in.Database), ListOptions: options, Spans: spans, Parts: uint8(in.Parts),
 		Outbids: core.Ballot(in.Outbids), Seals: in.Seals,
 	}
 	return m, cmp.Or(guardErr, keyErr, optionsErr, spansErr, checkBallots(in.Outbids))

@@ -19,7 +19,7 @@ import (
 )
 
 func genGuardedKey(t *rapid.T) kvstore.GuardedKey {
-	return kvstore.NewGuardedKey(rapid.Uint8Range(1, kvstore.MaxDatabase).Draw(t, "database"), genKey(t))
+	return kvstore.NewGuardedKey(kvstore.Database(rapid.Uint8Range(1, kvstore.MaxDatabase).Draw(t, "database")), genKey(t))
 }
 
 // genGuardedAfter draws a guarded key, or none.
@@ -76,7 +76,7 @@ func genGuarded(t *rapid.T) core.Message {
 	case 7:
 		return &core.Postponed{Bytes: rapid.IntRange(0, core.MaxGuardedStateBytes).Draw(t, "bytes")}
 	case 8:
-		database := rapid.Uint8Max(kvstore.MaxDatabase).Draw(t, "database")
+		database := kvstore.Database(rapid.Uint8Max(kvstore.MaxDatabase).Draw(t, "database"))
 		m := &core.Scan{Guard: guard, After: genGuardedAfter(t), Database: database, ListOptions: genList(t).ListOptions}
 		if yes {
 			m.Spans, m.Parts = []core.TreeSpan{{First: uint32(a), Last: math.MaxUint32}}, core.MaxSpanParts

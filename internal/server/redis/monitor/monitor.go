@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 const (
@@ -21,7 +23,7 @@ const (
 // Command is a command that Redis has executed.
 type Command struct {
 	Line     int // counts from 1
-	Database uint8
+	Database kvstore.DatabaseNumber
 	Client   string   // its address
 	Args     [][]byte // with the name first
 }
@@ -74,7 +76,7 @@ func parse(head *regexp.Regexp, line []byte) *Command {
 		return nil
 	}
 	database, err := strconv.ParseUint(string(line[at[2]:at[3]]), 10, 8)
-	c := &Command{Database: uint8(database), Client: string(line[at[4]:at[5]])}
+	c := &Command{Database: kvstore.DatabaseNumber(database), Client: string(line[at[4]:at[5]])}
 	rest := line[at[6]:]
 	if rest[0] == '\\' { // the whole line is in quotes
 		rest, _ = unquote(rest)

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/lua"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // maxErrorBytes limits the text of an error that ends a script.
@@ -17,8 +18,8 @@ const maxErrorBytes = 1 << 10
 type Call struct {
 	Keys, Args [][]byte // a key with an empty name is only a placeholder
 	ReadOnly   bool
-	Database   uint8
-	Selected   uint8 // the client's number for Database
+	Database   kvstore.Database
+	Selected   kvstore.DatabaseNumber // the client's number for Database
 }
 
 // Command returns the command that runs the script. It keeps the keys and arguments.

@@ -23,7 +23,7 @@ func (r *run) checkKey(command string, key []byte) string {
 		return "ERR a key cannot be empty"
 	case exec.Contains(r.Keys, key):
 		return ""
-	case r.Database == 0:
+	case r.Database.IsOrdinary():
 		r.env.Effects.Refuse(command, refusal.UndeclaredKey)
 		return "ERR a script for ordinary keys can only use the keys in KEYS; " + refusal.UseGuarded
 	}
