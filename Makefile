@@ -356,7 +356,7 @@ cover: ## print the total test coverage
 
 .PHONY: generate-check
 generate-check: generate ## fail if the committed protobuf code is not up to date
-	@git diff --exit-code -- api
+	@git diff --exit-code -- api internal/net/transport/peerpb
 
 .PHONY: generate
 generate: ## generate the protobuf code and the documentation of settings; the first run builds buf for minutes

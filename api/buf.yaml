@@ -10,6 +10,8 @@ lint:
     - RPC_REQUEST_STANDARD_NAME
     - RPC_RESPONSE_STANDARD_NAME
     - SERVICE_SUFFIX
+    # Both protocols share one protobuf package, but the Go code of the peer protocol is internal.
+    - PACKAGE_SAME_GO_PACKAGE
 breaking:
   use:
     # Nodes of two versions speak to each other during an upgrade, in JSON too.

@@ -25,7 +25,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/dynamo-kv/dynamo"
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -34,6 +33,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/httpjson"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/tcpframes"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/server/debugapi"
@@ -121,14 +121,14 @@ func (i *intruder) stream(from string) error {
 	defer func() { _ = conn.Close() }()
 	ctx, cancel := context.WithTimeout(i.t.Context(), patience)
 	defer cancel()
-	stream, err := dynamov1.NewPeerClient(conn).Stream(ctx)
+	stream, err := peerpb.NewPeerClient(conn).Stream(ctx)
 	if err != nil {
 		return err
 	}
 	if _, err := stream.Recv(); err != nil { // the hello
 		return err
 	}
-	batch := new(dynamov1.Batch)
+	batch := new(peerpb.Batch)
 	if err := batch.UnmarshalVT(batchOf(from, "n1")); err != nil {
 		i.t.Fatal(err)
 	}

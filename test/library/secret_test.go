@@ -36,6 +36,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/secret"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/tcpframes"
 	"github.com/dynamo-kv/dynamo/internal/ops/bench/resp"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
@@ -256,7 +257,7 @@ func (v visitor) wantOnlyPublicRoutes(paths []string) {
 	}
 	for _, method := range grpcMethods() {
 		// The stream for many requests answers each of them with the refusal, as it does for the Go client below.
-		isChecked := method != dynamov1.Peer_Stream_FullMethodName && method != dynamov1.KV_Stream_FullMethodName
+		isChecked := method != peerpb.Peer_Stream_FullMethodName && method != dynamov1.KV_Stream_FullMethodName
 		if isChecked && v.grpc(method) != codes.Unauthenticated {
 			t.Errorf("%v: %s answers %v", v, method, v.grpc(method))
 		}
@@ -329,7 +330,7 @@ func (v visitor) wantNoPeerRoutes(paths []string) {
 			}
 		}
 	}
-	if code := v.grpc(dynamov1.Peer_Stream_FullMethodName); code != codes.PermissionDenied && code != codes.Unavailable {
+	if code := v.grpc(peerpb.Peer_Stream_FullMethodName); code != codes.PermissionDenied && code != codes.Unavailable {
 		t.Errorf("%v: the gRPC stream for peers answers %v", v, code)
 	}
 	if v.greetedAsPeer() != nil {

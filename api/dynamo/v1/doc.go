@@ -1,6 +1,5 @@
-// Package dynamov1 has the generated code of version 1 of the protocols.
+// Package dynamov1 has the generated code of kv.proto, the protocol between clients and nodes.
 //
-// kv.proto is the protocol between clients and nodes; docs/grpc-api.md describes it.
-// peer.proto is the protocol between nodes. Only package internal/net/transport/wire should
-// use it, because it checks the messages. `make generate` generates the code again.
+// docs/grpc-api.md describes the protocol. `make generate` generates the code again. The code of peer.proto,
+// the protocol between nodes, is internal.
 package dynamov1

@@ -28,6 +28,9 @@ func (n Need) In(database kvstore.Database) Need {
 // NeedOfOp returns what an operation needs, in any API.
 func NeedOfOp(op clientop.Op) Need { return Need{Op: op, rights: []clientop.Right{op.Info().Right}} }
 
+// NeedOfUser returns what a request needs that any user may make.
+func NeedOfUser() Need { return Need{} }
+
 // NeedOfKnown returns the need that any user meets, for a server that asks who a client is before its first request.
 func NeedOfKnown() Need { return Need{noRequest: true} }
 
@@ -40,7 +43,7 @@ func NeedOfAdmin() Need { return Need{rights: []clientop.Right{clientop.RightAdm
 //
 //nolint:gochecknoglobals // a table that is never written
 var needs = func() map[string]Need {
-	of, open, user := NeedOfOp, Need{open: true}, Need{}
+	of, open, user := NeedOfOp, Need{open: true}, NeedOfUser()
 	read, readWrite := []clientop.Right{clientop.RightRead}, []clientop.Right{clientop.RightRead, clientop.RightWrite}
 	readAll, adminAll := Need{rights: read, all: true}, NeedOfAdmin()
 	return map[string]Need{

@@ -5,7 +5,6 @@ import (
 	"iter"
 	"net"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
@@ -128,21 +127,16 @@ func (t *session) check(c *call, args [][]byte) string {
 // keysIn returns the keys in the arguments of a command.
 func (cmd *command) keysIn(args [][]byte) iter.Seq[[]byte] { return cmd.Keys.In(args) }
 
-// needs has what clients must be allowed to do. The rights are those of the same requests over gRPC.
+// needs has what clients must be allowed to do. The rights are those of the same operations in the other APIs.
 type needs struct{ user, read, write, list, admin users.Need }
 
 func newNeeds() needs {
-	of := func(path string) users.Need {
-		need, ok := users.NeedOf(path)
-		if !ok {
-			panic("redis: nobody may call " + path)
-		}
-		return need
-	}
 	return needs{
+		user:  users.NeedOfUser(),
+		read:  users.NeedOfOp(clientop.OpGet),
+		write: users.NeedOfOp(clientop.OpPut),
+		list:  users.NeedOfOp(clientop.OpList),
 		admin: users.NeedOfAdmin(),
-		user:  of(dynamov1.KV_Topology_FullMethodName), read: of(dynamov1.KV_Get_FullMethodName),
-		write: of(dynamov1.KV_Put_FullMethodName), list: of(dynamov1.Lists_Keys_FullMethodName),
 	}
 }
 

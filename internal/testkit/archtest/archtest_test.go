@@ -49,12 +49,13 @@ const lastWithoutIO = "internal/machine"
 // importers lists the only folders that may import some packages.
 func importers() map[string][]string {
 	return map[string][]string{
-		"internal/machine/node":    {"internal/host/runtime", "internal/host/wholenode", "internal/ops/salvage", "internal/testkit/sim"}, // so the simulator runs the same code
-		"internal/server/httpapi":  {"internal/host/wholenode"},                                                                          // what other protocols need too is in rules
-		"internal/host/testaccess": {".", "dynamotest", "cmd/dynamo/internal/serve"},                                                     // and tests
-		"internal/model/box":       {"store", "internal/calls"},
-		"internal/request":         {"store", "internal/calls"},
-		"api/dynamo/v1":            {"internal/net/transport", "internal/server", "client", "internal/testkit", "test", "examples"},
+		"internal/machine/node":         {"internal/host/runtime", "internal/host/wholenode", "internal/ops/salvage", "internal/testkit/sim"}, // so the simulator runs the same code
+		"internal/server/httpapi":       {"internal/host/wholenode"},                                                                          // what other protocols need too is in rules
+		"internal/host/testaccess":      {".", "dynamotest", "cmd/dynamo/internal/serve"},                                                     // and tests
+		"internal/model/box":            {"store", "internal/calls"},
+		"internal/request":              {"store", "internal/calls"},
+		"api/dynamo/v1":                 {"internal/server/grpcapi", "client", "internal/testkit", "test", "examples"},
+		"internal/net/transport/peerpb": {"internal/net/transport", "internal/testkit", "test"},
 	}
 }
 

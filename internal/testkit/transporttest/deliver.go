@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -259,8 +259,8 @@ func testHostileMessages(t *testing.T, network *loopback) {
 // Messages of an unknown kind, from a newer node, are skipped. The rest arrives.
 func testUnknownMessages(t *testing.T, network *loopback) {
 	b := start(t, network, "", 0)
-	applied := &dynamov1.Envelope_Applied{Applied: &dynamov1.Applied{}}
-	newer, err := (&dynamov1.Batch{From: "n1", Envelopes: []*dynamov1.Envelope{
+	applied := &peerpb.Envelope_Applied{Applied: &peerpb.Applied{}}
+	newer, err := (&peerpb.Batch{From: "n1", Envelopes: []*peerpb.Envelope{
 		{Remaining: 1}, {Req: 5, Remaining: 1, Message: applied},
 	}}).MarshalVT()
 	if err != nil {

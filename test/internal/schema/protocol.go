@@ -7,7 +7,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	_ "github.com/dynamo-kv/dynamo/api/dynamo/v1" // registers its files
+	_ "github.com/dynamo-kv/dynamo/api/dynamo/v1"               // registers kv.proto
+	_ "github.com/dynamo-kv/dynamo/internal/net/transport/wire" // registers peer.proto
 )
 
 // folder is the path before the names of this module's protobuf files.

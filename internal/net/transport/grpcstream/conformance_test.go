@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 	"github.com/dynamo-kv/dynamo/internal/testkit/leaks"
 	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
 )
@@ -44,7 +44,7 @@ func inject(tb testing.TB, addr string, b []byte) error {
 	defer func() { _ = conn.Close() }()
 	ctx, cancel := context.WithTimeout(tb.Context(), time.Minute)
 	defer cancel()
-	stream, err := dynamov1.NewPeerClient(conn).Stream(ctx)
+	stream, err := peerpb.NewPeerClient(conn).Stream(ctx)
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/mux"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
@@ -127,11 +128,11 @@ func soon(c <-chan *core.Envelope) *core.Envelope {
 
 // oddPeer is a server that violates the protocol.
 type oddPeer struct {
-	dynamov1.UnimplementedPeerServer
+	peerpb.UnimplementedPeerServer
 	says [][]byte
 }
 
-func (o *oddPeer) Stream(stream grpc.BidiStreamingServer[dynamov1.Batch, dynamov1.Batch]) error {
+func (o *oddPeer) Stream(stream grpc.BidiStreamingServer[peerpb.Batch, peerpb.Batch]) error {
 	for _, b := range o.says {
 		if err := stream.SendMsg(frame.Of(b)); err != nil {
 			return err
@@ -158,7 +159,7 @@ func TestOddPeers(t *testing.T) {
 			server := grpc.NewServer(grpc.ForceServerCodecV2(frame.Codec{}))
 			defer server.Stop()
 			if c.says != nil {
-				dynamov1.RegisterPeerServer(server, &oddPeer{says: c.says})
+				peerpb.RegisterPeerServer(server, &oddPeer{says: c.says})
 			}
 			ln := transporttest.Listen(t, "")
 			served := make(chan error, 1)
@@ -181,12 +182,12 @@ func TestOddPeers(t *testing.T) {
 
 // olderPeer is a node of release 0.8.
 type olderPeer struct {
-	dynamov1.UnimplementedPeerServer
-	got chan *dynamov1.Batch
+	peerpb.UnimplementedPeerServer
+	got chan *peerpb.Batch
 }
 
-func (r *olderPeer) Stream(stream grpc.BidiStreamingServer[dynamov1.Batch, dynamov1.Batch]) error {
-	if err := stream.Send(&dynamov1.Batch{From: "n2", Format: uint32(core.FormatOldest - 1)}); err != nil {
+func (r *olderPeer) Stream(stream grpc.BidiStreamingServer[peerpb.Batch, peerpb.Batch]) error {
+	if err := stream.Send(&peerpb.Batch{From: "n2", Format: uint32(core.FormatOldest - 1)}); err != nil {
 		return err
 	}
 	for {
@@ -201,8 +202,8 @@ func (r *olderPeer) Stream(stream grpc.BidiStreamingServer[dynamov1.Batch, dynam
 func TestOlderReleaseGetsNoMessages(t *testing.T) {
 	server := grpc.NewServer()
 	defer server.Stop()
-	peer := &olderPeer{got: make(chan *dynamov1.Batch, 10)}
-	dynamov1.RegisterPeerServer(server, peer)
+	peer := &olderPeer{got: make(chan *peerpb.Batch, 10)}
+	peerpb.RegisterPeerServer(server, peer)
 	ln := transporttest.Listen(t, "")
 	go func() { _ = server.Serve(ln) }()
 
@@ -230,7 +231,7 @@ func TestPlainProtobufClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }()
-	stream, err := dynamov1.NewPeerClient(conn).Stream(t.Context())
+	stream, err := peerpb.NewPeerClient(conn).Stream(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -238,16 +239,16 @@ func TestPlainProtobufClient(t *testing.T) {
 	if err != nil || hello.From != "n1" {
 		t.Fatalf("the hello is %v: %v", hello, err)
 	}
-	read := &dynamov1.Envelope{
-		Req: 9, Remaining: 1000, Message: &dynamov1.Envelope_Read{Read: &dynamov1.Read{Key: []byte("k")}},
+	read := &peerpb.Envelope{
+		Req: 9, Remaining: 1000, Message: &peerpb.Envelope_Read{Read: &peerpb.Read{Key: []byte("k")}},
 	}
-	if err := stream.Send(&dynamov1.Batch{From: "x", Envelopes: []*dynamov1.Envelope{read}}); err != nil {
+	if err := stream.Send(&peerpb.Batch{From: "x", Envelopes: []*peerpb.Envelope{read}}); err != nil {
 		t.Fatal(err)
 	}
 	if e := receive(t, "the read", b.delivered); e.From != "x" || e.Req != 9 {
 		t.Errorf("the envelope %+v arrives", e)
 	}
-	if err := stream.Send(&dynamov1.Batch{From: "x", Envelopes: []*dynamov1.Envelope{{}}}); err != nil {
+	if err := stream.Send(&peerpb.Batch{From: "x", Envelopes: []*peerpb.Envelope{{}}}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := stream.Recv(); status.Code(err) != codes.InvalidArgument {

@@ -13,12 +13,12 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 )
 
@@ -91,7 +91,7 @@ func handshake(conn net.Conn, addr string, nodes certs.Nodes) (transport.Link, c
 
 // open opens the stream and returns the hello, which must be from one of the nodes.
 func (l *link) open(nodes certs.Nodes) (hello wire.Hello, err error) {
-	if l.stream, err = dynamov1.NewPeerClient(l.client).Stream(l.ctx); err != nil {
+	if l.stream, err = peerpb.NewPeerClient(l.client).Stream(l.ctx); err != nil {
 		return hello, err
 	}
 	var m frame.Message

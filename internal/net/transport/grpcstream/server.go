@@ -13,11 +13,11 @@ import (
 	grpcpeer "google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 )
 
@@ -46,7 +46,7 @@ func NewServer(t *transport.Transport, streamWindow int64) *Server {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPing, PermitWithoutStream: true}),
 		grpc.WaitForHandlers(true),
 	)
-	dynamov1.RegisterPeerServer(s, &service{t: t})
+	peerpb.RegisterPeerServer(s, &service{t: t})
 	return &Server{server: s}
 }
 
@@ -77,13 +77,13 @@ func (s *Server) Close() {
 
 // service implements the gRPC service for peers.
 type service struct {
-	dynamov1.UnimplementedPeerServer
+	peerpb.UnimplementedPeerServer
 	t *transport.Transport
 }
 
 // Stream sends the hello to a peer and delivers its messages, until one of the two nodes
 // ends the stream.
-func (s *service) Stream(stream grpc.BidiStreamingServer[dynamov1.Batch, dynamov1.Batch]) error {
+func (s *service) Stream(stream grpc.BidiStreamingServer[peerpb.Batch, peerpb.Batch]) error {
 	in, err := s.t.Accept(certs.State(stream.Context()), addrOf(stream))
 	if err != nil {
 		return status.Error(codes.PermissionDenied, err.Error())

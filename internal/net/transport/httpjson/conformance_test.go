@@ -11,8 +11,8 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 	"github.com/dynamo-kv/dynamo/internal/testkit/leaks"
 	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
 )
@@ -46,7 +46,7 @@ func posts(created func(*Server)) transporttest.Protocol {
 // batch.
 func inject(tb testing.TB, addr string, b []byte) error {
 	tb.Helper()
-	batch := new(dynamov1.Batch)
+	batch := new(peerpb.Batch)
 	if err := batch.UnmarshalVT(b); err == nil {
 		if b, err = (protojson.MarshalOptions{UseEnumNumbers: true}).Marshal(batch); err != nil {
 			tb.Fatal(err)

@@ -12,12 +12,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
 )
@@ -136,7 +136,7 @@ func greetAsHTTP(conn net.Conn) error {
 
 // greetWithOlderFormat answers like release 0.8.
 func greetWithOlderFormat(conn net.Conn) error {
-	hello, err := (&dynamov1.Batch{From: "b", Format: uint32(core.FormatOldest - 1)}).MarshalVT()
+	hello, err := (&peerpb.Batch{From: "b", Format: uint32(core.FormatOldest - 1)}).MarshalVT()
 	if err != nil {
 		return err
 	}

@@ -4,25 +4,25 @@ import (
 	"errors"
 	"fmt"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 // encodeBarrier encodes a message of a barrier.
-func encodeBarrier(out *dynamov1.Envelope, m core.Message) {
+func encodeBarrier(out *peerpb.Envelope, m core.Message) {
 	switch m := m.(type) {
 	case *core.Barrier:
-		b := &dynamov1.Barrier{
+		b := &peerpb.Barrier{
 			Target: m.Target, Serial: m.Serial, Members: m.Members,
 			Step: uint32(m.Progress.Step), Left: m.Progress.Left, WaitsFor: string(m.Progress.WaitsFor),
 		}
 		for _, n := range m.Skipped {
 			b.Skipped = append(b.Skipped, string(n))
 		}
-		out.Message = &dynamov1.Envelope_Barrier{Barrier: b}
+		out.Message = &peerpb.Envelope_Barrier{Barrier: b}
 	case *core.BarrierReply:
-		out.Message = &dynamov1.Envelope_BarrierReply{BarrierReply: &dynamov1.BarrierReply{
+		out.Message = &peerpb.Envelope_BarrierReply{BarrierReply: &peerpb.BarrierReply{
 			Shards: m.Shards, Left: m.Left, WaitsFor: string(m.WaitsFor), Cancelled: m.Cancelled,
 		}}
 	}
@@ -40,23 +40,23 @@ func barrierSize(m core.Message) int {
 }
 
 // barrierMessage continues the function message.
-func barrierMessage(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
+func barrierMessage(in *peerpb.Envelope) (m core.Message, reply bool, err error) {
 	switch in := in.Message.(type) {
-	case *dynamov1.Envelope_Barrier:
+	case *peerpb.Envelope_Barrier:
 		return asRequest(barrier(in.Barrier))
-	case *dynamov1.Envelope_BarrierReply:
+	case *peerpb.Envelope_BarrierReply:
 		return asReply(barrierReply(in.BarrierReply))
-	case *dynamov1.Envelope_Published:
+	case *peerpb.Envelope_Published:
 		return asRequest(published(in.Published))
-	case *dynamov1.Envelope_ScriptAsk:
+	case *peerpb.Envelope_ScriptAsk:
 		return asRequest(scriptAsk(in.ScriptAsk))
-	case *dynamov1.Envelope_ScriptReply:
+	case *peerpb.Envelope_ScriptReply:
 		return asReply(scriptReply(in.ScriptReply))
 	}
 	return watchMessage(in)
 }
 
-func barrier(in *dynamov1.Barrier) (core.Message, error) {
+func barrier(in *peerpb.Barrier) (core.Message, error) {
 	if in.Step < uint32(core.StepBegin) || in.Step > uint32(core.StepPassed) {
 		return nil, fmt.Errorf("a barrier has the unknown step %d", in.Step)
 	}
@@ -71,7 +71,7 @@ func barrier(in *dynamov1.Barrier) (core.Message, error) {
 	}, errors.Join(skippedErr, err)
 }
 
-func barrierReply(in *dynamov1.BarrierReply) (core.Message, error) {
+func barrierReply(in *peerpb.BarrierReply) (core.Message, error) {
 	if in.Shards < 1 || in.Shards >= core.MaxShards {
 		return nil, fmt.Errorf("a node has %d shards; it must have 1 to %d", in.Shards, core.MaxShards-1)
 	}

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 // maxRefusalBytes limits the reason why a node cannot join a cluster.
@@ -33,19 +33,19 @@ func decisions(b []byte) (decision.State, error) {
 	return s, err
 }
 
-func encodeBallot(b decision.Ballot) *dynamov1.Ballot {
-	return &dynamov1.Ballot{Round: b.Round, Start: b.Start}
+func encodeBallot(b decision.Ballot) *peerpb.Ballot {
+	return &peerpb.Ballot{Round: b.Round, Start: b.Start}
 }
 
-func ballot(in *dynamov1.Ballot) decision.Ballot {
+func ballot(in *peerpb.Ballot) decision.Ballot {
 	return decision.Ballot{Round: in.GetRound(), Start: in.GetStart()}
 }
 
-func encodeVote(q *decision.Question) *dynamov1.Vote {
-	return &dynamov1.Vote{Ballot: encodeBallot(q.Ballot), Base: encodeDecisions(&q.Base), Value: encodeDecisions(&q.Value)}
+func encodeVote(q *decision.Question) *peerpb.Vote {
+	return &peerpb.Vote{Ballot: encodeBallot(q.Ballot), Base: encodeDecisions(&q.Base), Value: encodeDecisions(&q.Value)}
 }
 
-func vote(in *dynamov1.Vote) (core.Message, error) {
+func vote(in *peerpb.Vote) (core.Message, error) {
 	base, baseErr := decisions(in.Base)
 	value, valueErr := decisions(in.Value)
 	err := cmp.Or(baseErr, valueErr)
@@ -55,14 +55,14 @@ func vote(in *dynamov1.Vote) (core.Message, error) {
 	return &core.Vote{Question: decision.Question{Ballot: ballot(in.Ballot), Base: base, Value: value}}, err
 }
 
-func encodeVoted(a *decision.Answer) *dynamov1.Voted {
-	return &dynamov1.Voted{
+func encodeVoted(a *decision.Answer) *peerpb.Voted {
+	return &peerpb.Voted{
 		Ballot: encodeBallot(a.Ballot), Second: a.Second, Yes: a.Yes, Promised: encodeBallot(a.Promised), Accepted: encodeBallot(a.Accepted),
 		Value: encodeDecisions(&a.Value), Decided: encodeDecisions(&a.Decided),
 	}
 }
 
-func voted(in *dynamov1.Voted) (core.Message, error) {
+func voted(in *peerpb.Voted) (core.Message, error) {
 	value, valueErr := decisions(in.Value)
 	decided, decidedErr := decisions(in.Decided)
 	return &core.Voted{Answer: decision.Answer{
@@ -72,7 +72,7 @@ func voted(in *dynamov1.Voted) (core.Message, error) {
 }
 
 // decisionsOf decodes what a gossip message says about decisions and about forming a cluster.
-func decisionsOf(in *dynamov1.GossipState, out *core.GossipState) (err error) {
+func decisionsOf(in *peerpb.GossipState, out *core.GossipState) (err error) {
 	out.Decided, out.Refusal = in.GetDecided(), in.GetRefusal()
 	if out.Decisions, err = decisions(in.GetDecisions()); err != nil {
 		return err

@@ -9,7 +9,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -18,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 // ErrInvalid is wrapped by every error of a Decoder and of DecodeHello.
@@ -37,7 +37,7 @@ type Result struct {
 }
 
 // envelope converts an envelope and checks it.
-func envelope(now time.Duration, in *dynamov1.Envelope) (*core.Envelope, error) {
+func envelope(now time.Duration, in *peerpb.Envelope) (*core.Envelope, error) {
 	if in.Partition >= id.MaxPartitions {
 		return nil, fmt.Errorf("the partition is %d; it must be less than %d", in.Partition, id.MaxPartitions)
 	}
@@ -70,84 +70,84 @@ func envelope(now time.Duration, in *dynamov1.Envelope) (*core.Envelope, error) 
 }
 
 // message returns the message of an envelope and reports whether it is a reply.
-func message(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
+func message(in *peerpb.Envelope) (m core.Message, reply bool, err error) {
 	switch in := in.Message.(type) {
-	case *dynamov1.Envelope_Apply:
+	case *peerpb.Envelope_Apply:
 		return asRequest(apply(in.Apply))
-	case *dynamov1.Envelope_Applied:
+	case *peerpb.Envelope_Applied:
 		return asReply(core.AppliedWith(in.Applied.GetUnfilled(), in.Applied.GetRate()), nil)
-	case *dynamov1.Envelope_Hint:
+	case *peerpb.Envelope_Hint:
 		return asRequest(hint(in.Hint))
-	case *dynamov1.Envelope_Hinted:
+	case *peerpb.Envelope_Hinted:
 		return asReply(&core.Hinted{}, nil)
-	case *dynamov1.Envelope_Relay:
+	case *peerpb.Envelope_Relay:
 		return asRequest(relay(in.Relay))
-	case *dynamov1.Envelope_Relayed:
+	case *peerpb.Envelope_Relayed:
 		return asReply(&core.Relayed{}, nil)
-	case *dynamov1.Envelope_Read:
+	case *peerpb.Envelope_Read:
 		return asRequest(read(in.Read))
-	case *dynamov1.Envelope_ReadReply:
+	case *peerpb.Envelope_ReadReply:
 		return asReply(readReply(in.ReadReply))
-	case *dynamov1.Envelope_Refused:
+	case *peerpb.Envelope_Refused:
 		return asReply(refused(in.Refused))
-	case *dynamov1.Envelope_Forward:
+	case *peerpb.Envelope_Forward:
 		return asRequest(forward(in.Forward))
-	case *dynamov1.Envelope_Forwarded:
+	case *peerpb.Envelope_Forwarded:
 		return asReply(forwarded(in.Forwarded))
-	case *dynamov1.Envelope_Gossip:
+	case *peerpb.Envelope_Gossip:
 		return asRequest(gossip(in.Gossip.State))
-	case *dynamov1.Envelope_GossipReply:
+	case *peerpb.Envelope_GossipReply:
 		return asReply(gossipReply(in.GossipReply.State))
 	}
 	return backgroundMessage(in)
 }
 
 // backgroundMessage is message for the messages of background work.
-func backgroundMessage(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
+func backgroundMessage(in *peerpb.Envelope) (m core.Message, reply bool, err error) {
 	switch in := in.Message.(type) {
-	case *dynamov1.Envelope_Pull:
+	case *peerpb.Envelope_Pull:
 		return asRequest(pull(in.Pull))
-	case *dynamov1.Envelope_PullReply:
+	case *peerpb.Envelope_PullReply:
 		return asReply(pullReply(in.PullReply))
-	case *dynamov1.Envelope_Slice:
+	case *peerpb.Envelope_Slice:
 		return asRequest(slice(in.Slice))
-	case *dynamov1.Envelope_List:
+	case *peerpb.Envelope_List:
 		return asRequest(list(in.List))
-	case *dynamov1.Envelope_Listed:
+	case *peerpb.Envelope_Listed:
 		return asReply(listed(in.Listed))
-	case *dynamov1.Envelope_TreeCompare:
+	case *peerpb.Envelope_TreeCompare:
 		return asRequest(treeCompare(in.TreeCompare))
-	case *dynamov1.Envelope_TreeDiffer:
+	case *peerpb.Envelope_TreeDiffer:
 		return asReply(treeDiffer(in.TreeDiffer))
-	case *dynamov1.Envelope_CellsAsk:
+	case *peerpb.Envelope_CellsAsk:
 		return asRequest(cellsAsk(in.CellsAsk))
-	case *dynamov1.Envelope_CellsReply:
+	case *peerpb.Envelope_CellsReply:
 		return asReply(cellsReply(in.CellsReply))
-	case *dynamov1.Envelope_BucketAsk:
+	case *peerpb.Envelope_BucketAsk:
 		return asRequest(bucketAsk(in.BucketAsk))
-	case *dynamov1.Envelope_BucketReply:
+	case *peerpb.Envelope_BucketReply:
 		return asReply(bucketReply(in.BucketReply))
-	case *dynamov1.Envelope_Track:
+	case *peerpb.Envelope_Track:
 		return asRequest(track(in.Track))
-	case *dynamov1.Envelope_Tracked:
+	case *peerpb.Envelope_Tracked:
 		return asReply(tracked(in.Tracked))
-	case *dynamov1.Envelope_Confirm:
+	case *peerpb.Envelope_Confirm:
 		return asRequest(confirm(in.Confirm))
-	case *dynamov1.Envelope_Confirmed:
+	case *peerpb.Envelope_Confirmed:
 		return asReply(confirmed(in.Confirmed))
-	case *dynamov1.Envelope_Forget:
+	case *peerpb.Envelope_Forget:
 		return asRequest(forget(in.Forget))
-	case *dynamov1.Envelope_Forgotten:
+	case *peerpb.Envelope_Forgotten:
 		return asReply(forgotten(in.Forgotten))
-	case *dynamov1.Envelope_Poll:
+	case *peerpb.Envelope_Poll:
 		return asRequest(poll(in.Poll))
-	case *dynamov1.Envelope_Polled:
+	case *peerpb.Envelope_Polled:
 		return asReply(polled(in.Polled))
-	case *dynamov1.Envelope_Trim:
+	case *peerpb.Envelope_Trim:
 		return asRequest(trim(in.Trim))
-	case *dynamov1.Envelope_Vote:
+	case *peerpb.Envelope_Vote:
 		return asRequest(vote(in.Vote))
-	case *dynamov1.Envelope_Voted:
+	case *peerpb.Envelope_Voted:
 		return asReply(voted(in.Voted))
 	}
 	return barrierMessage(in)
@@ -156,7 +156,7 @@ func backgroundMessage(in *dynamov1.Envelope) (m core.Message, reply bool, err e
 func asRequest(m core.Message, err error) (core.Message, bool, error) { return m, false, err }
 func asReply(m core.Message, err error) (core.Message, bool, error)   { return m, true, err }
 
-func stamp(number, digest uint64, p dynamov1.Phase) (core.Stamp, error) {
+func stamp(number, digest uint64, p peerpb.Phase) (core.Stamp, error) {
 	phase, err := phase(p)
 	return core.Stamp{Layout: ring.Name{Number: number, Digest: digest}, Phase: phase}, err
 }
@@ -173,7 +173,7 @@ func after(b []byte) (kvstore.Key, error) {
 	return key, nil
 }
 
-func read(in *dynamov1.Read) (core.Message, error) {
+func read(in *peerpb.Read) (core.Message, error) {
 	key, err := kvstore.ParseKey(in.Key)
 	out := &core.Read{Key: key, Hints: in.Hints, Known: in.Known, Allowance: int32(valueSize(in.Allowance)), Head: in.Head}
 	if n := len(in.WriteId); n != 0 && n != len(out.Write) {
@@ -234,7 +234,7 @@ func clock(b []byte) (version.Clock, error) {
 	return c, nil
 }
 
-func apply(in *dynamov1.Apply) (core.Message, error) {
+func apply(in *peerpb.Apply) (core.Message, error) {
 	key, err := kvstore.ParseKey(in.Key)
 	if err != nil {
 		return nil, err
@@ -243,7 +243,7 @@ func apply(in *dynamov1.Apply) (core.Message, error) {
 	return &core.Apply{Key: key, Set: s, Summary: summary, Compare: in.Compare, Whole: in.Whole}, err
 }
 
-func relay(in *dynamov1.Relay) (core.Message, error) {
+func relay(in *peerpb.Relay) (core.Message, error) {
 	key, err := kvstore.ParseKey(in.Key)
 	if err != nil {
 		return nil, err
@@ -252,7 +252,7 @@ func relay(in *dynamov1.Relay) (core.Message, error) {
 	return &core.Relay{Key: key, Set: s, Summary: summary, Whole: in.Whole}, err
 }
 
-func hint(in *dynamov1.Hint) (core.Message, error) {
+func hint(in *peerpb.Hint) (core.Message, error) {
 	key, err := kvstore.ParseKey(in.Key)
 	if err != nil {
 		return nil, err
@@ -268,7 +268,7 @@ func hint(in *dynamov1.Hint) (core.Message, error) {
 // valueSize converts an allowance, or the size of a value that is left out.
 func valueSize(n uint32) int { return int(min(n, clientop.AnyBytes)) }
 
-func readReply(in *dynamov1.ReadReply) (core.Message, error) {
+func readReply(in *peerpb.ReadReply) (core.Message, error) {
 	s, summary, err := setOrSummary(in.Set, in.Summary)
 	m := &core.ReadReply{
 		Set: s, Summary: summary, Excerpt: in.Excerpt, Unfilled: in.Unfilled, Same: in.Same, Rate: in.Rate, Kept: in.Kept,
@@ -282,12 +282,12 @@ func readReply(in *dynamov1.ReadReply) (core.Message, error) {
 	return m, err
 }
 
-func refused(in *dynamov1.Refused) (core.Message, error) {
+func refused(in *peerpb.Refused) (core.Message, error) {
 	why, err := refusal(in.Why)
 	return &core.Refused{Why: why, Attempt: in.Attempt, Clock: time.Duration(in.Clock), Searching: in.Searching}, err
 }
 
-func forward(in *dynamov1.Forward) (core.Message, error) {
+func forward(in *peerpb.Forward) (core.Message, error) {
 	op, err := writeOp(in.Op)
 	if err != nil {
 		return nil, err
@@ -337,7 +337,7 @@ func bytesOrNil(b []byte) []byte {
 	return b
 }
 
-func options(in *dynamov1.Options) (clientop.Options, error) {
+func options(in *peerpb.Options) (clientop.Options, error) {
 	q, err := quorum(in.GetQuorum())
 	if err != nil {
 		return clientop.Options{}, err
@@ -367,7 +367,7 @@ func options(in *dynamov1.Options) (clientop.Options, error) {
 	return out, nil
 }
 
-func forwarded(m *dynamov1.Forwarded) (core.Message, error) {
+func forwarded(m *peerpb.Forwarded) (core.Message, error) {
 	in := m.Result
 	code, err := code(in.GetCode())
 	if err != nil {
@@ -408,7 +408,7 @@ func forwarded(m *dynamov1.Forwarded) (core.Message, error) {
 	return &core.Forwarded{Result: r, Clock: time.Duration(m.Clock)}, nil
 }
 
-func pull(in *dynamov1.Pull) (core.Message, error) {
+func pull(in *peerpb.Pull) (core.Message, error) {
 	key, err := after(in.After)
 	if err != nil {
 		return nil, err
@@ -422,13 +422,13 @@ func pull(in *dynamov1.Pull) (core.Message, error) {
 	return &core.Pull{Layout: layout, After: key, Known: in.Known, Until: until, Hints: in.Hints, Root: root}, cmp.Or(untilErr, rootErr)
 }
 
-func pullReply(in *dynamov1.PullReply) (core.Message, error) {
+func pullReply(in *peerpb.PullReply) (core.Message, error) {
 	through, throughErr := after(in.Through)
 	all, itemsErr := items(in.Items)
 	return &core.PullReply{Items: all, Done: in.Done, Through: through, Unfilled: in.Unfilled, Kept: in.Kept, Pause: time.Duration(in.Pause)}, cmp.Or(throughErr, itemsErr)
 }
 
-func slice(in *dynamov1.Slice) (core.Message, error) {
+func slice(in *peerpb.Slice) (core.Message, error) {
 	if n := len(in.GetItems()); n < 1 || n > clientop.MaxSliceKeys {
 		return nil, fmt.Errorf("a slice has %d keys; 1 to %d are allowed", n, clientop.MaxSliceKeys)
 	}
@@ -450,8 +450,8 @@ func each[I, O any](in []I, convert func(n int, element I) (O, error)) (out []O,
 	return out, nil
 }
 
-func items(in []*dynamov1.Item) ([]clientop.Item, error) {
-	return each(in, func(n int, item *dynamov1.Item) (clientop.Item, error) {
+func items(in []*peerpb.Item) ([]clientop.Item, error) {
+	return each(in, func(n int, item *peerpb.Item) (clientop.Item, error) {
 		key, keyErr := kvstore.ParseKey(item.Key)
 		s, setErr := set(item.Set)
 		if err := cmp.Or(keyErr, setErr); err != nil {
@@ -461,21 +461,21 @@ func items(in []*dynamov1.Item) ([]clientop.Item, error) {
 	})
 }
 
-func gossip(in *dynamov1.GossipState) (core.Message, error) {
+func gossip(in *peerpb.GossipState) (core.Message, error) {
 	s, err := state(in)
 	return &core.Gossip{State: s}, err
 }
 
-func gossipReply(in *dynamov1.GossipState) (core.Message, error) {
+func gossipReply(in *peerpb.GossipState) (core.Message, error) {
 	s, err := state(in)
 	return &core.GossipReply{State: s}, err
 }
 
-func state(in *dynamov1.GossipState) (core.GossipState, error) {
+func state(in *peerpb.GossipState) (core.GossipState, error) {
 	if n := len(in.GetSources()); n > core.MaxSources {
 		return core.GossipState{}, fmt.Errorf("there are %d sources; the limit is %d", n, core.MaxSources)
 	}
-	members, membersErr := each(in.GetMembers(), func(_ int, m *dynamov1.Member) (core.Member, error) { return memberOf(m) })
+	members, membersErr := each(in.GetMembers(), func(_ int, m *peerpb.Member) (core.Member, error) { return memberOf(m) })
 	live, layoutsErr := layouts(in)
 	digest, digestErr := digestOf(in)
 	wanted, wantsErr := wants(in)
@@ -492,7 +492,7 @@ func state(in *dynamov1.GossipState) (core.GossipState, error) {
 }
 
 // datacentreOf decodes what a gossip message says about the datacentres of a divided cluster.
-func datacentreOf(in *dynamov1.GossipState, out *core.GossipState) (err error) {
+func datacentreOf(in *peerpb.GossipState, out *core.GossipState) (err error) {
 	out.DatacentreID = in.GetSite()
 	if err := checkText("site", out.DatacentreID, 0, ring.MaxZoneBytes); err != nil {
 		return err
@@ -517,7 +517,7 @@ func datacentreOf(in *dynamov1.GossipState, out *core.GossipState) (err error) {
 }
 
 // layouts decodes the live layouts. There are at most two, and the older one comes first.
-func layouts(in *dynamov1.GossipState) (core.LayoutState, error) {
+func layouts(in *peerpb.GossipState) (core.LayoutState, error) {
 	p, err := phase(in.GetPhase())
 	if err != nil {
 		return core.LayoutState{}, err
@@ -539,7 +539,7 @@ func layouts(in *dynamov1.GossipState) (core.LayoutState, error) {
 	return out, nil
 }
 
-func memberOf(in *dynamov1.Member) (core.Member, error) {
+func memberOf(in *peerpb.Member) (core.Member, error) {
 	node, err := id.ParseNode(in.Id)
 	if err != nil {
 		return core.Member{}, err
@@ -586,7 +586,7 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 	}, cmp.Or(stateErr, stampErr, fillErr, hintsErr)
 }
 
-func offerOf(in *dynamov1.Member) core.RedisOffer {
+func offerOf(in *peerpb.Member) core.RedisOffer {
 	return core.RedisOffer{
 		Addr: in.RedisAddr, Readiness: core.Readiness(in.RedisReadiness), SentinelUsed: in.SentinelUsed,
 		SentinelAddr: in.SentinelAddr, Claim: in.SentinelClaim, Recovering: in.RedisRecovering,
@@ -594,7 +594,7 @@ func offerOf(in *dynamov1.Member) core.RedisOffer {
 }
 
 // fillOf decodes the progress of a new disk. in may be nil.
-func fillOf(in *dynamov1.Fill) (core.Fill, error) {
+func fillOf(in *peerpb.Fill) (core.Fill, error) {
 	f := core.Fill{
 		Partitions: in.GetPartitions(), Left: in.GetLeft(), Bytes: in.GetBytes(), BytesLeft: in.GetBytesLeft(), Rate: in.GetRate(),
 		Incomplete: in.GetIncomplete(), WaitsFor: id.Node(in.GetWaitsFor()), Kept: core.KeptState(in.GetKept()),
@@ -604,7 +604,7 @@ func fillOf(in *dynamov1.Fill) (core.Fill, error) {
 
 // checkMember checks the configured values of a member. If they were invalid, package ring
 // could not plan a layout.
-func checkMember(in *dynamov1.Member) error {
+func checkMember(in *peerpb.Member) error {
 	err := cmp.Or(
 		checkText("address", in.Addr, 1, MaxAddrBytes),
 		checkText("address for Redis", in.RedisAddr, 0, MaxAddrBytes),

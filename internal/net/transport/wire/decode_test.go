@@ -15,31 +15,31 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 // good returns a valid message with an envelope of each kind, in the order of samples.
 // Tests change it to a malformed one.
-func good(tb testing.TB) *dynamov1.Batch {
+func good(tb testing.TB) *peerpb.Batch {
 	tb.Helper()
 	var batch []core.Envelope
 	for _, m := range samples(tb) {
 		batch = append(batch, sampleEnvelope(tb, m))
 	}
-	out := new(dynamov1.Batch)
+	out := new(peerpb.Batch)
 	if err := out.UnmarshalVT(encode(0, batch...)); err != nil {
 		tb.Fatal(err)
 	}
 	return out
 }
 
-func marshal(tb testing.TB, b *dynamov1.Batch) []byte {
+func marshal(tb testing.TB, b *peerpb.Batch) []byte {
 	tb.Helper()
 	out, err := b.MarshalVT()
 	if err != nil {
@@ -49,11 +49,11 @@ func marshal(tb testing.TB, b *dynamov1.Batch) []byte {
 }
 
 // only keeps the envelope of one kind.
-func only[K any](tb testing.TB, b *dynamov1.Batch) (*dynamov1.Envelope, K) {
+func only[K any](tb testing.TB, b *peerpb.Batch) (*peerpb.Envelope, K) {
 	tb.Helper()
 	for _, e := range b.Envelopes {
 		if m, ok := e.Message.(K); ok {
-			b.Envelopes = []*dynamov1.Envelope{e}
+			b.Envelopes = []*peerpb.Envelope{e}
 			return e, m
 		}
 	}
@@ -62,20 +62,20 @@ func only[K any](tb testing.TB, b *dynamov1.Batch) (*dynamov1.Envelope, K) {
 }
 
 type (
-	applyOf     = *dynamov1.Envelope_Apply
-	hintOf      = *dynamov1.Envelope_Hint
-	readOf      = *dynamov1.Envelope_Read
-	readReplyOf = *dynamov1.Envelope_ReadReply
-	forwardOf   = *dynamov1.Envelope_Forward
-	forwardedOf = *dynamov1.Envelope_Forwarded
-	gossipOf    = *dynamov1.Envelope_Gossip
-	pullOf      = *dynamov1.Envelope_Pull
-	pullReplyOf = *dynamov1.Envelope_PullReply
-	refusedOf   = *dynamov1.Envelope_Refused
-	confirmOf   = *dynamov1.Envelope_Confirm
-	confirmedOf = *dynamov1.Envelope_Confirmed
-	forgetOf    = *dynamov1.Envelope_Forget
-	forgottenOf = *dynamov1.Envelope_Forgotten
+	applyOf     = *peerpb.Envelope_Apply
+	hintOf      = *peerpb.Envelope_Hint
+	readOf      = *peerpb.Envelope_Read
+	readReplyOf = *peerpb.Envelope_ReadReply
+	forwardOf   = *peerpb.Envelope_Forward
+	forwardedOf = *peerpb.Envelope_Forwarded
+	gossipOf    = *peerpb.Envelope_Gossip
+	pullOf      = *peerpb.Envelope_Pull
+	pullReplyOf = *peerpb.Envelope_PullReply
+	refusedOf   = *peerpb.Envelope_Refused
+	confirmOf   = *peerpb.Envelope_Confirm
+	confirmedOf = *peerpb.Envelope_Confirmed
+	forgetOf    = *peerpb.Envelope_Forget
+	forgottenOf = *peerpb.Envelope_Forgotten
 )
 
 func longKey() []byte { return bytes.Repeat([]byte("k"), id.MaxKeyBytes+1) }
@@ -87,18 +87,18 @@ func largeValue(size int) []byte {
 }
 
 // breaks makes one part of a valid message malformed.
-type breaks func(t *testing.T, b *dynamov1.Batch)
+type breaks func(t *testing.T, b *peerpb.Batch)
 
 // breakEnvelopes returns functions that make the common fields malformed, by the expected
 // error.
 func breakEnvelopes() map[string]breaks {
 	return map[string]breaks{
-		"sender: node ID is empty":            func(_ *testing.T, b *dynamov1.Batch) { b.From = "" },
-		"receiver: node ID \"a~b\"":           func(_ *testing.T, b *dynamov1.Batch) { b.To = "a~b" },
-		"the partition is 65536":              func(_ *testing.T, b *dynamov1.Batch) { b.Envelopes[0].Partition = id.MaxPartitions },
-		"0 ns; it must be":                    func(_ *testing.T, b *dynamov1.Batch) { b.Envelopes[0].Remaining = 0 },
-		"60000000001 ns; it must be":          func(_ *testing.T, b *dynamov1.Batch) { b.Envelopes[0].Remaining = uint64(id.MaxMessageAge) + 1 },
-		"18446744073709551615 ns; it must be": func(_ *testing.T, b *dynamov1.Batch) { b.Envelopes[0].Remaining = math.MaxUint64 },
+		"sender: node ID is empty":            func(_ *testing.T, b *peerpb.Batch) { b.From = "" },
+		"receiver: node ID \"a~b\"":           func(_ *testing.T, b *peerpb.Batch) { b.To = "a~b" },
+		"the partition is 65536":              func(_ *testing.T, b *peerpb.Batch) { b.Envelopes[0].Partition = id.MaxPartitions },
+		"0 ns; it must be":                    func(_ *testing.T, b *peerpb.Batch) { b.Envelopes[0].Remaining = 0 },
+		"60000000001 ns; it must be":          func(_ *testing.T, b *peerpb.Batch) { b.Envelopes[0].Remaining = uint64(id.MaxMessageAge) + 1 },
+		"18446744073709551615 ns; it must be": func(_ *testing.T, b *peerpb.Batch) { b.Envelopes[0].Remaining = math.MaxUint64 },
 	}
 }
 
@@ -106,47 +106,47 @@ func breakEnvelopes() map[string]breaks {
 // error.
 func breakData() map[string]breaks {
 	return map[string]breaks{
-		"the key has 0 bytes": func(t *testing.T, b *dynamov1.Batch) {
+		"the key has 0 bytes": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[readOf](t, b)
 			m.Read.Key = nil
 		},
-		"n1: the key has 2049 bytes": func(t *testing.T, b *dynamov1.Batch) {
+		"n1: the key has 2049 bytes": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[applyOf](t, b)
 			m.Apply.Key = longKey()
 		},
-		"malformed siblings": func(t *testing.T, b *dynamov1.Batch) {
+		"malformed siblings": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[readReplyOf](t, b)
 			m.ReadReply.Set = []byte{1, 2, 3}
 		},
-		"1 bytes after the sibling set": func(t *testing.T, b *dynamov1.Batch) {
+		"1 bytes after the sibling set": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[applyOf](t, b)
 			m.Apply.Set = append(m.Apply.Set, 0)
 		},
-		"a value has 16777217 bytes": func(t *testing.T, b *dynamov1.Batch) {
+		"a value has 16777217 bytes": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[applyOf](t, b)
 			m.Apply.Set = largeValue(id.MaxValueBytes + 1)
 		},
-		"the owner of a hint: node ID is empty": func(t *testing.T, b *dynamov1.Batch) {
+		"the owner of a hint: node ID is empty": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[hintOf](t, b)
 			m.Hint.Owner = ""
 		},
-		"2 fallbacks among 1 replicas": func(t *testing.T, b *dynamov1.Batch) {
+		"2 fallbacks among 1 replicas": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[forwardedOf](t, b)
 			m.Forwarded.Fallbacks = 2
 		},
-		"Refusal is missing": func(t *testing.T, b *dynamov1.Batch) {
+		"Refusal is missing": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[refusedOf](t, b)
 			m.Refused.Why = 0
 		},
-		"the key of a scan: the key has 2049 bytes": func(t *testing.T, b *dynamov1.Batch) {
+		"the key of a scan: the key has 2049 bytes": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[pullOf](t, b)
 			m.Pull.After = longKey()
 		},
-		"item 1 of 1: the key has 0 bytes": func(t *testing.T, b *dynamov1.Batch) {
+		"item 1 of 1: the key has 0 bytes": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[pullReplyOf](t, b)
 			m.PullReply.Items[0].Key = nil
 		},
-		"item 1 of 1: malformed siblings": func(t *testing.T, b *dynamov1.Batch) {
+		"item 1 of 1: malformed siblings": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[pullReplyOf](t, b)
 			m.PullReply.Items[0].Set = []byte{9}
 		},
@@ -157,47 +157,47 @@ func breakData() map[string]breaks {
 // expected error.
 func breakForwards() map[string]breaks {
 	return map[string]breaks{
-		"the operation of a forward is get": func(t *testing.T, b *dynamov1.Batch) {
+		"the operation of a forward is get": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[forwardOf](t, b)
-			m.Forward.Op = dynamov1.Op_OP_GET
+			m.Forward.Op = peerpb.Op_OP_GET
 		},
-		"a delete has a value of 5 bytes": func(t *testing.T, b *dynamov1.Batch) {
+		"a delete has a value of 5 bytes": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[forwardOf](t, b)
-			m.Forward.Op = dynamov1.Op_OP_DELETE
+			m.Forward.Op = peerpb.Op_OP_DELETE
 		},
-		"the timeout of a forward is 60000000001 ns": func(t *testing.T, b *dynamov1.Batch) {
+		"the timeout of a forward is 60000000001 ns": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[forwardOf](t, b)
 			m.Forward.Timeout = uint64(id.MaxMessageAge) + 1
 		},
-		"a value has 16777218 bytes": func(t *testing.T, b *dynamov1.Batch) {
+		"a value has 16777218 bytes": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[forwardOf](t, b)
 			m.Forward.Value = make([]byte, id.MaxValueBytes+2)
 		},
-		"malformed clock": func(t *testing.T, b *dynamov1.Batch) {
+		"malformed clock": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[forwardOf](t, b)
 			m.Forward.Context = []byte{}
 		},
-		"1 bytes after the clock": func(t *testing.T, b *dynamov1.Batch) {
+		"1 bytes after the clock": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[forwardedOf](t, b)
 			m.Forwarded.Result.Context = append(m.Forwarded.Result.Context, 0)
 		},
-		"the write ID of a forward has 0 bytes": func(t *testing.T, b *dynamov1.Batch) {
+		"the write ID of a forward has 0 bytes": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[forwardOf](t, b)
 			m.Forward.Options = nil
 		},
-		"the write ID of a forward is zero": func(t *testing.T, b *dynamov1.Batch) {
+		"the write ID of a forward is zero": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[forwardOf](t, b)
 			m.Forward.Options.WriteId = make([]byte, 16)
 		},
-		"r is 1025 and w is 3": func(t *testing.T, b *dynamov1.Batch) {
+		"r is 1025 and w is 3": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[forwardOf](t, b)
 			m.Forward.Options.R = 1025
 		},
-		"1025 of 2 replicas": func(t *testing.T, b *dynamov1.Batch) {
+		"1025 of 2 replicas": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[forwardedOf](t, b)
 			m.Forwarded.Result.Acknowledged = 1025
 		},
-		"Code is missing": func(t *testing.T, b *dynamov1.Batch) {
+		"Code is missing": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[forwardedOf](t, b)
 			m.Forwarded.Result = nil
 		},
@@ -208,35 +208,35 @@ func breakForwards() map[string]breaks {
 // the expected error.
 func breakRemoval() map[string]breaks {
 	return map[string]breaks{
-		"the unknown kind 99": func(t *testing.T, b *dynamov1.Batch) {
-			_, m := only[*dynamov1.Envelope_Track](t, b)
+		"the unknown kind 99": func(t *testing.T, b *peerpb.Batch) {
+			_, m := only[*peerpb.Envelope_Track](t, b)
 			m.Track.Kind = 99
 		},
-		"filters of 0 bytes": func(t *testing.T, b *dynamov1.Batch) {
-			_, m := only[*dynamov1.Envelope_Track](t, b)
+		"filters of 0 bytes": func(t *testing.T, b *peerpb.Batch) {
+			_, m := only[*peerpb.Envelope_Track](t, b)
 			m.Track.FilterBytes = 0
 		},
-		"a filter has 262145 bytes": func(t *testing.T, b *dynamov1.Batch) {
-			_, m := only[*dynamov1.Envelope_Tracked](t, b)
+		"a filter has 262145 bytes": func(t *testing.T, b *peerpb.Batch) {
+			_, m := only[*peerpb.Envelope_Tracked](t, b)
 			m.Tracked.Changed = make([]byte, core.MaxFilterBytes+1)
 		},
-		"a round has 0 keys": func(t *testing.T, b *dynamov1.Batch) {
+		"a round has 0 keys": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[confirmOf](t, b)
 			m.Confirm.Keys = nil
 		},
-		"a round has 1025 keys": func(t *testing.T, b *dynamov1.Batch) {
+		"a round has 1025 keys": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[forgetOf](t, b)
 			m.Forget.Keys = slices.Repeat(m.Forget.Keys, core.MaxRemovalKeys+1)
 		},
-		"key 2 of 2: the key has 0 bytes": func(t *testing.T, b *dynamov1.Batch) {
+		"key 2 of 2: the key has 0 bytes": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[confirmOf](t, b)
-			m.Confirm.Keys = append(m.Confirm.Keys, &dynamov1.KeyDigest{})
+			m.Confirm.Keys = append(m.Confirm.Keys, &peerpb.KeyDigest{})
 		},
-		"the index of a key is 1024": func(t *testing.T, b *dynamov1.Batch) {
+		"the index of a key is 1024": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[confirmedOf](t, b)
 			m.Confirmed.Except = []uint32{core.MaxRemovalKeys}
 		},
-		"the index 3 of a key follows 3": func(t *testing.T, b *dynamov1.Batch) {
+		"the index 3 of a key follows 3": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[forgottenOf](t, b)
 			m.Forgotten.Except = []uint32{3, 3}
 		},
@@ -246,63 +246,63 @@ func breakRemoval() map[string]breaks {
 // breakGossip returns functions that make gossip malformed, by the expected error.
 func breakGossip() map[string]breaks {
 	return map[string]breaks{
-		"3 live layouts": func(t *testing.T, b *dynamov1.Batch) {
+		"3 live layouts": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[gossipOf](t, b)
 			m.Gossip.State.Layouts = append(m.Gossip.State.Layouts, m.Gossip.State.Layouts[0])
 		},
-		"does not follow": func(t *testing.T, b *dynamov1.Batch) {
+		"does not follow": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[gossipOf](t, b)
 			m.Gossip.State.Layouts[1] = m.Gossip.State.Layouts[0]
 		},
-		"invalid layout": func(t *testing.T, b *dynamov1.Batch) {
+		"invalid layout": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[gossipOf](t, b)
 			m.Gossip.State.Layouts[0][5] ^= 1
 		},
-		"node ID \"n 1\"": func(t *testing.T, b *dynamov1.Batch) {
+		"node ID \"n 1\"": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[gossipOf](t, b)
 			m.Gossip.State.Members[0].Id = "n 1"
 		},
-		"the address has 0 bytes": func(t *testing.T, b *dynamov1.Batch) {
+		"the address has 0 bytes": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[gossipOf](t, b)
 			m.Gossip.State.Members[0].Addr = ""
 		},
-		"the zone has 65 bytes": func(t *testing.T, b *dynamov1.Batch) {
+		"the zone has 65 bytes": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[gossipOf](t, b)
 			m.Gossip.State.Members[0].Zone = strings.Repeat("z", ring.MaxZoneBytes+1)
 		},
-		"the datacentre \"\\xff\"": func(t *testing.T, b *dynamov1.Batch) {
+		"the datacentre \"\\xff\"": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[gossipOf](t, b)
 			m.Gossip.State.Members[0].Datacentre = "\xff"
 		},
-		"the weight is 0": func(t *testing.T, b *dynamov1.Batch) {
+		"the weight is 0": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[gossipOf](t, b)
 			m.Gossip.State.Members[0].Weight = 0
 		},
-		"1025 buckets, 1 of them in this message": func(t *testing.T, b *dynamov1.Batch) {
+		"1025 buckets, 1 of them in this message": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[gossipOf](t, b)
 			m.Gossip.State.Buckets = 1025
 		},
-		"and 1025 versions": func(t *testing.T, b *dynamov1.Batch) {
+		"and 1025 versions": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[gossipOf](t, b)
-			m.Gossip.State.Versions = make([]*dynamov1.RecordVersion, id.MaxMembers+1)
+			m.Gossip.State.Versions = make([]*peerpb.RecordVersion, id.MaxMembers+1)
 		},
-		"a bucket has more than 1024 heartbeats": func(t *testing.T, b *dynamov1.Batch) {
+		"a bucket has more than 1024 heartbeats": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[gossipOf](t, b)
 			m.Gossip.State.Chunk[0].Heartbeats = make([]byte, id.MaxMembers+1)
 		},
-		"a digest has more than 1024 heartbeats": func(t *testing.T, b *dynamov1.Batch) {
+		"a digest has more than 1024 heartbeats": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[gossipOf](t, b)
 			m.Gossip.State.Chunk = slices.Repeat(m.Gossip.State.Chunk, id.MaxMembers/3+1)
 		},
-		"the heartbeats of a bucket are malformed": func(t *testing.T, b *dynamov1.Batch) {
+		"the heartbeats of a bucket are malformed": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[gossipOf](t, b)
 			m.Gossip.State.Chunk[0].Heartbeats = []byte{1, 0x80}
 		},
-		"1025 records are requested": func(t *testing.T, b *dynamov1.Batch) {
+		"1025 records are requested": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[gossipOf](t, b)
 			m.Gossip.State.Wants = make([]uint64, id.MaxMembers+1)
 		},
-		"State is missing": func(t *testing.T, b *dynamov1.Batch) {
+		"State is missing": func(t *testing.T, b *peerpb.Batch) {
 			_, m := only[gossipOf](t, b)
 			m.Gossip.State.Members[0].State = 0
 		},
@@ -342,18 +342,18 @@ func TestMalformedEndsTheMessage(t *testing.T) {
 
 // Unknown fields and messages may come from a newer node.
 func TestUnknownIsSkipped(t *testing.T) {
-	for name, changes := range map[string]func(t *testing.T, b *dynamov1.Batch){
-		"no message that is known": func(_ *testing.T, b *dynamov1.Batch) { b.Envelopes[3].Message = nil },
-		"phase":                    func(_ *testing.T, b *dynamov1.Batch) { b.Envelopes[3].Phase = 4 },
-		"refusal": func(_ *testing.T, b *dynamov1.Batch) {
-			b.Envelopes[3].Message = &dynamov1.Envelope_Refused{Refused: &dynamov1.Refused{Why: 99}}
+	for name, changes := range map[string]func(t *testing.T, b *peerpb.Batch){
+		"no message that is known": func(_ *testing.T, b *peerpb.Batch) { b.Envelopes[3].Message = nil },
+		"phase":                    func(_ *testing.T, b *peerpb.Batch) { b.Envelopes[3].Phase = 4 },
+		"refusal": func(_ *testing.T, b *peerpb.Batch) {
+			b.Envelopes[3].Message = &peerpb.Envelope_Refused{Refused: &peerpb.Refused{Why: 99}}
 		},
-		"negative refusal": func(_ *testing.T, b *dynamov1.Batch) {
-			b.Envelopes[3].Message = &dynamov1.Envelope_Refused{Refused: &dynamov1.Refused{Why: -1}}
+		"negative refusal": func(_ *testing.T, b *peerpb.Batch) {
+			b.Envelopes[3].Message = &peerpb.Envelope_Refused{Refused: &peerpb.Refused{Why: -1}}
 		},
-		"code": func(_ *testing.T, b *dynamov1.Batch) {
-			b.Envelopes[3].Message = &dynamov1.Envelope_Forwarded{
-				Forwarded: &dynamov1.Forwarded{Result: &dynamov1.Result{Code: 99}},
+		"code": func(_ *testing.T, b *peerpb.Batch) {
+			b.Envelopes[3].Message = &peerpb.Envelope_Forwarded{
+				Forwarded: &peerpb.Forwarded{Result: &peerpb.Result{Code: 99}},
 			}
 		},
 	} {
@@ -371,42 +371,42 @@ func TestUnknownIsSkipped(t *testing.T) {
 
 // Repeated elements need a hundred times as much memory as they have bytes in a message.
 func TestRepetitionIsBounded(t *testing.T) {
-	items := func(n int) *dynamov1.Envelope {
-		return &dynamov1.Envelope{Message: &dynamov1.Envelope_PullReply{
-			PullReply: &dynamov1.PullReply{Items: make([]*dynamov1.Item, n)},
+	items := func(n int) *peerpb.Envelope {
+		return &peerpb.Envelope{Message: &peerpb.Envelope_PullReply{
+			PullReply: &peerpb.PullReply{Items: make([]*peerpb.Item, n)},
 		}}
 	}
-	keys := func(n int) *dynamov1.Envelope {
-		return &dynamov1.Envelope{Message: &dynamov1.Envelope_Confirm{
-			Confirm: &dynamov1.Confirm{Keys: make([]*dynamov1.KeyDigest, n)},
+	keys := func(n int) *peerpb.Envelope {
+		return &peerpb.Envelope{Message: &peerpb.Envelope_Confirm{
+			Confirm: &peerpb.Confirm{Keys: make([]*peerpb.KeyDigest, n)},
 		}}
 	}
-	gossip := func(members, layouts int) *dynamov1.Envelope {
-		return &dynamov1.Envelope{Message: &dynamov1.Envelope_GossipReply{
-			GossipReply: &dynamov1.GossipReply{State: &dynamov1.GossipState{
-				Members: make([]*dynamov1.Member, members), Layouts: make([][]byte, layouts),
+	gossip := func(members, layouts int) *peerpb.Envelope {
+		return &peerpb.Envelope{Message: &peerpb.Envelope_GossipReply{
+			GossipReply: &peerpb.GossipReply{State: &peerpb.GossipState{
+				Members: make([]*peerpb.Member, members), Layouts: make([][]byte, layouts),
 			}},
 		}}
 	}
-	many := make([]*dynamov1.Envelope, MaxBatchEnvelopes+1)
+	many := make([]*peerpb.Envelope, MaxBatchEnvelopes+1)
 	for name, c := range map[string]struct {
-		envelopes []*dynamov1.Envelope
+		envelopes []*peerpb.Envelope
 		want      string
 	}{
 		"envelopes":      {many, "more than 1024 envelopes"},
-		"items":          {[]*dynamov1.Envelope{items(maxElements + 1)}, "more than 32768 items"},
-		"items in all":   {[]*dynamov1.Envelope{items(maxElements), items(1)}, "more than 32768 items"},
-		"members":        {[]*dynamov1.Envelope{gossip(maxElements+1, 0)}, "more than 32768 items"},
-		"members in all": {[]*dynamov1.Envelope{items(maxElements), gossip(1, 0)}, "more than 32768 items"},
-		"versions": {[]*dynamov1.Envelope{{Message: &dynamov1.Envelope_Gossip{Gossip: &dynamov1.Gossip{State: &dynamov1.GossipState{
-			Chunk: make([]*dynamov1.Bucket, 1000), Versions: make([]*dynamov1.RecordVersion, maxElements-999),
+		"items":          {[]*peerpb.Envelope{items(maxElements + 1)}, "more than 32768 items"},
+		"items in all":   {[]*peerpb.Envelope{items(maxElements), items(1)}, "more than 32768 items"},
+		"members":        {[]*peerpb.Envelope{gossip(maxElements+1, 0)}, "more than 32768 items"},
+		"members in all": {[]*peerpb.Envelope{items(maxElements), gossip(1, 0)}, "more than 32768 items"},
+		"versions": {[]*peerpb.Envelope{{Message: &peerpb.Envelope_Gossip{Gossip: &peerpb.Gossip{State: &peerpb.GossipState{
+			Chunk: make([]*peerpb.Bucket, 1000), Versions: make([]*peerpb.RecordVersion, maxElements-999),
 		}}}}}, "more than 32768 items"},
-		"layouts":           {[]*dynamov1.Envelope{gossip(0, maxElements+1)}, "more than 32768 items"},
-		"keys":              {[]*dynamov1.Envelope{keys(maxElements + 1)}, "more than 32768 items"},
+		"layouts":           {[]*peerpb.Envelope{gossip(0, maxElements+1)}, "more than 32768 items"},
+		"keys":              {[]*peerpb.Envelope{keys(maxElements + 1)}, "more than 32768 items"},
 		"as many as may be": {many[:MaxBatchEnvelopes], "0 ns; it must be"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := marshal(t, &dynamov1.Batch{From: "n1", Envelopes: c.envelopes})
+			b := marshal(t, &peerpb.Batch{From: "n1", Envelopes: c.envelopes})
 			_, _, err := decodeAll(0, b)
 			if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("the error %v does not say %q", err, c.want)
@@ -425,7 +425,7 @@ func TestEachRepetitionIsBounded(t *testing.T) {
 			to := append(slices.Clip(way), f)
 			if f.IsList() && (f.Message() != nil || f.Kind() == protoreflect.BytesKind || f.Kind() == protoreflect.StringKind) {
 				lists++
-				b := marshal(t, &dynamov1.Batch{From: "n1", Envelopes: []*dynamov1.Envelope{withList(to)}})
+				b := marshal(t, &peerpb.Batch{From: "n1", Envelopes: []*peerpb.Envelope{withList(to)}})
 				if _, _, err := decodeAll(0, b); err == nil || !strings.Contains(err.Error(), "the message has more than") && !strings.Contains(err.Error(), "a hash tree has") {
 					t.Errorf("%s can have more than %d elements: %v", f.FullName(), maxElements, err)
 				}
@@ -435,15 +435,15 @@ func TestEachRepetitionIsBounded(t *testing.T) {
 			}
 		}
 	}
-	visit((&dynamov1.Envelope{}).ProtoReflect().Descriptor(), nil)
+	visit((&peerpb.Envelope{}).ProtoReflect().Descriptor(), nil)
 	if lists < 10 {
 		t.Errorf("only %d lists were found", lists)
 	}
 }
 
 // withList returns an envelope with too many empty elements in the last field of a way to it.
-func withList(way []protoreflect.FieldDescriptor) *dynamov1.Envelope {
-	e := &dynamov1.Envelope{}
+func withList(way []protoreflect.FieldDescriptor) *peerpb.Envelope {
+	e := &peerpb.Envelope{}
 	m := e.ProtoReflect()
 	for _, f := range way[:len(way)-1] {
 		if f.IsList() {

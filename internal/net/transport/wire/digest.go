@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 // Upper bounds for the sizes of the parts of a digest, in bytes.
@@ -22,14 +22,14 @@ const (
 const maxBuckets = id.MaxMembers
 
 // digest encodes a digest into a message.
-func digest(out *dynamov1.GossipState, d *core.Digest) {
+func digest(out *peerpb.GossipState, d *core.Digest) {
 	out.Buckets = d.Buckets
 	for i := range d.Chunk {
 		b := &d.Chunk[i]
-		out.Chunk = append(out.Chunk, &dynamov1.Bucket{Index: b.Index, Who: b.Processes, What: b.Records, Heartbeats: varints(b.Heartbeats)})
+		out.Chunk = append(out.Chunk, &peerpb.Bucket{Index: b.Index, Who: b.Processes, What: b.Records, Heartbeats: varints(b.Heartbeats)})
 	}
 	for _, v := range d.Versions {
-		out.Versions = append(out.Versions, &dynamov1.RecordVersion{
+		out.Versions = append(out.Versions, &peerpb.RecordVersion{
 			Member: v.Member, Incarnation: v.Incarnation, Changed: v.Changed, Heartbeat: v.Heartbeat,
 		})
 	}
@@ -66,7 +66,7 @@ func numbers(b []byte) ([]uint64, error) {
 }
 
 // digestOf decodes the digest of a message.
-func digestOf(in *dynamov1.GossipState) (core.Digest, error) {
+func digestOf(in *peerpb.GossipState) (core.Digest, error) {
 	out := core.Digest{Buckets: in.GetBuckets()}
 	if out.Buckets > maxBuckets || len(in.GetChunk()) > maxBuckets || len(in.GetVersions()) > id.MaxMembers {
 		return core.Digest{}, fmt.Errorf("a digest has %d buckets, %d of them in this message, and %d versions; the limit for each is %d",
@@ -92,7 +92,7 @@ func digestOf(in *dynamov1.GossipState) (core.Digest, error) {
 }
 
 // wants decodes the list of requested records.
-func wants(in *dynamov1.GossipState) ([]uint64, error) {
+func wants(in *peerpb.GossipState) ([]uint64, error) {
 	n := len(in.GetWants())
 	if n > id.MaxMembers {
 		return nil, fmt.Errorf("%d records are requested; the limit is %d", n, id.MaxMembers)

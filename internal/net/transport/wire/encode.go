@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 // keepScratch limits the memory for sets that an Encoder keeps between two messages. It is
@@ -18,7 +18,7 @@ const keepScratch = 2 * MaxBatchBytes
 // Encoder encodes batches. It reuses its memory, so that messages for puts and gets need no
 // allocations. The zero value is ready to use, by one goroutine at a time.
 type Encoder struct {
-	batch dynamov1.Batch
+	batch peerpb.Batch
 	slots []*slot
 	sets  []byte // memory for the encoded sets and clocks of the current batch
 }
@@ -26,16 +26,16 @@ type Encoder struct {
 // slot has the structs of one envelope with a frequent message, which are reused for
 // encoding and decoding.
 type slot struct {
-	envelope  dynamov1.Envelope
+	envelope  peerpb.Envelope
 	trace     [traceBytes]byte
-	apply     dynamov1.Apply
-	applyOf   dynamov1.Envelope_Apply
-	applied   dynamov1.Applied
-	appliedOf dynamov1.Envelope_Applied
-	read      dynamov1.Read
-	readOf    dynamov1.Envelope_Read
-	reply     dynamov1.ReadReply
-	replyOf   dynamov1.Envelope_ReadReply
+	apply     peerpb.Apply
+	applyOf   peerpb.Envelope_Apply
+	applied   peerpb.Applied
+	appliedOf peerpb.Envelope_Applied
+	read      peerpb.Read
+	readOf    peerpb.Envelope_Read
+	reply     peerpb.ReadReply
+	replyOf   peerpb.Envelope_ReadReply
 }
 
 func newSlot() *slot {
@@ -101,7 +101,7 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 	out.Partition = uint32(e.Partition)
 	out.Traffic = uint32(e.Traffic)
 	out.LayoutNumber, out.LayoutDigest = e.Stamp.Layout.Number, e.Stamp.Layout.Digest
-	out.Phase = dynamov1.Phase(e.Stamp.Phase)
+	out.Phase = peerpb.Phase(e.Stamp.Phase)
 	out.Remaining = uint64(min(e.Deadline-now, id.MaxMessageAge))
 	out.Trace, out.Rows = appendTrace(s.trace[:0], e.Trace), rowBits(e.Msg)
 	switch m := e.Msg.(type) {
@@ -129,35 +129,35 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 }
 
 // rareMessage converts a message that has no struct in a slot.
-func (c *Encoder) rareMessage(out *dynamov1.Envelope, m core.Message) {
+func (c *Encoder) rareMessage(out *peerpb.Envelope, m core.Message) {
 	switch m := m.(type) {
 	case *core.Hint:
-		out.Message = &dynamov1.Envelope_Hint{Hint: &dynamov1.Hint{Key: m.Key.Bytes(), Set: c.set(m.Set), Owner: string(m.Owner)}}
+		out.Message = &peerpb.Envelope_Hint{Hint: &peerpb.Hint{Key: m.Key.Bytes(), Set: c.set(m.Set), Owner: string(m.Owner)}}
 	case *core.Hinted:
-		out.Message = &dynamov1.Envelope_Hinted{Hinted: &dynamov1.Hinted{}}
+		out.Message = &peerpb.Envelope_Hinted{Hinted: &peerpb.Hinted{}}
 	case *core.Refused:
-		out.Message = &dynamov1.Envelope_Refused{Refused: &dynamov1.Refused{Why: dynamov1.Refusal(m.Why), Attempt: m.Attempt, Clock: int64(m.Clock), Searching: m.Searching}}
+		out.Message = &peerpb.Envelope_Refused{Refused: &peerpb.Refused{Why: peerpb.Refusal(m.Why), Attempt: m.Attempt, Clock: int64(m.Clock), Searching: m.Searching}}
 	case *core.Forward:
-		out.Message = &dynamov1.Envelope_Forward{Forward: c.forward(m)}
+		out.Message = &peerpb.Envelope_Forward{Forward: c.forward(m)}
 	case *core.Forwarded:
-		out.Message = &dynamov1.Envelope_Forwarded{Forwarded: c.forwarded(m)}
+		out.Message = &peerpb.Envelope_Forwarded{Forwarded: c.forwarded(m)}
 	case *core.Gossip:
-		out.Message = &dynamov1.Envelope_Gossip{Gossip: &dynamov1.Gossip{State: gossipState(&m.State)}}
+		out.Message = &peerpb.Envelope_Gossip{Gossip: &peerpb.Gossip{State: gossipState(&m.State)}}
 	case *core.GossipReply:
-		out.Message = &dynamov1.Envelope_GossipReply{GossipReply: &dynamov1.GossipReply{State: gossipState(&m.State)}}
+		out.Message = &peerpb.Envelope_GossipReply{GossipReply: &peerpb.GossipReply{State: gossipState(&m.State)}}
 	case *core.Pull:
-		out.Message = &dynamov1.Envelope_Pull{Pull: &dynamov1.Pull{
+		out.Message = &peerpb.Envelope_Pull{Pull: &peerpb.Pull{
 			LayoutNumber: m.Layout.Number, LayoutDigest: m.Layout.Digest, After: m.After.Bytes(),
 			Known: m.Known, Until: m.Until.Bytes(), Hints: m.Hints, Root: encodeRoot(m.Root),
 		}}
 	case *core.PullReply:
-		out.Message = &dynamov1.Envelope_PullReply{PullReply: c.pullReply(m)}
+		out.Message = &peerpb.Envelope_PullReply{PullReply: c.pullReply(m)}
 	case *core.Slice:
-		out.Message = &dynamov1.Envelope_Slice{Slice: &dynamov1.Slice{Items: c.items(m.Items)}}
+		out.Message = &peerpb.Envelope_Slice{Slice: &peerpb.Slice{Items: c.items(m.Items)}}
 	case *core.Relay:
-		out.Message = &dynamov1.Envelope_Relay{Relay: &dynamov1.Relay{Key: m.Key.Bytes(), Set: c.set(m.Set), Whole: m.Whole, Summary: c.summary(m.Summary)}}
+		out.Message = &peerpb.Envelope_Relay{Relay: &peerpb.Relay{Key: m.Key.Bytes(), Set: c.set(m.Set), Whole: m.Whole, Summary: c.summary(m.Summary)}}
 	case *core.Relayed:
-		out.Message = &dynamov1.Envelope_Relayed{Relayed: &dynamov1.Relayed{}}
+		out.Message = &peerpb.Envelope_Relayed{Relayed: &peerpb.Relayed{}}
 	case *core.Follow, *core.Followed, *core.Lease, *core.Changed:
 		c.watch(out, m)
 	case *core.List, *core.Listed:
@@ -169,13 +169,13 @@ func (c *Encoder) rareMessage(out *dynamov1.Envelope, m core.Message) {
 	case *core.Barrier, *core.BarrierReply:
 		encodeBarrier(out, m)
 	case *core.Published:
-		out.Message = &dynamov1.Envelope_Published{Published: encodePublished(m)}
+		out.Message = &peerpb.Envelope_Published{Published: encodePublished(m)}
 	case *core.ScriptAsk, *core.ScriptReply:
 		encodeScript(out, m)
 	case *core.Vote:
-		out.Message = &dynamov1.Envelope_Vote{Vote: encodeVote(&m.Question)}
+		out.Message = &peerpb.Envelope_Vote{Vote: encodeVote(&m.Question)}
 	case *core.Voted:
-		out.Message = &dynamov1.Envelope_Voted{Voted: encodeVoted(&m.Answer)}
+		out.Message = &peerpb.Envelope_Voted{Voted: encodeVoted(&m.Answer)}
 	default:
 		encodeGuarded(out, m)
 	}
@@ -199,7 +199,7 @@ func (c *Encoder) set(s version.Siblings) []byte {
 }
 
 // readReply sets all fields of out, which an earlier message may have used.
-func (c *Encoder) readReply(out *dynamov1.ReadReply, m *core.ReadReply) {
+func (c *Encoder) readReply(out *peerpb.ReadReply, m *core.ReadReply) {
 	out.Set, out.Replaced, out.ReplacedDots, out.Unfilled = c.set(m.Set), m.Replaced != nil, nil, m.Unfilled
 	out.Excerpt, out.Summary = m.Excerpt, c.summary(m.Summary)
 	out.Same, out.Rate, out.Kept = m.Same, m.Rate, m.Kept
@@ -234,28 +234,28 @@ func writeID(w *version.WriteID) []byte {
 	return w[:]
 }
 
-func (c *Encoder) forward(m *core.Forward) *dynamov1.Forward {
-	out := &dynamov1.Forward{
+func (c *Encoder) forward(m *core.Forward) *peerpb.Forward {
+	out := &peerpb.Forward{
 		Start:    m.Start,
 		BeginBy:  int64(m.BeginBy),
 		Timeout:  uint64(m.Timeout),
 		Attempt:  m.Attempt,
-		Op:       dynamov1.Op(m.Op),
+		Op:       peerpb.Op(m.Op),
 		Key:      m.Key.Bytes(),
 		Value:    m.Argument(),
 		Fallback: m.Fallback,
 		Counts:   []byte(m.Counts),
-		Options: &dynamov1.Options{
+		Options: &peerpb.Options{
 			R:         uint32(m.Options.R),
 			W:         uint32(m.Options.W),
-			Quorum:    dynamov1.Quorum(m.Options.Quorum),
+			Quorum:    peerpb.Quorum(m.Options.Quorum),
 			Overwrite: m.Options.Overwrite,
 			WriteId:   m.Options.WriteID[:],
 			Expires:   m.Options.Expires,
 			Previous:  m.Options.Previous,
 			IfExists:  m.Options.IfExists,
 			Head:      m.Options.Fetch == clientop.FetchHead,
-			Repeat:    dynamov1.Repeat(m.Options.Repeat),
+			Repeat:    peerpb.Repeat(m.Options.Repeat),
 			Attempt:   uint32(m.Options.Attempt),
 		},
 	}
@@ -265,11 +265,11 @@ func (c *Encoder) forward(m *core.Forward) *dynamov1.Forward {
 	return out
 }
 
-func (c *Encoder) forwarded(m *core.Forwarded) *dynamov1.Forwarded {
+func (c *Encoder) forwarded(m *core.Forwarded) *peerpb.Forwarded {
 	r := &m.Result
-	out := &dynamov1.Result{
-		Code:         dynamov1.Code(r.Code),
-		Outcome:      dynamov1.Outcome(r.Outcome),
+	out := &peerpb.Result{
+		Code:         peerpb.Code(r.Code),
+		Outcome:      peerpb.Outcome(r.Outcome),
 		Acknowledged: uint32(r.Acknowledged),
 		Required:     uint32(r.Required),
 		Set:          c.set(r.Set),
@@ -281,15 +281,15 @@ func (c *Encoder) forwarded(m *core.Forwarded) *dynamov1.Forwarded {
 	if r.Found != nil {
 		out.Found, out.FoundAt = r.Found.Encode(), r.Found.At
 	}
-	return &dynamov1.Forwarded{Result: out, Fallbacks: uint32(r.Fallbacks), Clock: int64(m.Clock)}
+	return &peerpb.Forwarded{Result: out, Fallbacks: uint32(r.Fallbacks), Clock: int64(m.Clock)}
 }
 
-func (c *Encoder) pullReply(m *core.PullReply) *dynamov1.PullReply {
-	return &dynamov1.PullReply{Done: m.Done, Through: m.Through.Bytes(), Items: c.items(m.Items), Unfilled: m.Unfilled, Kept: m.Kept, Pause: int64(m.Pause)}
+func (c *Encoder) pullReply(m *core.PullReply) *peerpb.PullReply {
+	return &peerpb.PullReply{Done: m.Done, Through: m.Through.Bytes(), Items: c.items(m.Items), Unfilled: m.Unfilled, Kept: m.Kept, Pause: int64(m.Pause)}
 }
 
-func (c *Encoder) items(items []clientop.Item) []*dynamov1.Item {
-	out, all := make([]*dynamov1.Item, len(items)), make([]dynamov1.Item, len(items))
+func (c *Encoder) items(items []clientop.Item) []*peerpb.Item {
+	out, all := make([]*peerpb.Item, len(items)), make([]peerpb.Item, len(items))
 	for i := range items {
 		out[i] = &all[i]
 		out[i].Key, out[i].Set = items[i].Key.Bytes(), c.set(items[i].Set)
@@ -297,10 +297,10 @@ func (c *Encoder) items(items []clientop.Item) []*dynamov1.Item {
 	return out
 }
 
-func (c *Encoder) keyDigests(keys []core.KeyDigest) []*dynamov1.KeyDigest {
-	out := make([]*dynamov1.KeyDigest, len(keys))
+func (c *Encoder) keyDigests(keys []core.KeyDigest) []*peerpb.KeyDigest {
+	out := make([]*peerpb.KeyDigest, len(keys))
 	for i := range keys {
-		out[i] = &dynamov1.KeyDigest{Key: keys[i].Key.Bytes(), Digest: keys[i].Digest}
+		out[i] = &peerpb.KeyDigest{Key: keys[i].Key.Bytes(), Digest: keys[i].Digest}
 		if !keys[i].Clock.IsEmpty() {
 			out[i].Clock = c.clock(keys[i].Clock)
 		}
@@ -308,13 +308,13 @@ func (c *Encoder) keyDigests(keys []core.KeyDigest) []*dynamov1.KeyDigest {
 	return out
 }
 
-func gossipState(s *core.GossipState) *dynamov1.GossipState {
-	out := &dynamov1.GossipState{
+func gossipState(s *core.GossipState) *peerpb.GossipState {
+	out := &peerpb.GossipState{
 		DiskStamp: s.DiskStamp, Remembers: s.Remembers, Unverified: s.Unverified, Voted: s.Voted,
 		Sources: s.Sources, Vouches: s.Vouches,
 		Cluster: s.Cluster, Format: uint32(s.Format),
-		Members: make([]*dynamov1.Member, len(s.Members)),
-		Phase:   dynamov1.Phase(s.Layouts.Phase),
+		Members: make([]*peerpb.Member, len(s.Members)),
+		Phase:   peerpb.Phase(s.Layouts.Phase),
 	}
 	for i := range s.Members {
 		out.Members[i] = member(&s.Members[i])
@@ -329,16 +329,16 @@ func gossipState(s *core.GossipState) *dynamov1.GossipState {
 	out.Expect, out.Refusal, out.Wall = uint32(s.Expect), s.Refusal, s.Wall
 	out.Site = s.DatacentreID
 	for _, v := range s.Datacentres {
-		out.Sites = append(out.Sites, &dynamov1.SiteVersion{
-			Name: v.ID, Number: v.Stamp.Layout.Number, Digest: v.Stamp.Layout.Digest, Phase: dynamov1.Phase(v.Stamp.Phase), Decided: v.Decided,
+		out.Sites = append(out.Sites, &peerpb.SiteVersion{
+			Name: v.ID, Number: v.Stamp.Layout.Number, Digest: v.Stamp.Layout.Digest, Phase: peerpb.Phase(v.Stamp.Phase), Decided: v.Decided,
 			Line: v.Line.AppendBinary(nil),
 		})
 	}
 	return out
 }
 
-func member(m *core.Member) *dynamov1.Member {
-	return &dynamov1.Member{
+func member(m *core.Member) *peerpb.Member {
+	return &peerpb.Member{
 		Id:           string(m.ID),
 		Addr:         m.Addr,
 		Zone:         m.Zone,
@@ -348,10 +348,10 @@ func member(m *core.Member) *dynamov1.Member {
 		Start:        m.Start,
 		Incarnation:  m.Incarnation,
 		Heartbeat:    m.Heartbeat,
-		State:        dynamov1.State(m.State),
+		State:        peerpb.State(m.State),
 		LayoutNumber: m.Stamp.Layout.Number,
 		LayoutDigest: m.Stamp.Layout.Digest,
-		Phase:        dynamov1.Phase(m.Stamp.Phase),
+		Phase:        peerpb.Phase(m.Stamp.Phase),
 		SyncedNumber: m.Synced.Number,
 		SyncedDigest: m.Synced.Digest,
 		Changed:      m.Changed,
@@ -383,11 +383,11 @@ func member(m *core.Member) *dynamov1.Member {
 	}
 }
 
-func fill(f *core.Fill) *dynamov1.Fill {
+func fill(f *core.Fill) *peerpb.Fill {
 	if *f == (core.Fill{}) {
 		return nil
 	}
-	return &dynamov1.Fill{
+	return &peerpb.Fill{
 		Partitions: f.Partitions, Left: f.Left, Bytes: f.Bytes, BytesLeft: f.BytesLeft, Rate: f.Rate,
 		Incomplete: f.Incomplete, WaitsFor: string(f.WaitsFor), Kept: uint32(f.Kept),
 	}

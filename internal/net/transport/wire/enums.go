@@ -3,10 +3,10 @@ package wire
 import (
 	"fmt"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 // The enum values in peer.proto are those of the constants in packages core, clientop and contract.
@@ -28,20 +28,20 @@ func enumNonZero[C ~uint8, P ~int32](in P, last C) (C, error) {
 	return enum(in, last)
 }
 
-func phase(in dynamov1.Phase) (core.Phase, error)           { return enum(in, core.PhaseDone) }
-func quorum(in dynamov1.Quorum) (clientop.Quorum, error)    { return enum(in, clientop.QuorumEach) }
-func outcome(in dynamov1.Outcome) (clientop.Outcome, error) { return enum(in, clientop.Unknown) }
-func memberState(in dynamov1.State) (core.State, error)     { return enumNonZero(in, core.Left) }
-func code(in dynamov1.Code) (contract.Code, error) {
+func phase(in peerpb.Phase) (core.Phase, error)           { return enum(in, core.PhaseDone) }
+func quorum(in peerpb.Quorum) (clientop.Quorum, error)    { return enum(in, clientop.QuorumEach) }
+func outcome(in peerpb.Outcome) (clientop.Outcome, error) { return enum(in, clientop.Unknown) }
+func memberState(in peerpb.State) (core.State, error)     { return enumNonZero(in, core.Left) }
+func code(in peerpb.Code) (contract.Code, error) {
 	return enumNonZero(in, contract.Code(contract.Codes-1))
 }
 
-func refusal(in dynamov1.Refusal) (core.Refusal, error) {
+func refusal(in peerpb.Refusal) (core.Refusal, error) {
 	return enumNonZero(in, core.RefusedDifference)
 }
 
 // writeOp returns the operation of a forward, which must be a write.
-func writeOp(in dynamov1.Op) (clientop.Op, error) {
+func writeOp(in peerpb.Op) (clientop.Op, error) {
 	op, err := enumNonZero(in, clientop.OpUpdate)
 	if err == nil && op != clientop.OpPut && op != clientop.OpDelete && op != clientop.OpRestore && op != clientop.OpUpdate {
 		return 0, fmt.Errorf("the operation of a forward is %s; it must be put, delete, restore or update", op)

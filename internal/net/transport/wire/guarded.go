@@ -7,7 +7,6 @@ import (
 	"math"
 	"time"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
@@ -15,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 // Upper bounds for encoded lengths, without keys, data and states.
@@ -69,84 +69,84 @@ func guardedSize(m core.Message) int {
 }
 
 // encodeGuarded converts a message about guarded keys.
-func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
+func encodeGuarded(out *peerpb.Envelope, m core.Message) {
 	switch m := m.(type) {
 	case *core.Propose:
-		out.Message = &dynamov1.Envelope_Propose{Propose: &dynamov1.Propose{
+		out.Message = &peerpb.Envelope_Propose{Propose: &peerpb.Propose{
 			Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Write: encodeGuardedWrite(m.Write), Serial: m.Serial, Open: m.Open,
 			Start: m.Start, BeginBy: uint64(m.BeginBy), Step: encodeStep(m.Step), Peeks: m.Peeks, Allowance: uint32(m.Allowance),
 		}}
 	case *core.Proposed:
-		out.Message = &dynamov1.Envelope_Proposed{Proposed: &dynamov1.Proposed{
-			Code: dynamov1.Code(m.Code), Value: encodeGuardedValue(&m.Value), Again: m.Again, Start: m.Start, Clock: uint64(m.Clock),
+		out.Message = &peerpb.Envelope_Proposed{Proposed: &peerpb.Proposed{
+			Code: peerpb.Code(m.Code), Value: encodeGuardedValue(&m.Value), Again: m.Again, Start: m.Start, Clock: uint64(m.Clock),
 			Delay: uint64(m.Delay), AcceptedWithin: uint64(m.AcceptedWithin),
 		}}
 	case *core.Postponed:
-		out.Message = &dynamov1.Envelope_Postponed{Postponed: &dynamov1.Postponed{Bytes: uint32(m.Bytes)}}
+		out.Message = &peerpb.Envelope_Postponed{Postponed: &peerpb.Postponed{Bytes: uint32(m.Bytes)}}
 	case *core.Prepare:
-		out.Message = &dynamov1.Envelope_Prepare{Prepare: &dynamov1.Prepare{
+		out.Message = &peerpb.Envelope_Prepare{Prepare: &peerpb.Prepare{
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), First: uint64(m.First), Last: uint64(m.Last),
 			Cleans: m.Cleans, Peeks: m.Peeks, Known: uint64(m.Known), OnlyUse: m.OnlyUse, Allowance: uint32(m.Allowance),
 		}}
 	case *core.Prepared:
-		out.Message = &dynamov1.Envelope_Prepared{Prepared: &dynamov1.Prepared{
+		out.Message = &peerpb.Envelope_Prepared{Prepared: &peerpb.Prepared{
 			Disk: m.Disk, Granted: m.Granted, Promised: uint64(m.Promised), Accepted: uint64(m.Accepted), State: m.State, Age: uint64(max(0, m.Age)),
 			Lived: uint64(m.Lived), Full: m.Full, LostPromise: m.LostPromise, Sealed: uint64(m.Sealed), Start: m.Start, Clock: uint64(m.Clock),
 			Omitted: uint32(m.Omitted),
 		}}
 	case *core.Accept:
-		out.Message = &dynamov1.Envelope_Accept{Accept: &dynamov1.Accept{
+		out.Message = &peerpb.Envelope_Accept{Accept: &peerpb.Accept{
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Ballot: uint64(m.Ballot), State: m.State,
 			Lived: uint64(m.Lived), UsesReserve: m.UsesReserve, First: uint64(m.First), Base: uint64(m.Base), Expired: m.Expired,
 			DataOf: uint64(m.DataOf), DataStart: m.DataStart, Start: m.Start, AcceptBy: uint64(m.AcceptBy), KeepsData: m.KeepsData,
 		}}
 	case *core.Accepted:
-		out.Message = &dynamov1.Envelope_Accepted{Accepted: &dynamov1.Accepted{
+		out.Message = &peerpb.Envelope_Accepted{Accepted: &peerpb.Accepted{
 			Disk: m.Disk, Granted: m.Granted, Promised: uint64(m.Promised), Lived: uint64(m.Lived), Start: m.Start, Clock: uint64(m.Clock),
 		}}
 	case *core.Erase:
-		out.Message = &dynamov1.Envelope_Erase{Erase: &dynamov1.Erase{
+		out.Message = &peerpb.Envelope_Erase{Erase: &peerpb.Erase{
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Ballot: uint64(m.Ballot),
 		}}
 	case *core.Scan:
 		limit := m.Bounded().Limit
-		out.Message = &dynamov1.Envelope_Scan{Scan: &dynamov1.Scan{
+		out.Message = &peerpb.Envelope_Scan{Scan: &peerpb.Scan{
 			Guard: encodeGuard(m.Guard), AfterDatabase: uint32(m.After.Database()), After: m.After.Bytes(), Database: uint32(m.Database),
 			Prefix: m.Prefix, Data: m.Data, Keys: uint32(limit.Keys), Bytes: uint32(limit.Bytes),
 			Spans: encodeTreeSpans(m.Spans), Parts: uint32(m.Parts), Outbids: uint64(m.Outbids), Seals: m.Seals,
 		}}
 	case *core.Scanned:
-		out.Message = &dynamov1.Envelope_Scanned{Scanned: encodeScanned(m)}
+		out.Message = &peerpb.Envelope_Scanned{Scanned: encodeScanned(m)}
 	default:
 		panic(fmt.Sprintf("wire: no encoding for %T", m))
 	}
 }
 
-func encodeGuard(n ring.Name) *dynamov1.GuardName {
-	return &dynamov1.GuardName{Number: n.Number, Digest: n.Digest}
+func encodeGuard(n ring.Name) *peerpb.GuardName {
+	return &peerpb.GuardName{Number: n.Number, Digest: n.Digest}
 }
 
-func encodeGuardedWrite(w *clientop.GuardedWrite) *dynamov1.ProposedWrite {
+func encodeGuardedWrite(w *clientop.GuardedWrite) *peerpb.ProposedWrite {
 	if w == nil {
 		return nil
 	}
-	return &dynamov1.ProposedWrite{
-		Condition: dynamov1.WriteIf(w.If), Version: w.Version, Value: encodeGuardedValue(&w.Value), Losses: w.Losses, Above: w.Above,
+	return &peerpb.ProposedWrite{
+		Condition: peerpb.WriteIf(w.If), Version: w.Version, Value: encodeGuardedValue(&w.Value), Losses: w.Losses, Above: w.Above,
 	}
 }
 
-func encodeGuardedValue(v *clientop.GuardedValue) *dynamov1.ProposedValue {
-	return &dynamov1.ProposedValue{
+func encodeGuardedValue(v *clientop.GuardedValue) *peerpb.ProposedValue {
+	return &peerpb.ProposedValue{
 		Type: uint32(v.Type), Data: v.Data, Expires: v.Expires, Version: v.Version, Ttl: uint64(v.TTL), Left: uint64(v.Left),
 		Stamp: v.Stamp, Time: v.Time, Omitted: uint32(v.Omitted), Removed: v.Removed,
 	}
 }
 
-func encodeStep(s *clientop.GuardedStep) *dynamov1.ProposedStep {
+func encodeStep(s *clientop.GuardedStep) *peerpb.ProposedStep {
 	if s == nil {
 		return nil
 	}
-	out := &dynamov1.ProposedStep{
+	out := &peerpb.ProposedStep{
 		Kind: uint32(s.Kind), Id: s.ID, Losses: s.Losses, Stamp: s.Stamp, Writes: s.Writes, Last: s.Last.Bytes(), LastStamp: s.LastStamp,
 		Large: s.Large, AnySize: s.AnySize,
 	}
@@ -156,9 +156,9 @@ func encodeStep(s *clientop.GuardedStep) *dynamov1.ProposedStep {
 	return out
 }
 
-func encodeScanned(m *core.Scanned) *dynamov1.Scanned {
-	out := &dynamov1.Scanned{
-		Disk: m.Disk, States: make([]*dynamov1.AcceptedState, len(m.States)),
+func encodeScanned(m *core.Scanned) *peerpb.Scanned {
+	out := &peerpb.Scanned{
+		Disk: m.Disk, States: make([]*peerpb.AcceptedState, len(m.States)),
 		ThroughDatabase: uint32(m.Through.Database()), Through: m.Through.Bytes(), Done: m.Done,
 		LostPromise: uint64(m.LostPromise), Sealed: uint64(m.Sealed), Start: m.Start, Clock: uint64(m.Clock),
 	}
@@ -166,7 +166,7 @@ func encodeScanned(m *core.Scanned) *dynamov1.Scanned {
 		out.Cells = encodeCellsReply(&core.CellsReply{Depth: m.Depth, Cells: m.Cells}).CellsReply
 	}
 	for i, s := range m.States {
-		out.States[i] = &dynamov1.AcceptedState{
+		out.States[i] = &peerpb.AcceptedState{
 			Database: uint32(s.Key.Database()), Key: s.Key.Bytes(), Ballot: uint64(s.Ballot), State: s.State, Lived: uint64(s.Lived), Pending: s.Pending,
 		}
 	}
@@ -174,33 +174,33 @@ func encodeScanned(m *core.Scanned) *dynamov1.Scanned {
 }
 
 // guardedMessage is message for the messages about guarded keys.
-func guardedMessage(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
+func guardedMessage(in *peerpb.Envelope) (m core.Message, reply bool, err error) {
 	switch in := in.Message.(type) {
-	case *dynamov1.Envelope_Propose:
+	case *peerpb.Envelope_Propose:
 		return asRequest(propose(in.Propose))
-	case *dynamov1.Envelope_Proposed:
+	case *peerpb.Envelope_Proposed:
 		return asReply(proposed(in.Proposed))
-	case *dynamov1.Envelope_Postponed:
+	case *peerpb.Envelope_Postponed:
 		return asReply(postponed(in.Postponed))
-	case *dynamov1.Envelope_Prepare:
+	case *peerpb.Envelope_Prepare:
 		return asRequest(prepare(in.Prepare))
-	case *dynamov1.Envelope_Prepared:
+	case *peerpb.Envelope_Prepared:
 		return asReply(prepared(in.Prepared))
-	case *dynamov1.Envelope_Accept:
+	case *peerpb.Envelope_Accept:
 		return asRequest(accept(in.Accept))
-	case *dynamov1.Envelope_Accepted:
+	case *peerpb.Envelope_Accepted:
 		return asReply(accepted(in.Accepted))
-	case *dynamov1.Envelope_Erase:
+	case *peerpb.Envelope_Erase:
 		return asRequest(erase(in.Erase))
-	case *dynamov1.Envelope_Scan:
+	case *peerpb.Envelope_Scan:
 		return asRequest(guardedScan(in.Scan))
-	case *dynamov1.Envelope_Scanned:
+	case *peerpb.Envelope_Scanned:
 		return asReply(scanned(in.Scanned))
 	}
 	return nil, false, errUnknown
 }
 
-func propose(in *dynamov1.Propose) (core.Message, error) {
+func propose(in *peerpb.Propose) (core.Message, error) {
 	key, keyErr := kvstore.ParseGuardedKey(uint64(in.Database), in.Key)
 	write, writeErr := guardedWrite(in.Write)
 	step, stepErr := guardedStep(in.Step, in.Write != nil)
@@ -211,7 +211,7 @@ func propose(in *dynamov1.Propose) (core.Message, error) {
 	return out, cmp.Or(keyErr, writeErr, stepErr)
 }
 
-func guardedStep(in *dynamov1.ProposedStep, hasWrite bool) (*clientop.GuardedStep, error) {
+func guardedStep(in *peerpb.ProposedStep, hasWrite bool) (*clientop.GuardedStep, error) {
 	if in == nil {
 		return nil, nil
 	}
@@ -242,7 +242,7 @@ func guardedStep(in *dynamov1.ProposedStep, hasWrite bool) (*clientop.GuardedSte
 	return out, cmp.Or(err, checkBallots(in.Stamp, in.LastStamp))
 }
 
-func guardedWrite(in *dynamov1.ProposedWrite) (*clientop.GuardedWrite, error) {
+func guardedWrite(in *peerpb.ProposedWrite) (*clientop.GuardedWrite, error) {
 	if in == nil {
 		return nil, nil
 	}
@@ -254,7 +254,7 @@ func guardedWrite(in *dynamov1.ProposedWrite) (*clientop.GuardedWrite, error) {
 	return &clientop.GuardedWrite{If: condition, Version: in.Version, Value: value, Losses: in.Losses, Above: in.Above}, cmp.Or(conditionErr, valueErr)
 }
 
-func guardedValue(in *dynamov1.ProposedValue) (clientop.GuardedValue, error) {
+func guardedValue(in *peerpb.ProposedValue) (clientop.GuardedValue, error) {
 	if n := len(in.GetData()); n > clientop.MaxGuardedBytes {
 		return clientop.GuardedValue{}, fmt.Errorf("a guarded value has %d bytes; the limit is %d", n, clientop.MaxGuardedBytes)
 	}
@@ -269,7 +269,7 @@ func guardedValue(in *dynamov1.ProposedValue) (clientop.GuardedValue, error) {
 	return out, cmp.Or(err, checkBallots(out.Version, out.Stamp, out.Removed))
 }
 
-func proposed(in *dynamov1.Proposed) (core.Message, error) {
+func proposed(in *peerpb.Proposed) (core.Message, error) {
 	code, codeErr := code(in.Code)
 	value, valueErr := guardedValue(in.Value)
 	value.Omitted = valueSize(in.Value.GetOmitted())
@@ -279,14 +279,14 @@ func proposed(in *dynamov1.Proposed) (core.Message, error) {
 	}, cmp.Or(codeErr, valueErr)
 }
 
-func postponed(in *dynamov1.Postponed) (core.Message, error) {
+func postponed(in *peerpb.Postponed) (core.Message, error) {
 	if in.Bytes > core.MaxGuardedStateBytes {
 		return nil, fmt.Errorf("an answer is postponed for %d bytes; the limit is %d", in.Bytes, core.MaxGuardedStateBytes)
 	}
 	return &core.Postponed{Bytes: int(in.Bytes)}, nil
 }
 
-func prepare(in *dynamov1.Prepare) (core.Message, error) {
+func prepare(in *peerpb.Prepare) (core.Message, error) {
 	if in.First > in.Last {
 		return nil, fmt.Errorf("the first ballot of a round is %d and the last one %d", in.First, in.Last)
 	}
@@ -299,7 +299,7 @@ func prepare(in *dynamov1.Prepare) (core.Message, error) {
 	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Last, in.Known))
 }
 
-func prepared(in *dynamov1.Prepared) (core.Message, error) {
+func prepared(in *peerpb.Prepared) (core.Message, error) {
 	return &core.Prepared{
 		Disk: in.Disk, Granted: in.Granted, Promised: core.Ballot(in.Promised), Accepted: core.Ballot(in.Accepted),
 		State: bytesOrNil(in.State), Age: time.Duration(min(in.Age, math.MaxInt64)), Lived: nanoseconds(in.Lived), Full: in.Full,
@@ -307,7 +307,7 @@ func prepared(in *dynamov1.Prepared) (core.Message, error) {
 	}, cmp.Or(checkBallots(in.Promised, in.Accepted, in.Sealed), checkGuardedState(in.State))
 }
 
-func accept(in *dynamov1.Accept) (core.Message, error) {
+func accept(in *peerpb.Accept) (core.Message, error) {
 	if in.First > in.Ballot {
 		return nil, fmt.Errorf("the first ballot of a round is %d and the last one %d", in.First, in.Ballot)
 	}
@@ -321,7 +321,7 @@ func accept(in *dynamov1.Accept) (core.Message, error) {
 	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Ballot, in.Base), checkGuardedState(in.State))
 }
 
-func accepted(in *dynamov1.Accepted) (core.Message, error) {
+func accepted(in *peerpb.Accepted) (core.Message, error) {
 	out := &core.Accepted{
 		Disk: in.Disk, Granted: in.Granted, Promised: core.Ballot(in.Promised), Lived: nanoseconds(in.Lived),
 		Start: in.Start, Clock: nanoseconds(in.Clock),
@@ -329,13 +329,13 @@ func accepted(in *dynamov1.Accepted) (core.Message, error) {
 	return out, checkBallots(in.Promised)
 }
 
-func erase(in *dynamov1.Erase) (core.Message, error) {
+func erase(in *peerpb.Erase) (core.Message, error) {
 	name, guardErr := guard(in.Guard)
 	key, keyErr := kvstore.ParseGuardedKey(uint64(in.Database), in.Key)
 	return &core.Erase{Guard: name, Key: key, Ballot: core.Ballot(in.Ballot)}, cmp.Or(guardErr, keyErr, checkBallots(in.Ballot))
 }
 
-func guardedScan(in *dynamov1.Scan) (core.Message, error) {
+func guardedScan(in *peerpb.Scan) (core.Message, error) {
 	if in.Database > kvstore.MaxDatabase {
 		return nil, fmt.Errorf("the database of a scan is %d; the limit is %d", in.Database, kvstore.MaxDatabase)
 	}
@@ -353,12 +353,12 @@ func guardedScan(in *dynamov1.Scan) (core.Message, error) {
 	return m, cmp.Or(guardErr, keyErr, optionsErr, spansErr, checkBallots(in.Outbids))
 }
 
-func scanned(in *dynamov1.Scanned) (core.Message, error) {
+func scanned(in *peerpb.Scanned) (core.Message, error) {
 	if len(in.States) > clientop.MaxListKeys {
 		return nil, fmt.Errorf("a scan has %d states; the limit is %d", len(in.States), clientop.MaxListKeys)
 	}
 	through, throughErr := guardedAfter(in.ThroughDatabase, in.Through)
-	states, statesErr := each(in.States, func(n int, s *dynamov1.AcceptedState) (core.AcceptedState, error) {
+	states, statesErr := each(in.States, func(n int, s *peerpb.AcceptedState) (core.AcceptedState, error) {
 		key, keyErr := kvstore.ParseGuardedKey(uint64(s.Database), s.Key)
 		if err := cmp.Or(keyErr, checkBallots(s.Ballot), checkGuardedState(s.State)); err != nil {
 			return core.AcceptedState{}, fmt.Errorf("state %d of %d: %w", n, len(in.States), err)
@@ -381,7 +381,7 @@ func scanned(in *dynamov1.Scanned) (core.Message, error) {
 	return m, cmp.Or(throughErr, statesErr, checkBallots(in.LostPromise, in.Sealed))
 }
 
-func guard(in *dynamov1.GuardName) (ring.Name, error) {
+func guard(in *peerpb.GuardName) (ring.Name, error) {
 	if n := in.GetNumber(); n > decision.MaxGuardNumber {
 		return ring.Name{}, fmt.Errorf("the number of a guard is %d; the limit is %d", n, decision.MaxGuardNumber)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -16,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 func genGuardedKey(t *rapid.T) kvstore.GuardedKey {
@@ -139,7 +139,7 @@ func guardedSamples() []core.Message {
 
 // breaking returns a function that keeps the message of one kind and changes it.
 func breaking[K any](change func(K)) breaks {
-	return func(t *testing.T, b *dynamov1.Batch) {
+	return func(t *testing.T, b *peerpb.Batch) {
 		_, m := only[K](t, b)
 		change(m)
 	}
@@ -148,24 +148,24 @@ func breaking[K any](change func(K)) breaks {
 // breakGuarded returns functions that make the messages about guarded keys malformed, by the expected error.
 func breakGuarded() map[string]breaks {
 	return map[string]breaks{
-		"the database is 0":                breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Database = 0 }),
-		"the database is 257":              breaking(func(m *dynamov1.Envelope_Erase) { m.Erase.Database = 257 }),
-		"the database of a scan is 17":     breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.Database = 17 }),
-		"a list is limited to 0 keys":      breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.Keys = 0 }),
-		"the key of a scan: the key has 0": breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.After = nil }),
-		"a hold names no last key":         breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Step.Last = nil }),
-		"only holds and commits":           breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write = nil }),
-		"a commit has 1024 held keys":      breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Step.Held = slices.Repeat(m.Propose.Step.Held, 1024) }),
-		"a restored version is":            breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write.Above = clientop.MaxRestoredVersion + 1 }),
-		"an answer is postponed for":       breaking(func(m *dynamov1.Envelope_Postponed) { m.Postponed.Bytes = core.MaxGuardedStateBytes + 1 }),
-		"a guarded value has 16777217":     breaking(func(m *dynamov1.Envelope_Proposed) { m.Proposed.Value.Data = make([]byte, clientop.MaxGuardedBytes+1) }),
-		"the end of a guarded value is -1": breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write.Value.Expires = -1 }),
-		"the first ballot of a round is 3": breaking(func(m *dynamov1.Envelope_Prepare) { m.Prepare.First = 3 }),
-		"the number of a guard is 1048576": breaking(func(m *dynamov1.Envelope_Accept) { m.Accept.Guard.Number = decision.MaxGuardNumber + 1 }),
-		"a ballot or version is":           breaking(func(m *dynamov1.Envelope_Accepted) { m.Accepted.Promised = 1 << 63 }),
-		"the state of a guarded key has":   breaking(func(m *dynamov1.Envelope_Prepared) { m.Prepared.State = make([]byte, core.MaxGuardedStateBytes+1) }),
-		"state 1 of 1: the key has 2049":   breaking(func(m *dynamov1.Envelope_Scanned) { m.Scanned.States[0].Key = longKey() }),
-		"a scan has 513 states": breaking(func(m *dynamov1.Envelope_Scanned) {
+		"the database is 0":                breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Database = 0 }),
+		"the database is 257":              breaking(func(m *peerpb.Envelope_Erase) { m.Erase.Database = 257 }),
+		"the database of a scan is 17":     breaking(func(m *peerpb.Envelope_Scan) { m.Scan.Database = 17 }),
+		"a list is limited to 0 keys":      breaking(func(m *peerpb.Envelope_Scan) { m.Scan.Keys = 0 }),
+		"the key of a scan: the key has 0": breaking(func(m *peerpb.Envelope_Scan) { m.Scan.After = nil }),
+		"a hold names no last key":         breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Step.Last = nil }),
+		"only holds and commits":           breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Write = nil }),
+		"a commit has 1024 held keys":      breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Step.Held = slices.Repeat(m.Propose.Step.Held, 1024) }),
+		"a restored version is":            breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Write.Above = clientop.MaxRestoredVersion + 1 }),
+		"an answer is postponed for":       breaking(func(m *peerpb.Envelope_Postponed) { m.Postponed.Bytes = core.MaxGuardedStateBytes + 1 }),
+		"a guarded value has 16777217":     breaking(func(m *peerpb.Envelope_Proposed) { m.Proposed.Value.Data = make([]byte, clientop.MaxGuardedBytes+1) }),
+		"the end of a guarded value is -1": breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Write.Value.Expires = -1 }),
+		"the first ballot of a round is 3": breaking(func(m *peerpb.Envelope_Prepare) { m.Prepare.First = 3 }),
+		"the number of a guard is 1048576": breaking(func(m *peerpb.Envelope_Accept) { m.Accept.Guard.Number = decision.MaxGuardNumber + 1 }),
+		"a ballot or version is":           breaking(func(m *peerpb.Envelope_Accepted) { m.Accepted.Promised = 1 << 63 }),
+		"the state of a guarded key has":   breaking(func(m *peerpb.Envelope_Prepared) { m.Prepared.State = make([]byte, core.MaxGuardedStateBytes+1) }),
+		"state 1 of 1: the key has 2049":   breaking(func(m *peerpb.Envelope_Scanned) { m.Scanned.States[0].Key = longKey() }),
+		"a scan has 513 states": breaking(func(m *peerpb.Envelope_Scanned) {
 			m.Scanned.States = slices.Repeat(m.Scanned.States, clientop.MaxListKeys+1)
 		}),
 	}

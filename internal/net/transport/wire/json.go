@@ -9,9 +9,9 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 // The JSON of a batch is the JSON mapping of its protobuf message. Enums are numbers, so
@@ -71,7 +71,7 @@ func fromJSON(b []byte) ([]byte, error) {
 	if n := bytes.Count(b, []byte(",")); n > maxJSONValues {
 		return nil, fmt.Errorf("the batch has %d values; the limit is %d", n, maxJSONValues)
 	}
-	batch := new(dynamov1.Batch)
+	batch := new(peerpb.Batch)
 	options := protojson.UnmarshalOptions{DiscardUnknown: true, RecursionLimit: maxJSONDepth}
 	if err := options.Unmarshal(b, batch); err != nil {
 		return nil, errors.New(Excerpt(err.Error(), maxErrorBytes)) // the error may contain a large part of the input

@@ -5,23 +5,23 @@ import (
 	"fmt"
 	"time"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 // list converts a message about a list of keys.
-func (c *Encoder) list(out *dynamov1.Envelope, m core.Message) {
+func (c *Encoder) list(out *peerpb.Envelope, m core.Message) {
 	switch m := m.(type) {
 	case *core.List:
-		out.Message = &dynamov1.Envelope_List{List: &dynamov1.List{
+		out.Message = &peerpb.Envelope_List{List: &peerpb.List{
 			After: m.After.Bytes(), Prefix: m.Prefix, Hints: m.Hints, Data: m.Data, Collections: m.Collections,
 			Keys: uint32(m.Limit.Keys), Bytes: uint32(m.Limit.Bytes), Root: encodeRoot(m.Root), Rows: encodeRowRange(m.Rows),
 		}}
 	case *core.Listed:
-		out.Message = &dynamov1.Envelope_Listed{Listed: &dynamov1.Listed{
+		out.Message = &peerpb.Envelope_Listed{Listed: &peerpb.Listed{
 			Items: c.items(m.Items), Through: m.Through.Bytes(), Done: m.Done, Same: m.Same, Unfilled: m.Unfilled, Pause: int64(m.Pause),
 		}}
 	}
@@ -46,7 +46,7 @@ func rootOf(b []byte) (core.TreeHash, error) {
 	return core.TreeHash{}, fmt.Errorf("the root of a hash tree has %d bytes; it must have %d", len(b), treeHashBytes)
 }
 
-func list(in *dynamov1.List) (core.Message, error) {
+func list(in *peerpb.List) (core.Message, error) {
 	root, rootErr := rootOf(in.Root)
 	key, keyErr := after(in.After)
 	options, optionsErr := listOptions(in.Prefix, in.Data, in.Keys, in.Bytes)
@@ -68,7 +68,7 @@ func listOptions(prefix []byte, data bool, keys, bytes uint32) (clientop.ListOpt
 	return clientop.ListOptions{Prefix: bytesOrNil(prefix), Data: data, Limit: kvstore.Limit{Keys: int(keys), Bytes: int(bytes)}}, nil
 }
 
-func listed(in *dynamov1.Listed) (core.Message, error) {
+func listed(in *peerpb.Listed) (core.Message, error) {
 	through, throughErr := after(in.Through)
 	all, itemsErr := items(in.Items)
 	page := clientop.Page{Items: all, Through: through, Done: in.Done}

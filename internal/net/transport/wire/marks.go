@@ -1,9 +1,9 @@
 package wire
 
 import (
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 func sortKeysSize(keys []string) (n int) {
@@ -27,9 +27,9 @@ func encodeSortKeys(keys []string) (out [][]byte) {
 	return out
 }
 
-func encodeMarks(marks []core.Mark) (out []*dynamov1.RowMark) {
+func encodeMarks(marks []core.Mark) (out []*peerpb.RowMark) {
 	for _, m := range marks {
-		out = append(out, &dynamov1.RowMark{SortKey: []byte(m.SortKey), Digest: m.Digest, Number: m.Number})
+		out = append(out, &peerpb.RowMark{SortKey: []byte(m.SortKey), Digest: m.Digest, Number: m.Number})
 	}
 	return out
 }
@@ -38,7 +38,7 @@ func sortKeyOf(_ int, in []byte) (string, error) {
 	return string(in), contract.CheckRowPart(contract.SortKey, len(in), 1)
 }
 
-func markOf(n int, in *dynamov1.RowMark) (core.Mark, error) {
+func markOf(n int, in *peerpb.RowMark) (core.Mark, error) {
 	key, err := sortKeyOf(n, in.SortKey)
 	return core.Mark{SortKey: key, Digest: in.Digest, Number: in.Number}, err
 }

@@ -7,10 +7,10 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 // Part is a part of a large message, which is a batch with one envelope. Package transport
@@ -40,7 +40,7 @@ type Hello struct {
 
 // EncodeHello returns the hello of a node.
 func EncodeHello(self id.Node) []byte {
-	return marshalBatch(&dynamov1.Batch{From: string(self), Format: uint32(core.FormatNewest)}, makeBytes)
+	return marshalBatch(&peerpb.Batch{From: string(self), Format: uint32(core.FormatNewest)}, makeBytes)
 }
 
 // DecodeHello decodes a hello, which must be from one of the senders. nil means any.
@@ -49,7 +49,7 @@ func DecodeHello(b []byte, senders certs.Nodes) (Hello, error) {
 	if err := d.batch(b); err != nil {
 		return Hello{}, err
 	}
-	var batch dynamov1.Batch
+	var batch peerpb.Batch
 	if err := batch.UnmarshalVT(b); err != nil {
 		return Hello{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
@@ -62,15 +62,15 @@ func EncodePart(p *Part, alloc func(size int) []byte) []byte { return marshalBat
 // EncodePartJSON returns the message with p as JSON.
 func EncodePartJSON(p *Part) ([]byte, error) { return protojson.Marshal(batchOf(p)) }
 
-func batchOf(p *Part) *dynamov1.Batch {
-	return &dynamov1.Batch{From: string(p.From), Part: &dynamov1.Part{
+func batchOf(p *Part) *peerpb.Batch {
+	return &peerpb.Batch{From: string(p.From), Part: &peerpb.Part{
 		Message: p.Message, Size: uint64(p.Size), Offset: uint64(p.Offset), Data: p.Data,
 	}}
 }
 
 // EncodeAnswer encodes the answer to a part.
 func EncodeAnswer(a PartAnswer) []byte {
-	return marshalBatch(&dynamov1.Batch{Answer: &dynamov1.PartAnswer{Message: a.Message, Refused: a.Refused}}, makeBytes)
+	return marshalBatch(&peerpb.Batch{Answer: &peerpb.PartAnswer{Message: a.Message, Refused: a.Refused}}, makeBytes)
 }
 
 // maxAnswerBytes limits the answer to a part. It has space for fields of later releases.
@@ -81,7 +81,7 @@ func DecodeAnswer(b []byte) (PartAnswer, error) {
 	if len(b) > maxAnswerBytes {
 		return PartAnswer{}, fmt.Errorf("%w: the answer to a part has %d bytes; the limit is %d", ErrInvalid, len(b), maxAnswerBytes)
 	}
-	var batch dynamov1.Batch
+	var batch peerpb.Batch
 	if err := batch.UnmarshalVT(b); err != nil {
 		return PartAnswer{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
@@ -91,7 +91,7 @@ func DecodeAnswer(b []byte) (PartAnswer, error) {
 	return PartAnswer{Message: batch.Answer.Message, Refused: batch.Answer.Refused}, nil
 }
 
-func marshalBatch(batch *dynamov1.Batch, alloc func(size int) []byte) []byte {
+func marshalBatch(batch *peerpb.Batch, alloc func(size int) []byte) []byte {
 	b := alloc(batch.SizeVT())
 	if _, err := batch.MarshalToSizedBufferVT(b); err != nil {
 		panic(fmt.Sprintf("wire: the message does not fit into the %d bytes of its computed size: %v", len(b), err))

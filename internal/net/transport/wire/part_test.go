@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 // A part is unchanged after encoding and decoding, as protobuf and as JSON.
@@ -37,13 +37,13 @@ func TestPartsRoundTrip(t *testing.T) {
 }
 
 func TestMalformedPartsAreRefused(t *testing.T) {
-	for name, b := range map[string]*dynamov1.Batch{
-		"no sender":      {Part: &dynamov1.Part{Message: 1, Size: 3, Data: []byte("abc")}},
-		"no data":        {From: "n1", Part: &dynamov1.Part{Message: 1, Size: 3}},
-		"data, no size":  {From: "n1", Part: &dynamov1.Part{Message: 1, Data: []byte("abc")}},
-		"past the end":   {From: "n1", Part: &dynamov1.Part{Message: 1, Size: 3, Offset: 1, Data: []byte("abc")}},
-		"far past it":    {From: "n1", Part: &dynamov1.Part{Message: 1, Size: 3, Offset: 1 << 63, Data: []byte("abc")}},
-		"with envelopes": {From: "n1", Part: &dynamov1.Part{Message: 1}, Envelopes: []*dynamov1.Envelope{{}}},
+	for name, b := range map[string]*peerpb.Batch{
+		"no sender":      {Part: &peerpb.Part{Message: 1, Size: 3, Data: []byte("abc")}},
+		"no data":        {From: "n1", Part: &peerpb.Part{Message: 1, Size: 3}},
+		"data, no size":  {From: "n1", Part: &peerpb.Part{Message: 1, Data: []byte("abc")}},
+		"past the end":   {From: "n1", Part: &peerpb.Part{Message: 1, Size: 3, Offset: 1, Data: []byte("abc")}},
+		"far past it":    {From: "n1", Part: &peerpb.Part{Message: 1, Size: 3, Offset: 1 << 63, Data: []byte("abc")}},
+		"with envelopes": {From: "n1", Part: &peerpb.Part{Message: 1}, Envelopes: []*peerpb.Envelope{{}}},
 	} {
 		if _, r, err := decodeAll(0, marshal(t, b)); !errors.Is(err, ErrInvalid) || r.Part != nil {
 			t.Errorf("%s: %+v, %v", name, r.Part, err)

@@ -7,21 +7,21 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decode"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
-func encodePublished(m *core.Published) *dynamov1.Published {
+func encodePublished(m *core.Published) *peerpb.Published {
 	b := make([]byte, 0, m.Size())
 	for _, one := range m.Messages {
 		b = protowire.AppendBytes(protowire.AppendBytes(b, one.Channel), one.Data)
 	}
-	return &dynamov1.Published{Before: m.Before, Quiet: uint64(m.Quiet), Messages: b, Offset: uint32(m.Offset), More: m.More}
+	return &peerpb.Published{Before: m.Before, Quiet: uint64(m.Quiet), Messages: b, Offset: uint32(m.Offset), More: m.More}
 }
 
-func published(in *dynamov1.Published) (core.Message, error) {
+func published(in *peerpb.Published) (core.Message, error) {
 	if max(in.Before, in.Quiet) > math.MaxInt64 {
 		return nil, fmt.Errorf("a publisher has sent %d messages, the last %d ns ago; both must be below 2^63", in.Before, in.Quiet)
 	}

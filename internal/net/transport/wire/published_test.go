@@ -4,8 +4,8 @@ import (
 	"reflect"
 	"testing"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 func TestLargestPublishedIsNotSplit(t *testing.T) {
@@ -16,7 +16,7 @@ func TestLargestPublishedIsNotSplit(t *testing.T) {
 }
 
 func TestMalformedPublished(t *testing.T) {
-	for name, in := range map[string]*dynamov1.Published{
+	for name, in := range map[string]*peerpb.Published{
 		"no data":           {Messages: []byte("\x01a")},
 		"cut off":           {Messages: []byte("\x01a\x05b")},
 		"too many messages": {Messages: make([]byte, core.MaxPublishedBytes)},

@@ -6,43 +6,43 @@ import (
 	"strings"
 	"time"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 // removal encodes a message of a removal round.
-func (c *Encoder) removal(out *dynamov1.Envelope, m core.Message) {
+func (c *Encoder) removal(out *peerpb.Envelope, m core.Message) {
 	switch m := m.(type) {
 	case *core.Track:
-		out.Message = &dynamov1.Envelope_Track{Track: &dynamov1.Track{
+		out.Message = &peerpb.Envelope_Track{Track: &peerpb.Track{
 			Round: m.Round, Members: m.Members, Kind: uint32(m.Kind), FilterBytes: uint32(m.FilterBytes), Collect: m.Collect, Silent: namesOf(m.Silent),
 		}}
 	case *core.Tracked:
-		out.Message = &dynamov1.Envelope_Tracked{Tracked: &dynamov1.Tracked{
+		out.Message = &peerpb.Envelope_Tracked{Tracked: &peerpb.Tracked{
 			Serial: m.Serial, Empty: m.Empty, Changed: m.Changed, Quiet: int64(m.Quiet), Epochs: m.Epochs,
 		}}
 	case *core.Confirm:
-		out.Message = &dynamov1.Envelope_Confirm{Confirm: &dynamov1.Confirm{
+		out.Message = &peerpb.Envelope_Confirm{Confirm: &peerpb.Confirm{
 			Round: m.Round, Members: m.Members, Keys: c.keyDigests(m.Keys), DiscardHints: m.DiscardHints,
 		}}
 	case *core.Confirmed:
-		out.Message = &dynamov1.Envelope_Confirmed{Confirmed: &dynamov1.Confirmed{Except: m.Except}}
+		out.Message = &peerpb.Envelope_Confirmed{Confirmed: &peerpb.Confirmed{Except: m.Except}}
 	case *core.Forget:
-		out.Message = &dynamov1.Envelope_Forget{Forget: &dynamov1.Forget{Round: m.Round, Members: m.Members, Keys: c.keyDigests(m.Keys)}}
+		out.Message = &peerpb.Envelope_Forget{Forget: &peerpb.Forget{Round: m.Round, Members: m.Members, Keys: c.keyDigests(m.Keys)}}
 	case *core.Forgotten:
-		out.Message = &dynamov1.Envelope_Forgotten{Forgotten: &dynamov1.Forgotten{Except: m.Except}}
+		out.Message = &peerpb.Envelope_Forgotten{Forgotten: &peerpb.Forgotten{Except: m.Except}}
 	case *core.Poll:
-		out.Message = &dynamov1.Envelope_Poll{Poll: &dynamov1.Poll{Members: m.Members, Silent: namesOf(m.Silent), Keys: c.keyDigests(m.Keys)}}
+		out.Message = &peerpb.Envelope_Poll{Poll: &peerpb.Poll{Members: m.Members, Silent: namesOf(m.Silent), Keys: c.keyDigests(m.Keys)}}
 	case *core.Polled:
-		out.Message = &dynamov1.Envelope_Polled{Polled: &dynamov1.Polled{Copies: c.items(m.Copies), Except: m.Except, Wall: m.Wall, Quiet: int64(m.Quiet)}}
+		out.Message = &peerpb.Envelope_Polled{Polled: &peerpb.Polled{Copies: c.items(m.Copies), Except: m.Except, Wall: m.Wall, Quiet: int64(m.Quiet)}}
 	case *core.Trim:
-		out.Message = &dynamov1.Envelope_Trim{Trim: &dynamov1.Trim{Members: m.Members, Keys: c.keyDigests(m.Keys)}}
+		out.Message = &peerpb.Envelope_Trim{Trim: &peerpb.Trim{Members: m.Members, Keys: c.keyDigests(m.Keys)}}
 	}
 }
 
-func track(in *dynamov1.Track) (core.Message, error) {
+func track(in *peerpb.Track) (core.Message, error) {
 	if in.Kind >= uint32(core.RoundKinds) {
 		return nil, fmt.Errorf("a round has the unknown kind %d", in.Kind)
 	}
@@ -55,7 +55,7 @@ func track(in *dynamov1.Track) (core.Message, error) {
 	}, err
 }
 
-func tracked(in *dynamov1.Tracked) (core.Message, error) {
+func tracked(in *peerpb.Tracked) (core.Message, error) {
 	if len(in.Changed) > core.MaxFilterBytes {
 		return nil, fmt.Errorf("a filter has %d bytes; at most %d are allowed", len(in.Changed), core.MaxFilterBytes)
 	}
@@ -64,36 +64,36 @@ func tracked(in *dynamov1.Tracked) (core.Message, error) {
 	}, nil
 }
 
-func confirm(in *dynamov1.Confirm) (core.Message, error) {
+func confirm(in *peerpb.Confirm) (core.Message, error) {
 	keys, err := keyDigestsOf(in.Keys)
 	return &core.Confirm{Round: in.Round, Members: in.Members, Keys: keys, DiscardHints: in.DiscardHints}, err
 }
 
-func confirmed(in *dynamov1.Confirmed) (core.Message, error) {
+func confirmed(in *peerpb.Confirmed) (core.Message, error) {
 	return &core.Confirmed{Except: in.Except}, checkExcept(in.Except)
 }
 
-func forget(in *dynamov1.Forget) (core.Message, error) {
+func forget(in *peerpb.Forget) (core.Message, error) {
 	keys, err := keyDigestsOf(in.Keys)
 	return &core.Forget{Round: in.Round, Members: in.Members, Keys: keys}, err
 }
 
-func forgotten(in *dynamov1.Forgotten) (core.Message, error) {
+func forgotten(in *peerpb.Forgotten) (core.Message, error) {
 	return &core.Forgotten{Except: in.Except}, checkExcept(in.Except)
 }
 
-func poll(in *dynamov1.Poll) (core.Message, error) {
+func poll(in *peerpb.Poll) (core.Message, error) {
 	keys, keysErr := keyDigestsOf(in.Keys)
 	silent, silentErr := silentOf(in.Silent)
 	return &core.Poll{Members: in.Members, Silent: silent, Keys: keys}, cmp.Or(keysErr, silentErr)
 }
 
-func polled(in *dynamov1.Polled) (core.Message, error) {
+func polled(in *peerpb.Polled) (core.Message, error) {
 	copies, err := items(in.Copies)
 	return &core.Polled{Copies: copies, Except: in.Except, Wall: in.Wall, Quiet: time.Duration(in.Quiet)}, cmp.Or(err, checkExcept(in.Except))
 }
 
-func trim(in *dynamov1.Trim) (core.Message, error) {
+func trim(in *peerpb.Trim) (core.Message, error) {
 	keys, err := keyDigestsOf(in.Keys)
 	return &core.Trim{Members: in.Members, Keys: keys}, err
 }
@@ -112,11 +112,11 @@ func silentOf(names []string) ([]id.Node, error) {
 	return each(names, func(_ int, name string) (id.Node, error) { return id.Node(strings.Clone(name)), nil })
 }
 
-func keyDigestsOf(in []*dynamov1.KeyDigest) ([]core.KeyDigest, error) {
+func keyDigestsOf(in []*peerpb.KeyDigest) ([]core.KeyDigest, error) {
 	if len(in) < 1 || len(in) > core.MaxRemovalKeys {
 		return nil, fmt.Errorf("a round has %d keys; it must have 1 to %d", len(in), core.MaxRemovalKeys)
 	}
-	return each(in, func(n int, k *dynamov1.KeyDigest) (core.KeyDigest, error) {
+	return each(in, func(n int, k *peerpb.KeyDigest) (core.KeyDigest, error) {
 		key, err := kvstore.ParseKey(k.Key)
 		out := core.KeyDigest{Key: key, Digest: k.Digest}
 		if err == nil && len(k.Clock) > 0 {

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 // rowBits returns the field rows of the envelope for a message. It is nil if no key is a row.
@@ -66,32 +66,32 @@ func rowRangeSize(r *kvstore.RowRange) int {
 	return 4*fieldBytes + flagBytes + len(r.Collection.Bytes()) + len(r.From) + len(r.To)
 }
 
-func encodeRowRange(r *kvstore.RowRange) *dynamov1.RowRange {
+func encodeRowRange(r *kvstore.RowRange) *peerpb.RowRange {
 	if r == nil {
 		return nil
 	}
-	return &dynamov1.RowRange{Collection: r.Collection.Bytes(), From: r.From, To: r.To, Reverse: r.Reverse}
+	return &peerpb.RowRange{Collection: r.Collection.Bytes(), From: r.From, To: r.To, Reverse: r.Reverse}
 }
 
 // watch converts a message of a watch.
-func (c *Encoder) watch(out *dynamov1.Envelope, m core.Message) {
+func (c *Encoder) watch(out *peerpb.Envelope, m core.Message) {
 	switch m := m.(type) {
 	case *core.Follow:
-		out.Message = &dynamov1.Envelope_Follow{Follow: &dynamov1.Follow{
+		out.Message = &peerpb.Envelope_Follow{Follow: &peerpb.Follow{
 			Collection: m.Collection.Bytes(), Prefix: m.Prefix, Continues: m.Continues, Run: m.After.Run, Number: m.After.Number,
 			Listed: m.Listed, Root: encodeRoot(m.Root), NextEnd: m.NextExpiry,
 			Reached: m.Reached, Keys: encodeSortKeys(m.Keys), Repairs: c.items(m.Repairs), Survey: uint32(m.Survey), ByPrefix: m.ByPrefix,
 		}}
 	case *core.Followed:
-		out.Message = &dynamov1.Envelope_Followed{Followed: &dynamov1.Followed{
+		out.Message = &peerpb.Envelope_Followed{Followed: &peerpb.Followed{
 			Items: c.items(m.Items), Anew: m.Reset, Listing: m.Listing, Run: m.Through.Run, Number: m.Through.Number, Listed: m.Listed,
 			Current: m.Current, Root: encodeRoot(m.Root), NextEnd: m.NextExpiry, Owners: uint32(m.Owners), Full: m.Full,
 			Marks: encodeMarks(m.Marks), Latest: m.Latest,
 		}}
 	case *core.Lease:
-		out.Message = &dynamov1.Envelope_Lease{Lease: &dynamov1.Lease{Topic: uint64(m.Topic)}}
+		out.Message = &peerpb.Envelope_Lease{Lease: &peerpb.Lease{Topic: uint64(m.Topic)}}
 	case *core.Changed:
-		out.Message = &dynamov1.Envelope_Changed{Changed: &dynamov1.Changed{Topic: uint64(m.Topic)}}
+		out.Message = &peerpb.Envelope_Changed{Changed: &peerpb.Changed{Topic: uint64(m.Topic)}}
 	}
 }
 
@@ -105,7 +105,7 @@ func checkBounds(all ...[]byte) error {
 	return nil
 }
 
-func rowRange(in *dynamov1.RowRange, keys uint32) (*kvstore.RowRange, error) {
+func rowRange(in *peerpb.RowRange, keys uint32) (*kvstore.RowRange, error) {
 	c, err := kvstore.ParseCollection(in.Collection)
 	if keys > clientop.MaxRangeRows {
 		err = errors.New("a range asks for too many rows")
@@ -113,7 +113,7 @@ func rowRange(in *dynamov1.RowRange, keys uint32) (*kvstore.RowRange, error) {
 	return &kvstore.RowRange{Collection: c, From: bytesOrNil(in.From), To: bytesOrNil(in.To), Reverse: in.Reverse}, cmp.Or(err, checkBounds(in.From, in.To))
 }
 
-func follow(in *dynamov1.Follow) (core.Message, error) {
+func follow(in *peerpb.Follow) (core.Message, error) {
 	c, err := kvstore.ParseCollection(in.Collection)
 	root, rootErr := rootOf(in.Root)
 	keys, keysErr := each(in.Keys, sortKeyOf)
@@ -128,7 +128,7 @@ func follow(in *dynamov1.Follow) (core.Message, error) {
 	}, cmp.Or(err, rootErr, keysErr, repairsErr, checkBounds(in.Prefix, in.Listed))
 }
 
-func followed(in *dynamov1.Followed) (core.Message, error) {
+func followed(in *peerpb.Followed) (core.Message, error) {
 	all, err := items(in.Items)
 	root, rootErr := rootOf(in.Root)
 	marks, marksErr := each(in.Marks, markOf)
@@ -140,15 +140,15 @@ func followed(in *dynamov1.Followed) (core.Message, error) {
 }
 
 // watchMessage is message for the messages of watches, and then for those of guarded keys.
-func watchMessage(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
+func watchMessage(in *peerpb.Envelope) (m core.Message, reply bool, err error) {
 	switch in := in.Message.(type) {
-	case *dynamov1.Envelope_Follow:
+	case *peerpb.Envelope_Follow:
 		return asRequest(follow(in.Follow))
-	case *dynamov1.Envelope_Followed:
+	case *peerpb.Envelope_Followed:
 		return asReply(followed(in.Followed))
-	case *dynamov1.Envelope_Lease:
+	case *peerpb.Envelope_Lease:
 		return asRequest(&core.Lease{Topic: ring.Position(in.Lease.Topic)}, nil)
-	case *dynamov1.Envelope_Changed:
+	case *peerpb.Envelope_Changed:
 		return asRequest(&core.Changed{Topic: ring.Position(in.Changed.Topic)}, nil)
 	}
 	return guardedMessage(in)

@@ -6,16 +6,16 @@ import (
 	"math"
 	"time"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
-func encodeScript(out *dynamov1.Envelope, m core.Message) {
+func encodeScript(out *peerpb.Envelope, m core.Message) {
 	switch m := m.(type) {
 	case *core.ScriptAsk:
-		out.Message = &dynamov1.Envelope_ScriptAsk{ScriptAsk: &dynamov1.ScriptAsk{Sha: m.SHA[:]}}
+		out.Message = &peerpb.Envelope_ScriptAsk{ScriptAsk: &peerpb.ScriptAsk{Sha: m.SHA[:]}}
 	case *core.ScriptReply:
-		out.Message = &dynamov1.Envelope_ScriptReply{ScriptReply: &dynamov1.ScriptReply{Found: m.Found, Source: m.Source, Age: uint64(m.Age)}}
+		out.Message = &peerpb.Envelope_ScriptReply{ScriptReply: &peerpb.ScriptReply{Found: m.Found, Source: m.Source, Age: uint64(m.Age)}}
 	}
 }
 
@@ -30,7 +30,7 @@ func scriptSize(m core.Message) int {
 	return 0
 }
 
-func scriptAsk(in *dynamov1.ScriptAsk) (core.Message, error) {
+func scriptAsk(in *peerpb.ScriptAsk) (core.Message, error) {
 	m := new(core.ScriptAsk)
 	if len(in.Sha) != len(m.SHA) {
 		return nil, fmt.Errorf("the SHA of a script has %d bytes; it must have %d", len(in.Sha), len(m.SHA))
@@ -39,7 +39,7 @@ func scriptAsk(in *dynamov1.ScriptAsk) (core.Message, error) {
 	return m, nil
 }
 
-func scriptReply(in *dynamov1.ScriptReply) (core.Message, error) {
+func scriptReply(in *peerpb.ScriptReply) (core.Message, error) {
 	if len(in.Source) > core.MaxScriptBytes {
 		return nil, fmt.Errorf("a script has %d bytes; at most %d are allowed", len(in.Source), core.MaxScriptBytes)
 	}

@@ -3,15 +3,15 @@ package wire
 import (
 	"testing"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 func TestMalformedScriptMessages(t *testing.T) {
-	if _, err := scriptAsk(&dynamov1.ScriptAsk{Sha: make([]byte, 19)}); err == nil {
+	if _, err := scriptAsk(&peerpb.ScriptAsk{Sha: make([]byte, 19)}); err == nil {
 		t.Error("a short SHA is accepted")
 	}
-	for name, in := range map[string]*dynamov1.ScriptReply{
+	for name, in := range map[string]*peerpb.ScriptReply{
 		"a long source":  {Found: true, Source: make([]byte, core.MaxScriptBytes+1)},
 		"a negative age": {Found: true, Age: 1 << 63},
 	} {

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 // treeFormat is the version of the structure and the hash functions of hash trees. A
@@ -60,7 +60,7 @@ func hashOf(b []byte) core.TreeHash {
 }
 
 // encodeTree encodes a message of anti-entropy.
-func encodeTree(out *dynamov1.Envelope, m core.Message) {
+func encodeTree(out *peerpb.Envelope, m core.Message) {
 	switch m := m.(type) {
 	case *core.TreeCompare:
 		out.Message = encodeTreeCompare(m)
@@ -77,36 +77,36 @@ func encodeTree(out *dynamov1.Envelope, m core.Message) {
 	}
 }
 
-func encodeTreeCompare(m *core.TreeCompare) *dynamov1.Envelope_TreeCompare {
+func encodeTreeCompare(m *core.TreeCompare) *peerpb.Envelope_TreeCompare {
 	hashes := make([]byte, 0, len(m.Hashes)*treeHashBytes)
 	for _, h := range m.Hashes {
 		hashes = appendHash(hashes, h)
 	}
-	return &dynamov1.Envelope_TreeCompare{TreeCompare: &dynamov1.TreeCompare{
+	return &peerpb.Envelope_TreeCompare{TreeCompare: &peerpb.TreeCompare{
 		Format: treeFormat, Level: uint32(m.Level), Nodes: m.Nodes, Hashes: hashes,
 	}}
 }
 
-func encodeTreeDiffer(m *core.TreeDiffer) *dynamov1.Envelope_TreeDiffer {
-	return &dynamov1.Envelope_TreeDiffer{TreeDiffer: &dynamov1.TreeDiffer{
+func encodeTreeDiffer(m *core.TreeDiffer) *peerpb.Envelope_TreeDiffer {
+	return &peerpb.Envelope_TreeDiffer{TreeDiffer: &peerpb.TreeDiffer{
 		Differ: m.Differ, Unknown: m.Unknown, Elsewhere: m.Elsewhere,
 	}}
 }
 
-func encodeCellsAsk(m *core.CellsAsk) *dynamov1.Envelope_CellsAsk {
-	return &dynamov1.Envelope_CellsAsk{CellsAsk: &dynamov1.CellsAsk{Leaves: m.Leaves, Depth: uint32(m.Depth)}}
+func encodeCellsAsk(m *core.CellsAsk) *peerpb.Envelope_CellsAsk {
+	return &peerpb.Envelope_CellsAsk{CellsAsk: &peerpb.CellsAsk{Leaves: m.Leaves, Depth: uint32(m.Depth)}}
 }
 
-func encodeCellsReply(m *core.CellsReply) *dynamov1.Envelope_CellsReply {
+func encodeCellsReply(m *core.CellsReply) *peerpb.Envelope_CellsReply {
 	cells := make([]byte, 0, len(m.Cells)*merkle.CellBytes)
 	for _, c := range m.Cells {
 		cells = appendHash(cells, core.TreeHash{c.Sum, c.Weighted})
 	}
-	return &dynamov1.Envelope_CellsReply{CellsReply: &dynamov1.CellsReply{Depth: uint32(m.Depth), Cells: cells}}
+	return &peerpb.Envelope_CellsReply{CellsReply: &peerpb.CellsReply{Depth: uint32(m.Depth), Cells: cells}}
 }
 
-func encodeBucketAsk(m *core.BucketAsk) *dynamov1.Envelope_BucketAsk {
-	return &dynamov1.Envelope_BucketAsk{BucketAsk: &dynamov1.BucketAsk{Leaves: m.Leaves, After: m.After.Bytes(), Spans: encodeTreeSpans(m.Spans)}}
+func encodeBucketAsk(m *core.BucketAsk) *peerpb.Envelope_BucketAsk {
+	return &peerpb.Envelope_BucketAsk{BucketAsk: &peerpb.BucketAsk{Leaves: m.Leaves, After: m.After.Bytes(), Spans: encodeTreeSpans(m.Spans)}}
 }
 
 func encodeTreeSpans(spans []core.TreeSpan) (offsets []uint32) {
@@ -116,15 +116,15 @@ func encodeTreeSpans(spans []core.TreeSpan) (offsets []uint32) {
 	return offsets
 }
 
-func encodeBucketReply(m *core.BucketReply) *dynamov1.Envelope_BucketReply {
-	out := &dynamov1.BucketReply{More: m.More, Pause: int64(m.Pause), Keys: make([]*dynamov1.KeyHash, len(m.Keys))}
+func encodeBucketReply(m *core.BucketReply) *peerpb.Envelope_BucketReply {
+	out := &peerpb.BucketReply{More: m.More, Pause: int64(m.Pause), Keys: make([]*peerpb.KeyHash, len(m.Keys))}
 	hashes := make([]byte, 0, len(m.Keys)*treeHashBytes)
 	for i := range m.Keys {
 		from := len(hashes)
 		hashes = appendHash(hashes, m.Keys[i].Hash)
-		out.Keys[i] = &dynamov1.KeyHash{Key: m.Keys[i].Key.Bytes(), Hash: hashes[from:]}
+		out.Keys[i] = &peerpb.KeyHash{Key: m.Keys[i].Key.Bytes(), Hash: hashes[from:]}
 	}
-	return &dynamov1.Envelope_BucketReply{BucketReply: out}
+	return &peerpb.Envelope_BucketReply{BucketReply: out}
 }
 
 // checkAscending checks a list of nodes, partitions or leaves. It must be short enough and
@@ -141,7 +141,7 @@ func checkAscending(what string, in []uint32, most int) error {
 	return nil
 }
 
-func treeCompare(in *dynamov1.TreeCompare) (core.Message, error) {
+func treeCompare(in *peerpb.TreeCompare) (core.Message, error) {
 	if in.Format != treeFormat {
 		return nil, fmt.Errorf("%w: a hash tree has the format %d", errUnknown, in.Format)
 	}
@@ -162,7 +162,7 @@ func treeCompare(in *dynamov1.TreeCompare) (core.Message, error) {
 	return out, nil
 }
 
-func treeDiffer(in *dynamov1.TreeDiffer) (core.Message, error) {
+func treeDiffer(in *peerpb.TreeDiffer) (core.Message, error) {
 	for _, list := range [][]uint32{in.Differ, in.Unknown, in.Elsewhere} {
 		if err := checkAscending("nodes", list, core.MaxTreeNodes); err != nil {
 			return nil, err
@@ -171,14 +171,14 @@ func treeDiffer(in *dynamov1.TreeDiffer) (core.Message, error) {
 	return &core.TreeDiffer{Differ: in.Differ, Unknown: in.Unknown, Elsewhere: in.Elsewhere}, nil
 }
 
-func cellsAsk(in *dynamov1.CellsAsk) (core.Message, error) {
+func cellsAsk(in *peerpb.CellsAsk) (core.Message, error) {
 	if in.Depth == 0 || in.Depth > merkle.MaxDepth {
 		return nil, fmt.Errorf("the depth of a hash tree is %d; it must be between 1 and %d", in.Depth, merkle.MaxDepth)
 	}
 	return &core.CellsAsk{Leaves: in.Leaves, Depth: uint8(in.Depth)}, checkAscending("leaves", in.Leaves, core.MaxTreeCells>>in.Depth)
 }
 
-func cellsReply(in *dynamov1.CellsReply) (*core.CellsReply, error) {
+func cellsReply(in *peerpb.CellsReply) (*core.CellsReply, error) {
 	if in.Depth > merkle.MaxDepth {
 		return nil, fmt.Errorf("the depth of cells is %d; the limit is %d", in.Depth, merkle.MaxDepth)
 	}
@@ -208,7 +208,7 @@ func treeSpans(in []uint32) (spans []core.TreeSpan, err error) {
 	return spans, nil
 }
 
-func bucketAsk(in *dynamov1.BucketAsk) (core.Message, error) {
+func bucketAsk(in *peerpb.BucketAsk) (core.Message, error) {
 	if err := checkAscending("leaves", in.Leaves, core.MaxBucketLeaves); err != nil {
 		return nil, err
 	}
@@ -220,11 +220,11 @@ func bucketAsk(in *dynamov1.BucketAsk) (core.Message, error) {
 	return &core.BucketAsk{Leaves: in.Leaves, Spans: spans, After: key}, err
 }
 
-func bucketReply(in *dynamov1.BucketReply) (core.Message, error) {
+func bucketReply(in *peerpb.BucketReply) (core.Message, error) {
 	if len(in.Keys) > core.MaxBucketKeys {
 		return nil, fmt.Errorf("a list has %d keys; the limit is %d", len(in.Keys), core.MaxBucketKeys)
 	}
-	keys, err := each(in.Keys, func(n int, k *dynamov1.KeyHash) (core.KeyHash, error) {
+	keys, err := each(in.Keys, func(n int, k *peerpb.KeyHash) (core.KeyHash, error) {
 		key, err := kvstore.ParseKey(k.Key)
 		if err != nil {
 			return core.KeyHash{}, fmt.Errorf("key %d of %d: %w", n, len(in.Keys), err)

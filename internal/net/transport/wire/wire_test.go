@@ -9,7 +9,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -19,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/peerpb"
 )
 
 func TestRoundTripChangesNothing(t *testing.T) {
@@ -126,53 +126,53 @@ func requireNoZero(t *testing.T, v reflect.Value, path string, except ...string)
 // The enum values of the protocol must not change. Those of the model may.
 func TestEnumsAgreeWithCore(t *testing.T) {
 	pairs := map[fmt.Stringer]int{
-		dynamov1.Phase_PHASE_UNSPECIFIED:      int(core.PhaseNone),
-		dynamov1.Phase_PHASE_COPY:             int(core.PhaseCopy),
-		dynamov1.Phase_PHASE_MOVED:            int(core.PhaseMoved),
-		dynamov1.Phase_PHASE_DONE:             int(core.PhaseDone),
-		dynamov1.State_STATE_JOINING:          int(core.Joining),
-		dynamov1.State_STATE_ACTIVE:           int(core.Active),
-		dynamov1.State_STATE_LEAVING:          int(core.Leaving),
-		dynamov1.State_STATE_LEFT:             int(core.Left),
-		dynamov1.Op_OP_GET:                    int(clientop.OpGet),
-		dynamov1.Op_OP_PUT:                    int(clientop.OpPut),
-		dynamov1.Op_OP_DELETE:                 int(clientop.OpDelete),
-		dynamov1.Quorum_QUORUM_UNSPECIFIED:    int(clientop.QuorumDefault),
-		dynamov1.Quorum_QUORUM_SLOPPY:         int(clientop.QuorumSloppy),
-		dynamov1.Quorum_QUORUM_STRICT:         int(clientop.QuorumStrict),
-		dynamov1.Code_CODE_OK:                 int(contract.CodeOK),
-		dynamov1.Code_CODE_NOT_FOUND:          int(contract.CodeNotFound),
-		dynamov1.Code_CODE_QUORUM:             int(contract.CodeQuorum),
-		dynamov1.Code_CODE_TIMEOUT:            int(contract.CodeTimeout),
-		dynamov1.Code_CODE_OVERLOADED:         int(contract.CodeOverloaded),
-		dynamov1.Code_CODE_TOO_MANY_SIBLINGS:  int(contract.CodeTooManySiblings),
-		dynamov1.Code_CODE_SET_TOO_LARGE:      int(contract.CodeSetTooLarge),
-		dynamov1.Code_CODE_CLOCK_TOO_LONG:     int(contract.CodeClockTooLong),
-		dynamov1.Code_CODE_NOT_READY:          int(contract.CodeNotReady),
-		dynamov1.Code_CODE_STOPPED:            int(contract.CodeStopped),
-		dynamov1.Code_CODE_REFUSED:            int(contract.CodeRefused),
-		dynamov1.Code_CODE_STORAGE_FULL:       int(contract.CodeStorageFull),
-		dynamov1.Code_CODE_CONDITION_FAILED:   int(contract.CodeConditionFailed),
-		dynamov1.Code_CODE_NO_MAJORITY:        int(contract.CodeNoMajority),
-		dynamov1.WriteIf_WRITE_IF_UNSPECIFIED: int(clientop.Always),
-		dynamov1.WriteIf_WRITE_IF_MISSING:     int(clientop.IfMissing),
-		dynamov1.WriteIf_WRITE_IF_EXISTS:      int(clientop.IfExists),
-		dynamov1.WriteIf_WRITE_IF_VERSION:     int(clientop.IfVersion),
-		dynamov1.Outcome_OUTCOME_NOT_WRITTEN:  int(clientop.NotWritten),
-		dynamov1.Outcome_OUTCOME_WRITTEN:      int(clientop.Written),
-		dynamov1.Outcome_OUTCOME_UNKNOWN:      int(clientop.Unknown),
-		dynamov1.Refusal_REFUSAL_STALE:        int(core.RefusedStale),
-		dynamov1.Refusal_REFUSAL_BEHIND:       int(core.RefusedBehind),
-		dynamov1.Refusal_REFUSAL_START:        int(core.RefusedStart),
-		dynamov1.Refusal_REFUSAL_EXPIRED:      int(core.RefusedExpired),
-		dynamov1.Refusal_REFUSAL_OVERLOADED:   int(core.RefusedOverloaded),
-		dynamov1.Refusal_REFUSAL_INVALID:      int(core.RefusedInvalid),
-		dynamov1.Refusal_REFUSAL_NOT_OWNER:    int(core.RefusedNotOwner),
-		dynamov1.Refusal_REFUSAL_HINTS_FULL:   int(core.RefusedHintsFull),
-		dynamov1.Refusal_REFUSAL_STORAGE_FULL: int(core.RefusedStorageFull),
-		dynamov1.Refusal_REFUSAL_LATE:         int(core.RefusedLate),
-		dynamov1.Repeat_REPEAT_UNANSWERED:     int(clientop.RepeatUnanswered),
-		dynamov1.Repeat_REPEAT_NAMED:          int(clientop.RepeatNamed),
+		peerpb.Phase_PHASE_UNSPECIFIED:      int(core.PhaseNone),
+		peerpb.Phase_PHASE_COPY:             int(core.PhaseCopy),
+		peerpb.Phase_PHASE_MOVED:            int(core.PhaseMoved),
+		peerpb.Phase_PHASE_DONE:             int(core.PhaseDone),
+		peerpb.State_STATE_JOINING:          int(core.Joining),
+		peerpb.State_STATE_ACTIVE:           int(core.Active),
+		peerpb.State_STATE_LEAVING:          int(core.Leaving),
+		peerpb.State_STATE_LEFT:             int(core.Left),
+		peerpb.Op_OP_GET:                    int(clientop.OpGet),
+		peerpb.Op_OP_PUT:                    int(clientop.OpPut),
+		peerpb.Op_OP_DELETE:                 int(clientop.OpDelete),
+		peerpb.Quorum_QUORUM_UNSPECIFIED:    int(clientop.QuorumDefault),
+		peerpb.Quorum_QUORUM_SLOPPY:         int(clientop.QuorumSloppy),
+		peerpb.Quorum_QUORUM_STRICT:         int(clientop.QuorumStrict),
+		peerpb.Code_CODE_OK:                 int(contract.CodeOK),
+		peerpb.Code_CODE_NOT_FOUND:          int(contract.CodeNotFound),
+		peerpb.Code_CODE_QUORUM:             int(contract.CodeQuorum),
+		peerpb.Code_CODE_TIMEOUT:            int(contract.CodeTimeout),
+		peerpb.Code_CODE_OVERLOADED:         int(contract.CodeOverloaded),
+		peerpb.Code_CODE_TOO_MANY_SIBLINGS:  int(contract.CodeTooManySiblings),
+		peerpb.Code_CODE_SET_TOO_LARGE:      int(contract.CodeSetTooLarge),
+		peerpb.Code_CODE_CLOCK_TOO_LONG:     int(contract.CodeClockTooLong),
+		peerpb.Code_CODE_NOT_READY:          int(contract.CodeNotReady),
+		peerpb.Code_CODE_STOPPED:            int(contract.CodeStopped),
+		peerpb.Code_CODE_REFUSED:            int(contract.CodeRefused),
+		peerpb.Code_CODE_STORAGE_FULL:       int(contract.CodeStorageFull),
+		peerpb.Code_CODE_CONDITION_FAILED:   int(contract.CodeConditionFailed),
+		peerpb.Code_CODE_NO_MAJORITY:        int(contract.CodeNoMajority),
+		peerpb.WriteIf_WRITE_IF_UNSPECIFIED: int(clientop.Always),
+		peerpb.WriteIf_WRITE_IF_MISSING:     int(clientop.IfMissing),
+		peerpb.WriteIf_WRITE_IF_EXISTS:      int(clientop.IfExists),
+		peerpb.WriteIf_WRITE_IF_VERSION:     int(clientop.IfVersion),
+		peerpb.Outcome_OUTCOME_NOT_WRITTEN:  int(clientop.NotWritten),
+		peerpb.Outcome_OUTCOME_WRITTEN:      int(clientop.Written),
+		peerpb.Outcome_OUTCOME_UNKNOWN:      int(clientop.Unknown),
+		peerpb.Refusal_REFUSAL_STALE:        int(core.RefusedStale),
+		peerpb.Refusal_REFUSAL_BEHIND:       int(core.RefusedBehind),
+		peerpb.Refusal_REFUSAL_START:        int(core.RefusedStart),
+		peerpb.Refusal_REFUSAL_EXPIRED:      int(core.RefusedExpired),
+		peerpb.Refusal_REFUSAL_OVERLOADED:   int(core.RefusedOverloaded),
+		peerpb.Refusal_REFUSAL_INVALID:      int(core.RefusedInvalid),
+		peerpb.Refusal_REFUSAL_NOT_OWNER:    int(core.RefusedNotOwner),
+		peerpb.Refusal_REFUSAL_HINTS_FULL:   int(core.RefusedHintsFull),
+		peerpb.Refusal_REFUSAL_STORAGE_FULL: int(core.RefusedStorageFull),
+		peerpb.Refusal_REFUSAL_LATE:         int(core.RefusedLate),
+		peerpb.Repeat_REPEAT_UNANSWERED:     int(clientop.RepeatUnanswered),
+		peerpb.Repeat_REPEAT_NAMED:          int(clientop.RepeatNamed),
 	}
 	for wire, want := range pairs {
 		if got := int(reflect.ValueOf(wire).Int()); got != want {

@@ -15,7 +15,7 @@
 // - protoc             (unknown)
 // source: dynamo/v1/peer.proto
 
-package dynamov1
+package peerpb
 
 import (
 	context "context"

@@ -15,7 +15,7 @@
 // 	protoc        (unknown)
 // source: dynamo/v1/peer.proto
 
-package dynamov1
+package peerpb
 
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -9016,7 +9016,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x0fWRITE_IF_EXISTS\x10\x02\x12\x14\n" +
 	"\x10WRITE_IF_VERSION\x10\x0328\n" +
 	"\x04Peer\x120\n" +
-	"\x06Stream\x12\x10.dynamo.v1.Batch\x1a\x10.dynamo.v1.Batch(\x010\x01B4Z2github.com/dynamo-kv/dynamo/api/dynamo/v1;dynamov1b\x06proto3"
+	"\x06Stream\x12\x10.dynamo.v1.Batch\x1a\x10.dynamo.v1.Batch(\x010\x01B;Z9github.com/dynamo-kv/dynamo/internal/net/transport/peerpbb\x06proto3"
 
 var (
 	file_dynamo_v1_peer_proto_rawDescOnce sync.Once
