@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 var small = Limits{Steps: 5_000_000, Time: time.Hour, Bytes: 1 << 20}
@@ -13,6 +15,7 @@ var small = Limits{Steps: 5_000_000, Time: time.Hour, Bytes: 1 << 20}
 const defineBig = "local n, t = 0, {} local function big() n = n + 1 return ('x'):rep(2^16) .. n end "
 
 func TestMemoryCountsWhereverItIs(t *testing.T) {
+	race.Skip(t)
 	for _, source := range []string{
 		"local function f() return big() .. f() end f()",
 		"local function f(...) return f(big(), ...) end f()",
@@ -35,6 +38,7 @@ func TestMemoryCountsWhereverItIs(t *testing.T) {
 }
 
 func TestMemoryThatDoesNotCount(t *testing.T) {
+	race.Skip(t)
 	for _, source := range []string{
 		"for i = 1, 99 do t[i] = ('x'):rep(2^16) end",
 		"for i = 1, 99 do t[i] = big():sub(-9) end",

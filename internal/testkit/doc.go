@@ -12,7 +12,7 @@
 //   - archtest checks which package may import which.
 //   - generated keeps the tables of the manual equal to the code.
 //   - eventually waits for a state, and seeded fixes the seed of random properties.
-//   - long keeps long runs out of the quick tests.
+//   - long keeps long runs out of the quick tests, and race keeps long computations away from the race detector.
 //
 // # Decisions
 //

@@ -24,6 +24,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // salvageFirst salvages the first node, which is stopped, and starts it again.
@@ -63,6 +64,7 @@ func fillOf(n *dynamo.Node) core.Fill {
 // A salvage of a single node costs only the keys of the damaged block.
 func TestSalvageOfOnlyCopy(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	for folder, keyFile := range pebbleFolders() {
 		t.Run(folder, func(t *testing.T) {
 			inLab(t, 1, 1, func(c *dynamo.Config) { c.N, c.R, c.W, c.EncryptionKeyFile = 1, 1, 1, keyFile }, func(t *testing.T, l *lab) {
@@ -82,6 +84,7 @@ func TestSalvageOfOnlyCopy(t *testing.T) {
 // A table without its footer takes the records of the cluster and of guarded keys along. The node does not start, and does
 // not panic. After a salvage it has the older table, and the versions of guarded keys still grow.
 func TestSalvageOfWholeTable(t *testing.T) {
+	race.Skip(t)
 	inLab(t, 1, 1, func(c *dynamo.Config) { c.N, c.R, c.W, c.ScrubInterval = 1, 1, 1, time.Minute }, func(t *testing.T, l *lab) {
 		h := l.hosts[0]
 		first := must(h.node.Guarded("lock").Put(t.Context(), []byte("held")))(t)

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // foreground sends puts with this W from several callers for this length of time. It returns the
@@ -97,6 +98,7 @@ func repair(t *testing.T, admit bool, target time.Duration) (alone, beside time.
 // admission, in virtual time.
 func TestAdmissionKeepsRequestsFast(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	alone, off := repair(t, false, time.Second)
 	_, on := repair(t, true, 2*alone)
 	if on > off/2 {

@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // delayed is a transport that delays each message.
@@ -139,6 +140,7 @@ func (c *strategy) gets(t *testing.T, what string, through int, extra func(to st
 // and W=1, in virtual time. With -v it prints the figures.
 func TestFiguresOfSlowNode(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	late := func(to string) time.Duration {
 		if to == "n3" {
 			return 50 * time.Millisecond
@@ -195,6 +197,7 @@ func (c *cluster) foreign(i int) []byte {
 // that neither is faster on average. It measures gets through the third node with N=3 and R=2.
 func TestFiguresOfPauses(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	const each, pause = time.Second, 20 * time.Millisecond
 	extra := func(to string) time.Duration {
 		offset := map[string]time.Duration{"n1": -1, "n2": 0, "n3": each / 2}[to]

@@ -32,6 +32,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // watched is a cluster in virtual time whose metrics are read regularly, as Prometheus would do.
@@ -886,6 +887,7 @@ func (w *watched) everythingMoved() {
 // cluster through all kinds of events.
 func TestEveryMetricMoves(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatched(t, 4)
 		for _, scenario := range []func(){

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // step is how long a loop with a busyEngine is busy with each written key, in virtual time. A
@@ -106,6 +107,7 @@ const (
 // refuses the rest, and lets few requests wait.
 func TestGoodputUnderOverload(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	t.Run("put", func(t *testing.T) { checkGoodput(t, clientop.Options{}, 80) })
 	// An overwrite reads first, and its read waits for shards that are busy with other writes.
 	t.Run("overwrite", func(t *testing.T) { checkGoodput(t, clientop.Options{Overwrite: true}, 60) })
@@ -142,6 +144,7 @@ func checkGoodput(t *testing.T, options clientop.Options, leastPercent int) {
 // did, they would wait for 750 ms, and a request may always wait for half of its timeout.
 func TestCallersThatWaitAreServed(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
 		const callers, each = 3000, 10
 		const timeout = 2 * time.Second

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // textOf generates texts that consist of some pieces.
@@ -106,6 +107,7 @@ func TestLongCellsSurvive(t *testing.T) {
 
 func TestHugeLinesAreNotReadWhole(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	for _, tt := range []struct {
 		begin, piece string
 		megabytes    int

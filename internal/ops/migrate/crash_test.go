@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // routes returns the migrations that can use a disk in memory, as pairs of engines.
@@ -80,6 +81,7 @@ func (c *powerCutter) onOperation(op faultfs.Op) error {
 // must start with all its data, and the migration must continue.
 func TestCrashEverywhere(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	for _, route := range routes() {
 		for _, keep := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s-%s-keep=%v", route[0], route[1], keep), func(t *testing.T) { crashEverywhere(t, route[0], route[1], keep) })
@@ -211,6 +213,7 @@ func (f *fault) reached() bool { return f.count.Load() >= f.at }
 // and with a repaired disk the migration must be completed or aborted.
 func TestFailEverywhere(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	for _, route := range routes() {
 		for _, kind := range []struct {
 			name  string

@@ -24,6 +24,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 func sorted(d data) []string { return slices.Sorted(maps.Keys(d)) }
@@ -390,6 +391,7 @@ func (c batchCounter) Commit(batch []kvstore.Write, d kvstore.Durability, done f
 // reached.
 func TestBounded(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	n := osNode(t)
 	var batches [][]kvstore.Write
 	for i := range 160 {

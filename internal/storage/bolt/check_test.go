@@ -19,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // report collects what a check reports.
@@ -113,6 +114,7 @@ func flipBytes(t *testing.T, path string, f func(at, many int)) {
 // unless the byte is unused and all pairs are intact.
 func TestCheckFindsEveryByte(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	dir, pairs := newStore(t)
 	original, err := check(dir)
 	if err != nil || len(original.faults) > 0 || !maps.Equal(original.pairs, pairs) || original.done != original.total {

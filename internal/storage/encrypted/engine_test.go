@@ -21,6 +21,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/leaks"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -87,6 +88,7 @@ func openOn(d storage.Driver) storagetest.OpenOn {
 
 func TestCrashEverywhere(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	for name, d := range small(few()) {
 		t.Run(name, func(t *testing.T) {
 			storagetest.CrashEverywhere(t, openOn(d), func(op faultfs.Op) string {
@@ -100,6 +102,7 @@ func TestCrashEverywhere(t *testing.T) {
 // not failed, and still writes what was committed. TestFailedRenewal tests that.
 func TestFailEverywhere(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	for name, d := range small(defaultLimits()) {
 		t.Run(name, func(t *testing.T) { storagetest.FailEverywhere(t, openOn(d)) })
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // checkResult collects what a check reports.
@@ -104,6 +105,7 @@ func durableEngines() (names []string) {
 // faults, and must not change any file, not even its modification time.
 func TestCheck(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	for _, engine := range durableEngines() {
 		t.Run(engine, func(t *testing.T) {
 			dir := t.TempDir()
@@ -143,6 +145,7 @@ func mayMiss(engine, file string) bool {
 // change a damaged store.
 func TestCheckFindsFlippedBytes(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	for _, engine := range []string{"pebble", "bolt", "badger"} {
 		t.Run(engine, func(t *testing.T) {
 			f := byteFlipper{engine: engine, dir: t.TempDir()}

@@ -21,6 +21,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 var (
@@ -72,6 +73,7 @@ func (h harm) apply(files faultfs.Image, name string, rng *rand.Rand) faultfs.Im
 // The seed determines the data and the damage, but not the encryption keys or the timing of background work.
 func TestDamageEverywhere(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	table := &damageTable{rows: map[string]map[harm][]outcome{}}
 	for seed := *damageSeed; seed < *damageSeed+*damageSeeds && !t.Failed(); seed++ {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {

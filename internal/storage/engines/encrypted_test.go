@@ -19,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -256,6 +257,7 @@ func TestEncryptedAside(t *testing.T) {
 // TestCheckEncrypted checks an encrypted store, and one whose keys are damaged.
 func TestCheckEncrypted(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	forEachDurable(t, func(t *testing.T, d storage.Driver) {
 		o := encryptedDirectory(t, d.Name)
 		before := contents(t, o.Dir)

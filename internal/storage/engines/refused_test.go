@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // forEachDurable runs a test for every durable engine.
@@ -105,6 +106,7 @@ func checkRefused(t *testing.T, o storage.Options, want error, says ...string) {
 // format.
 func TestRefused(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	forEachDurable(t, func(t *testing.T, d storage.Driver) {
 		o := newDirectory(t, d.Name)
 		forEachDurable(t, func(t *testing.T, other storage.Driver) {
@@ -238,6 +240,7 @@ func TestFullDisk(t *testing.T) {
 // TestReadOnlyDisk opens a store on a read-only disk.
 func TestReadOnlyDisk(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	for _, engine := range []string{"pebble", "lss"} {
 		t.Run(engine, func(t *testing.T) {
 			disk := faultfs.NewDisk()

@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // report collects what a check reports.
@@ -153,6 +154,7 @@ func TestCheckReturnsPairs(t *testing.T) {
 // write.
 func TestCheckFindsEveryByte(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	crashed, closed := newStores(t)
 	for name, fs := range map[string]vfs.FS{"crashed": crashed.fs, "closed": closed.fs} {
 		t.Run(name, func(t *testing.T) {
@@ -178,6 +180,7 @@ func TestCheckFindsEveryByte(t *testing.T) {
 // were reused.
 func TestCheckFindsBytesOfReusedFiles(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	fs := reusedStore(t)
 	original := check(t, fs)
 	flips := flipBytes(t, fs, 31, func(file string, at int) {

@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -44,23 +45,29 @@ func openDirectory(fs vfs.FS) (storage.Engine, storage.Identity, error) {
 // reuses segments.
 func TestCrashEverywhere(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	storagetest.CrashEverywhere(t, openDirectory, fileKind, "segment", "reused segment", "freed segment", "hint", "manifest", "identity")
 }
 
 // TestFailEverywhere makes each operation of the disk fail.
 func TestFailEverywhere(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	storagetest.FailEverywhere(t, openDirectory)
 }
 
 // TestLieEverywhere makes each sync report success without syncing.
 func TestLieEverywhere(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	storagetest.LieEverywhere(t, openDirectory)
 }
 
 // TestReadFailEverywhere makes each read of the disk fail.
-func TestReadFailEverywhere(t *testing.T) { storagetest.ReadFailEverywhere(t, openDirectory) }
+func TestReadFailEverywhere(t *testing.T) {
+	race.Skip(t)
+	storagetest.ReadFailEverywhere(t, openDirectory)
+}
 
 // TestCommitDoesNotWait delays the syncs of the disk.
 func TestCommitDoesNotWait(t *testing.T) { storagetest.CommitDoesNotWait(t, openDirectory) }

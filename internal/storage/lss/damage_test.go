@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // commit commits a batch and waits for its completion.
@@ -150,6 +151,7 @@ func mergedStore(t *testing.T) store {
 // a torn write, so it may be missing.
 func TestEveryByte(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	crashed, closed := newStores(t)
 	_, unsealed := newStores(t)
 	unsealed.torn = true

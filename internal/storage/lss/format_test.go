@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/logframe"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
@@ -182,6 +183,7 @@ func TestManifest(t *testing.T) {
 // by key.
 func TestMemory(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	const n, keyBytes, most = 200_000, 32, 80
 	for _, sorted := range []bool{true, false} {
 		before := heapBytes()
@@ -214,6 +216,7 @@ func TestMemory(t *testing.T) {
 // records of unsealed segments, because they do not grow with the number of keys.
 func TestMemoryOfEngine(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	const n, keyBytes, most = 100_000, 32, 80
 	o := Options{
 		FS: vfs.OS(), Logger: slog.New(slog.DiscardHandler), Background: admitAll{},

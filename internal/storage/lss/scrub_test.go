@@ -19,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // damageRecorder collects the keys that OnDamage receives.
@@ -101,6 +102,7 @@ func scrubbedFiles(t testing.TB, fs vfs.FS) map[string][]byte {
 // other damage must be repaired.
 func TestScrubFindsDamageEverywhere(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	disk := faultfs.NewDisk()
 	var before damageRecorder
 	e := mustOpen(t, scrubOptions(disk.FS(), true, &before))

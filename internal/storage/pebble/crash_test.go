@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -40,6 +41,7 @@ func openWithLog(fs vfs.FS, mayLog func() bool) (storage.Engine, storage.Identit
 // logs, and flushes and compacts tables.
 func TestCrashEverywhere(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	storagetest.CrashEverywhere(t, openDirectory, fileKind, "log", "segment", "table", "manifest", "identity")
 	duringUpgrade := func(fs vfs.FS) (storage.Engine, storage.Identity, error) { return openWithLog(fs, nil) }
 	storagetest.CrashEverywhere(t, duringUpgrade, fileKind, "log", "recycled log", "table", "manifest")
@@ -48,18 +50,21 @@ func TestCrashEverywhere(t *testing.T) {
 // TestFailEverywhere makes each operation of the disk fail.
 func TestFailEverywhere(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	storagetest.FailEverywhere(t, openDirectory)
 }
 
 // TestLieEverywhere makes each sync report success without syncing.
 func TestLieEverywhere(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	storagetest.LieEverywhere(t, openDirectory)
 }
 
 // TestReadFailEverywhere makes each read of the disk fail.
 func TestReadFailEverywhere(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	storagetest.ReadFailEverywhere(t, openDirectory)
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // openKeeping opens a store, and returns its kept tables or nil.
@@ -60,6 +61,7 @@ func checkKept(t *testing.T, kept *storage.Kept, mostOlder int) {
 // TestKeptTables harms the newer table. What can be read of the discarded keys outlasts compactions and starts, until it is removed.
 func TestKeptTables(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	for name, c := range map[string]struct {
 		harm      func(t *testing.T, fs vfs.FS, table string)
 		mostOlder int // a block has nine keys

@@ -18,10 +18,12 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // A power cut before any change of the disk leaves the state after some batch, and no acknowledged batch is missing.
 func TestPowerCutEverywhere(t *testing.T) {
+	race.Skip(t)
 	for seed := range uint64(long.Or(30, 2)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { testPowerCuts(t, seed) })
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // Open returns an empty engine. The suites close it.
@@ -183,6 +184,7 @@ func testAnyBytes(t *testing.T, e storage.Engine) {
 // sibling set that a merge can create.
 func testLargeValues(t *testing.T, e storage.Engine) {
 	long.Only(t)
+	race.Skip(t)
 	for i, size := range []int{id.MaxValueBytes, 2 * id.MaxSetBytes} {
 		key, small := fmt.Sprintf("large %d", i), fmt.Sprintf("small %d", i)
 		large := bytes.Repeat([]byte("large"), size/5+1)

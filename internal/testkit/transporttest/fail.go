@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // An envelope that expires in the outbox is not sent. A request comes back, and a reply
@@ -131,6 +132,7 @@ func held(t *testing.T, network *loopback) (n *node, release func()) {
 
 // A node that does not read fills only its own outbox, and does not affect other nodes.
 func testOutboxIsBounded(t *testing.T, network *loopback) {
+	race.Skip(t)
 	a, c := start(t, network, "", 0), start(t, network, "", 0)
 	b, release := held(t, network)
 	accepted := fill(t, a, b)

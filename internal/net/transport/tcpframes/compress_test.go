@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/testkit/documents"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/race"
 )
 
 // pack returns a compressed message, which later calls do not change.
@@ -93,6 +94,7 @@ func TestDamagedStream(t *testing.T) {
 // A stream needs a fixed amount of memory, whatever the number of its messages.
 func TestMemoryOfStreams(t *testing.T) {
 	long.Only(t)
+	race.Skip(t)
 	const limit = 4 << 20
 	d := documents.New(1)
 	messages := make([][]byte, 2000)
