@@ -1,7 +1,6 @@
 version: "2"
 
 run:
-  timeout: 15m
   allow-parallel-runners: true # two checkouts on one machine
   build-tags: [changes, churn, clients, curl, export, long, openapi, pods, tier3, upgrade, watchers] # the suites
 

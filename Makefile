@@ -40,7 +40,7 @@ ENGINES   ?= pebble lss bolt badger memory
 RARE_GC := GOGC=300 GOMEMLIMIT=3GiB
 
 .PHONY: help help-all
-help: LISTED := build|test|lint|fmt|long|race|sim|bench|docs|help-all
+help: LISTED := build|test|lint|fmt|long|race|stress|sim|bench|docs|help-all
 help-all: LISTED := [a-z0-9-]+
 help-all: ## list all targets: further suites, measurements, clients, the console and releases
 help help-all:
@@ -79,16 +79,20 @@ deadcode: ## the part of lint that finds functions which no program and no test 
 # The folders of the other modules with Go code.
 MODULES = $(dir $(shell git ls-files '*/go.mod' ':!tools' ':!test/redis/applications/envoy'))
 
-# Large dependencies that only these modules have. The linters need only their types, which compile faster without optimization.
-UNOPTIMIZED := $(foreach path,k8s.io helm.sh go.etcd.io/etcd github.com/nats-io,'-gcflags=$(path)/...=-N -l -dwarf=false')
+# The linters need only the types of these modules' dependencies, which compile faster without optimization. Packages that
+# the tests or the linters themselves have compiled keep their flags, so that the build cache has them.
+COMPILED    = std golang.org/x/... $(addsuffix /...,$(sort $(shell $(GO) list -deps -test -f '{{with .Module}}{{.Path}}{{end}}' ./...)))
+UNOPTIMIZED = '-gcflags=all=-N -l -dwarf=false' $(foreach pattern,$(COMPILED),-gcflags=$(pattern)=)
 
 .PHONY: lint-modules
 lint-modules: ## run these linters on the other Go modules; the first run compiles their dependencies for minutes
-	@set -e; export GOFLAGS="$$($(GO) env GOFLAGS) $(UNOPTIMIZED)"; for module in $(MODULES); do \
+	@set -e; lint=$$($(GO) tool -n -modfile=$(ROOT)/tools/go.mod golangci-lint); \
+	export GOFLAGS="$$($(GO) env GOFLAGS) $(UNOPTIMIZED)"; \
+	for module in $(MODULES); do \
 		echo "== lint $$module"; \
-		(cd $$module && $(RARE_GC) $(LINT) run ./...); \
-	done
-	@cd web && $(RARE_GC) $(LINT) run --build-tags simbugs ./lab/...
+		(cd $$module && $(RARE_GC) "$$lint" run ./...); \
+	done; \
+	cd web && $(RARE_GC) "$$lint" run --build-tags simbugs ./lab/...
 
 .PHONY: fmt
 fmt: ## format the code
@@ -101,25 +105,44 @@ fmt: ## format the code
 long: ## the quick tests at their full size, and the long tests
 	@$(GO) test -tags long -vet=off -timeout 20m ./...
 
+# This program selects tests by reading their source.
+SUITES := $(GO) run ./test/suites
+
 .PHONY: long-only
 long-only: ## the part of long that differs from the quick tests
-	@packages=$$(test/long-packages) && $(GO) test -tags long -vet=off -timeout 30m $$packages
+	@tests=$$($(SUITES) long) && $(GO) test -tags long -vet=off -timeout 30m $$tests
 
 # The groups of packages without goroutines and locks; archtest checks this list. The race detector can find
 # nothing in them, nor in the simulator, which runs in one goroutine.
 PURE := model|calc|machine
 
-# Long computations in few goroutines. The race detector would make them ten times slower, and other
-# tests of their packages cover the same goroutines.
-COMPUTED := Everywhere$$|^TestEveryByte$$|^TestCheck|^TestReadOnlyDisk$$|^TestRefused$$|^TestMemory|^TestBounded$$|^TestEngine$$/^memory$$/^LargeValues$$|^TestConformance$$/^OutboxIsBounded$$|^TestFiguresOf|^TestAdmissionKeepsRequestsFast$$|^TestGoodputUnderOverload$$|^TestCallersThatWaitAreServed$$|^TestEveryMetricMoves$$|^TestKeptTables$$|^TestHugeLinesAreNotReadWhole$$|^TestSalvageOf
+# The C code of pebble compiles faster without optimization. By default, each program waits a second before it exits.
+RACE_ENV  := CGO_CFLAGS=-O0 GORACE=atexit_sleep_ms=0
+RACE_TEST := CGO_ENABLED=1 $(RACE_ENV) $(GO) test -race -vet=off -shuffle=on -timeout 40m
 
-.PHONY: race race-long
+# race_packages prints the packages outside of /test that can have races with the build tags $(1).
+race_packages = $(SUITES) concurrent $(1) | grep -vE '/internal/($(PURE))/|/testkit/(archtest|bugedit|sim|usermodel)$$|/test/'
+
+.PHONY: race
 race: ## run the quick tests of packages with goroutines in random order, with the race detector; needs a C compiler
-race-long: ## do so with the long tests too
-race-long: RACE_FLAGS := -tags long
-race race-long:
-	@CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race $(RACE_FLAGS) -vet=off -shuffle=on -timeout 20m -skip '$(COMPUTED)' \
-		$$($(GO) list ./... | grep -vE '/internal/($(PURE))/|/testkit/(archtest|audit|lab|sim)$$|/test/') ./test/library
+	@packages=$$($(call race_packages,race)) && $(RACE_TEST) $$packages
+
+.PHONY: race-library
+race-library: ## do so with the tests of embedded nodes in test/library
+	@$(RACE_TEST) ./test/library
+
+.PHONY: race-long
+race-long: ## do both with the long tests too
+	@packages=$$($(call race_packages,"race long")) && $(RACE_TEST) -tags long $$packages ./test/library
+
+.PHONY: stress
+stress: ## repeat new and changed tests under CPU load, with the race detector: make stress BASE=main ROUNDS=50 FOR=20m
+	@$(RACE_ENV) $(SUITES) stress -base=$(or $(BASE),$(shell cat test/internal/released/latest.txt)) -rounds=$(or $(ROUNDS),50) \
+		-for=$(or $(FOR),20m) -race=$(or $(RACE),true) -tags=untested_go_version,$(or $(TAGS),long)
+
+.PHONY: stress-all
+stress-all: ## repeat all quick tests under CPU load, without the race detector: make stress-all ROUNDS=20
+	@$(SUITES) stress -rounds=$(or $(ROUNDS),20) -for=$(or $(FOR),0) -tags=untested_go_version
 
 .PHONY: transports
 transports: ## test nodes that use HTTP between each other
@@ -218,8 +241,18 @@ openapi-check: build test/openapi/.tools/installed ## test the OpenAPI descripti
 	@$(GO) test -tags openapi -vet=off -count=1 -v ./test/openapi -openapi.seed=$(SEED)
 
 .PHONY: openapi-client
-openapi-client: build test/openapi/.tools/installed ## only run the example with the generated client, check its types and lint it
+openapi-client: build test/openapi/.tools/installed ## only run the example with the generated client
 	@$(GO) test -tags openapi -vet=off -count=1 ./test/openapi -run '^TestGeneratedClient$$'
+
+.PHONY: openapi-lint
+openapi-lint: test/openapi/.tools/installed ## check the types and the style of that example
+	@set -e; cd test/openapi; export PYTHONPATH="$$PWD/.tools" PATH="$$PWD/.tools/bin:$$PATH" RUFF_NO_CACHE=true; \
+	example=$(ROOT)/examples/openapi; rules=$(ROOT)/examples/python/pyproject.toml; \
+	rm -rf .tools/generated; mkdir .tools/generated; cd .tools/generated; \
+	openapi-python-client generate --path $(ROOT)/internal/server/openapi/openapi.json --meta none --fail-on-warning --config $$example/generator.yaml; \
+	mypy --config-file $$rules --follow-imports silent --cache-dir ../cache $$example/main.py; \
+	ruff check --config $$rules $$example/main.py; \
+	ruff format --diff --config $$rules $$example/main.py
 
 test/openapi/.tools/installed: test/openapi/requirements.txt examples/python/requirements-dev.txt
 	@echo "== install schemathesis and the generator of clients in $(@D)"

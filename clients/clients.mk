@@ -19,7 +19,7 @@ clients-lint: $(CLIENTS_TOOLS) ## check the types and the style of both clients
 	@cd clients/typescript && npx tsc --noEmit && npx tsc --project test && npx biome check --error-on-warnings
 
 .PHONY: clients-check
-clients-check: build clients-lint ## also install their packages, and test them, their adapters and the Go client
+clients-check: build $(CLIENTS_TOOLS) ## install the packages of both clients, and test them, their adapters and the Go client
 	@$(CLIENTS_TEST)
 
 .PHONY: clients-browser

@@ -20,8 +20,7 @@ examples/javascript/%/run: examples/javascript/node_modules clients/typescript/d
 	@$(WITH_CLUSTER) node $(@D)/main.js
 
 .PHONY: examples-check
-examples-check: examples/python/.tools/installed
-examples-check: ## run the examples in Python and JavaScript, compare their output, check their types and lint them; test the shell scripts
+examples-check: ## run the examples in Python and JavaScript, and compare their output; test the shell scripts
 	@$(GO) test -tags long,curl -count=1 ./examples/ratelimit ./examples/sessions -run 'OverHTTP$$'
 	@set -e; for name in $(EXAMPLES); do \
 		echo "== example $$name"; \
@@ -29,6 +28,10 @@ examples-check: ## run the examples in Python and JavaScript, compare their outp
 		echo "$$output" | diff -u examples/testdata/$${name#*/}.txt -; \
 	done
 	@$(GO) test -tags long,curl -count=1 ./examples/internal/withcluster
+
+.PHONY: examples-lint
+examples-lint: examples/python/.tools/installed examples/javascript/node_modules clients/typescript/dist/index.js
+examples-lint: ## check the types and the style of these examples
 	@cd examples/python && .tools/bin/ruff check --no-cache */main.py && .tools/bin/ruff format --no-cache --diff */main.py
 	@cd examples/python && PYTHONPATH=.tools:../../clients/python python3 -m mypy --cache-dir .tools/cache */main.py
 	@cd examples/javascript && npm run --silent check

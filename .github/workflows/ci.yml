@@ -10,9 +10,28 @@ on:
 jobs:
   check:
     runs-on: ubuntu-latest
-    timeout-minutes: 100
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: 1.27.x
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
+      - run: .ci/run
+
+  # The suites that each change must also pass, and for which .ci/run has no time.
+  long:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the upgrade tests build earlier releases
       - uses: actions/setup-go@v5
         with:
           go-version: 1.27.x
@@ -26,20 +45,7 @@ jobs:
         with:
           distribution: temurin
           java-version: 25
-      - run: .ci/run
-
-  # The suites that each change must also pass, and for which .ci/run has no time.
-  long:
-    runs-on: ubuntu-latest
-    timeout-minutes: 90
-    steps:
-      - uses: actions/checkout@v4
-        with:
-          fetch-depth: 0 # the upgrade tests build earlier releases
-      - uses: actions/setup-go@v5
-        with:
-          go-version: 1.27.x
-      - run: test/run race sim-bugs upgrade
+      - run: test/run examples-check openapi-client clients-check redis-failover faults race-library sim-bugs upgrade
 
   # The README's test command, with the latest patch of the oldest supported Go and with the latest Go.
   quick:

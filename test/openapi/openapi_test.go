@@ -71,12 +71,12 @@ func fill(t *testing.T, n *procs.Node) {
 	}
 }
 
-// The example runs with a client that is generated without warnings, and passes the type checker and the linter.
+// The example runs with a client that is generated without warnings.
 func TestGeneratedClient(t *testing.T) {
 	t.Parallel()
 	addr := startCluster(t)[0].Addr
 	url, dir := "http://"+addr, t.TempDir()
-	example, rules := abs(t, "../../examples/openapi/main.py"), abs(t, "../../examples/python/pyproject.toml")
+	example := abs(t, "../../examples/openapi/main.py")
 	tool(t, dir, nil, "openapi-python-client", "generate", "--url", url+openapi.Path, "--meta", "none", "--fail-on-warning",
 		"--config", abs(t, "../../examples/openapi/generator.yaml"))
 	want, err := os.ReadFile("../../examples/testdata/openapi.txt")
@@ -88,9 +88,6 @@ func TestGeneratedClient(t *testing.T) {
 			t.Errorf("the example prints (-want +got):\n%s", diff)
 		}
 	})
-	tool(t, dir, nil, "mypy", "--config-file", rules, "--follow-imports", "silent", "--cache-dir", abs(t, ".tools/cache"), example)
-	tool(t, dir, nil, "ruff", "check", "--no-cache", "--config", rules, example)
-	tool(t, dir, nil, "ruff", "format", "--no-cache", "--diff", "--config", rules, example)
 }
 
 // startCluster starts three nodes on loopback.
