@@ -4,12 +4,11 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"math"
-	"strconv"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
@@ -38,31 +37,11 @@ func newTokens(text []byte) *tokens {
 	switch {
 	case !utf8.Valid(text):
 		t.failf("it is not UTF-8; save the file as UTF-8, and put other bytes into fields such as value_base64")
-	case hasHalfPair(text):
+	case !jsontext.Value(text).IsValid(jsontext.AllowDuplicateNames(true)):
+		// The syntax and the encoding are valid, so only an escape can be wrong.
 		t.failf(`it has half of a surrogate pair, such as \udc80, which is not a character; put such bytes into fields such as value_base64`)
 	}
 	return t
-}
-
-// hasHalfPair reports whether valid JSON has an escaped surrogate without its partner.
-func hasHalfPair(text []byte) bool {
-	// escape returns the code of the \u at the start of the text and skips it, or returns 0.
-	escape := func() rune {
-		if !bytes.HasPrefix(text, []byte(`\u`)) {
-			return 0
-		}
-		code, _ := strconv.ParseUint(string(text[2:6]), 16, 16) // valid JSON has four digits
-		text = text[6:]
-		return rune(code)
-	}
-	for at := bytes.IndexByte(text, '\\'); at >= 0; at = bytes.IndexByte(text, '\\') {
-		if text = text[at:]; text[1] != 'u' {
-			text = text[2:]
-		} else if r := escape(); utf16.IsSurrogate(r) && utf16.DecodeRune(r, escape()) == utf8.RuneError {
-			return true
-		}
-	}
-	return false
 }
 
 // failf keeps an error, unless there is one.
