@@ -7,4 +7,4 @@ docs: ## generate the manual's tables of settings, commands, metrics and errors,
 
 .PHONY: words
 words: ## print the words of each page of the manual, without generated tables
-	@awk -f docs/words.awk README.md docs/guide/*.md docs/*.md
+	@awk -f docs/words.awk README.md docs/guide/*.md $(filter-out docs/older-releases.md,$(wildcard docs/*.md))
