@@ -17,7 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/generated"
 )
 
-var update = flag.Bool("update", false, "write docs/settings.md, docs/commands.md and the comments in config.go")
+var update = flag.Bool("update", false, "write docs/settings.md, docs/cli-reference.md and the comments in config.go")
 
 // docs/settings.md and the comments of dynamo.Config have what package settings says.
 func TestDocumentedSettings(t *testing.T) {
@@ -33,9 +33,9 @@ func TestDocumentedSettings(t *testing.T) {
 	generated.File(t, "../../deploy/kubernetes/settings.txt", func(string) string { return names.String() }, *update)
 }
 
-// docs/commands.md lists the commands, the exit codes, the common flags, and the fields of an export.
+// docs/cli-reference.md lists the commands, the exit codes, the common flags, and the fields of an export.
 func TestDocumentedCommands(t *testing.T) {
-	const page = "../../docs/commands.md"
+	const page = "../../docs/cli-reference.md"
 	root := plainRoot(t)
 	commands := commandsBelow(root)
 	list := generated.NewTable("command", "what it does")
