@@ -3,6 +3,7 @@ package install
 import (
 	"compress/gzip"
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"go/token"
@@ -21,6 +22,12 @@ import (
 
 // modulePath is the path of the module.
 const modulePath = "github.com/dynamo-kv/dynamo"
+
+// removedNames lists the names that the latest release has and that are gone on purpose: the generated code of the protocol
+// between nodes, which no program could use. Empty the file after the next release is recorded.
+//
+//go:embed removed.txt
+var removedNames string
 
 // API is the Go API of the module: its public packages, with all types that they refer to.
 type API struct {
@@ -104,8 +111,11 @@ func readPackage(file, path string) (*types.Package, error) {
 // package, if all its public names still mean one type, and that has the same fields and methods.
 func Broken(older, newer *API) (broken []string) {
 	for _, change := range apidiff.Changes(merge(older).pkg, merge(newer).pkg).Changes {
-		if !change.Compatible {
-			broken = append(broken, strings.ReplaceAll(change.Message, exportedPrefix, ""))
+		message := strings.ReplaceAll(change.Message, exportedPrefix, "")
+		name, isRemoval := strings.CutSuffix(message, ": removed")
+		isIntended := isRemoval && slices.Contains(strings.Fields(removedNames), name)
+		if !change.Compatible && !isIntended {
+			broken = append(broken, message)
 		}
 	}
 	slices.Sort(broken)
