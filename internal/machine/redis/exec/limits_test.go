@@ -44,6 +44,7 @@ func beforeUpgrade() Env {
 }
 
 func TestLimitsOfCollections(t *testing.T) {
+	long.Only(t)
 	table := NewTable()
 	for command, entry := range additions() {
 		for _, tt := range []struct {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kinds"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // twin is a hash, set or sorted set as a plain map. Each of its steps draws a command, executes it, and returns it with its reply.
@@ -189,7 +190,7 @@ func TestCollectionsAgreeWithTheirTwin(t *testing.T) {
 		"sorted set": {twin.sortedStep, twin.encodeSorted},
 	} {
 		table := NewTable()
-		for seed := range uint64(50) {
+		for seed := range uint64(long.Or(50, 5)) {
 			w := twin{rand.New(rand.NewPCG(seed, 0)), map[string]int{}}
 			var v clientop.GuardedValue
 			for range 200 {
