@@ -29,7 +29,11 @@ func testBackup(t *testing.T, release, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := released.NewCluster(program(t), t.TempDir(), "--engine", "memory", "--redis-database-0", "ordinary") // as in the backups' clusters
+	database0 := "ordinary" // as in the cluster of the backup
+	if released.HasGuardedZero(release) {
+		database0 = "guarded"
+	}
+	c := released.NewCluster(program(t), t.TempDir(), "--engine", "memory", "--redis-database-0", database0)
 	defer c.Close()
 	if err := released.Start(t.Context(), c, procs.AnyPort); err != nil {
 		t.Fatal(err)

@@ -5,6 +5,7 @@
 //	features_test.go  commands, settings, HTTP, metrics, commands of Redis and protobuf messages
 //	stores_test.go    the data directories of each engine
 //	stopped_test.go   stopped clusters, with hints and during a layout change, whose nodes start in any order
+//	killed_test.go    a cluster with large guarded keys that was killed during transactions
 //	owners_test.go    the replicas on all owners, after the hints are delivered
 //	backup_test.go    backups
 //	guarded_test.go   the guarded keys in both, and unfinished transactions

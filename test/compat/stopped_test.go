@@ -22,7 +22,7 @@ import (
 
 // TestStoppedClusters starts the present program on the disks of clusters whose nodes have all stopped. This is how operators
 // upgrade a release that cannot be in one cluster with it. In each cluster n1 and n2 have hints for n3, and half of the clusters
-// were stopped during a layout change.
+// were stopped during a layout change. The exception is the cluster that was killed during transactions.
 func TestStoppedClusters(t *testing.T) {
 	long.Only(t)
 	t.Parallel()
@@ -33,6 +33,10 @@ func TestStoppedClusters(t *testing.T) {
 		{released.ThirdCommit, released.LayoutChangeArchive, "n3,n1,n2"},
 		{released.EighthCommit, "pebble", "n3,n1,n2"},
 		{released.EighthCommit, released.LayoutChangeArchive, "n1,n2,n3"},
+		{released.NinthCommit, "pebble", "n2,n1,n3"},
+		{released.NinthCommit, released.LayoutChangeArchive, "n3,n1,n2"},
+		{released.LatestCommit(), released.ClusterTransactionsArchive, "n1,n2,n3"},
+		{released.LatestCommit(), released.ClusterTransactionsArchive, "n3,n2,n1"},
 		{released.LatestCommit(), "pebble", "n1,n3,n2"},
 		{released.LatestCommit(), released.LayoutChangeArchive, "n3,n2,n1"},
 	} {
@@ -42,7 +46,12 @@ func TestStoppedClusters(t *testing.T) {
 			if !unpack(t, release, c.archive, s.dir) {
 				t.Fatalf("%s has no archive %s", dataOf(release), c.archive)
 			}
-			s.testStopped(strings.Split(c.order, ","))
+			order := strings.Split(c.order, ",")
+			if c.archive == released.ClusterTransactionsArchive {
+				s.testKilledInTransactions(order)
+			} else {
+				s.testStopped(order)
+			}
 		})
 	}
 }

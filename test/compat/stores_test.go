@@ -38,7 +38,7 @@ func releases(t *testing.T) (all []string) {
 	}
 	for _, commit := range []string{
 		released.FirstCommit, released.SecondCommit, released.ThirdCommit, released.FourthCommit, released.FifthCommit, released.SixthCommit,
-		released.SeventhCommit, released.EighthCommit, released.LatestCommit(),
+		released.SeventhCommit, released.EighthCommit, released.NinthCommit, released.LatestCommit(),
 	} {
 		if !slices.Contains(all, released.Short(commit)) {
 			t.Fatalf("the data of release %s is not recorded; run `make released RELEASE=%[1]s`", released.Short(commit))
@@ -373,7 +373,7 @@ func (s *openedStore) compareContent(n *dynamo.Node, k *released.Key, replica js
 
 // replicas returns the number of owners of each key.
 func (s *openedStore) replicas() int {
-	if s.store.Datacentres != nil || s.gainsReplica() {
+	if s.store.Datacentres != nil || s.gainsReplica() || s.store.Name == released.ClusterTransactionsArchive {
 		return 3
 	}
 	return 2

@@ -58,6 +58,9 @@ func recordData(ctx context.Context, commit, program, scratch string) error {
 	begin(released.LargeTransactionsArchive, func(nodes string) error {
 		return recordTransactions(ctx, program, nodes, archive(released.LargeTransactionsArchive), largeTransactionKeys)
 	})
+	begin(released.ClusterTransactionsArchive, func(nodes string) error {
+		return recordClusterTransactions(ctx, program, nodes, archive(released.ClusterTransactionsArchive))
+	})
 	begin(released.ForcedDecisionArchive, func(nodes string) error {
 		return recordForcedDecision(ctx, program, nodes, archive(released.ForcedDecisionArchive))
 	})

@@ -34,6 +34,7 @@ func guardedKinds() []guardedKind {
 	far := "&expires=" + farExpiry().Format(time.RFC3339)
 	return []guardedKind{
 		{"kept", 1, only(first, func(w *guardedWriter) { w.put("", "the first guarded value") })},
+		{"kept", 0, only(first, func(w *guardedWriter) { w.put("", "in the default database of Redis clients") })},
 		{"kept", 15, only(first, func(w *guardedWriter) { w.put("", "in the last database") })},
 		{"missed", 1, only(withoutN3, func(w *guardedWriter) { w.put("", "a guarded value that n3 missed") })},
 		{"replaced", 1, func(w *guardedWriter) { w.put("", fmt.Sprint("guarded value of round ", w.round)) }},

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 	"github.com/dynamo-kv/dynamo/test/internal/released"
@@ -17,7 +16,7 @@ func recordLargeValues(ctx context.Context, program, scratch, archive string) er
 		return err
 	}
 	defer n.Close()
-	large := strings.Repeat("a large value. ", 80_000) // 1.2 MB that compress well
+	large := largeValue()
 	c := &recording{ctx: ctx, nodes: procs.Cluster{n}}
 	c.addGuarded(1, "large", func(w *guardedWriter) { w.put("", large) })
 	c.addGuarded(1, "large and replaced", func(w *guardedWriter) { w.put("", large); w.put("", large+"again") })

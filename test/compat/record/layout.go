@@ -27,7 +27,7 @@ func addLayoutChange(ctx context.Context, commit, program, scratch string) error
 // recordLayoutChange packs the data directories of a cluster in the middle of a layout change. n3 was killed before the change
 // began, so the change waits for it, and the others have hints for it. Then n1 had a clean shutdown, and n2 was killed.
 func recordLayoutChange(ctx context.Context, release, program, folder, archive string) error {
-	c := &recording{ctx: ctx, release: release, nodes: released.NewCluster(program, folder, "--engine", "pebble")}
+	c := &recording{ctx: ctx, release: release, nodes: released.NewCluster(program, folder, "--engine", "pebble", noRemoval)}
 	defer c.nodes.Close()
 	if err := released.Start(ctx, c.nodes, unusedAddr); err != nil {
 		return err
@@ -73,7 +73,7 @@ func (c *recording) placeSupported() error {
 	case released.Short(released.FirstCommit):
 		return c.place(without(valueKinds(), "ending", "ended"))
 	case released.Short(released.ThirdCommit):
-		guarded := slices.DeleteFunc(guardedKinds(), func(k guardedKind) bool { return k.name == "sorted set" })
+		guarded := slices.DeleteFunc(guardedKinds(), func(k guardedKind) bool { return k.name == "sorted set" || k.database == 0 })
 		return errors.Join(c.place(without(allKinds(), "counter with a TTL", "counter with a window")), c.placeGuarded(guarded))
 	}
 	return errors.Join(c.place(allKinds()), c.placeRows(), c.placeGuarded(guardedKinds()))

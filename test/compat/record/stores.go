@@ -21,6 +21,9 @@ import (
 // look for their peers there, and must not find any.
 const unusedAddr = "127.77.0.1:0"
 
+// noRemoval keeps the nodes from removing hidden lives. On a slow machine they would do so after their keys were described.
+const noRemoval = "--tombstone-interval=24h"
+
 // recording is a running cluster whose data will be recorded.
 type recording struct {
 	nodes   procs.Cluster
@@ -42,7 +45,7 @@ type recordedKey struct {
 // clean shutdown, n2 was killed at the same time, and n3 was killed earlier, so that the others
 // have hints for it.
 func recordStore(ctx context.Context, program, folder string, s released.Store, archive string) error {
-	args := []string{"--engine", s.Engine}
+	args := []string{"--engine", s.Engine, noRemoval}
 	if s.Encrypted {
 		args = append(args, "--encryption-key-file", filepath.Join(folder, released.DiskKeyFile))
 		if err := os.WriteFile(filepath.Join(folder, released.DiskKeyFile), []byte(diskKeys), 0o600); err != nil {

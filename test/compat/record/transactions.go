@@ -1,18 +1,12 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 
-	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
-	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
@@ -29,21 +23,21 @@ const (
 	largeTransactionKeys = 130
 )
 
-// keyPair is two keys to which each transaction appends stepText. A transaction holds the first key, and commits at the last one.
+// keyPair is two keys to which each transaction appends released.StepText. A transaction holds the first key, and commits at the last one.
 type keyPair struct {
 	held, last released.GuardedKey
 	between    []released.GuardedKey // further keys of the transaction, which only make it large
 }
 
-const stepText = "step,"
-
 // recordTransactions packs the data directory of a node that was killed during transactions across guarded keys. At least one
 // has committed and still holds a key, and one holds a key and has not committed. Each transaction uses size keys.
 func recordTransactions(ctx context.Context, program, scratch, archive string, size int) error {
 	pairs := make([]keyPair, keyPairs)
+	transactions := make([]released.Transaction, keyPairs)
 	for i := range pairs {
 		pairs[i].held = released.GuardedKey{Database: 1, Key: fmt.Append(nil, i, "/held")}
 		pairs[i].last = released.GuardedKey{Database: 1, Key: fmt.Append(nil, i, "/last")}
+		transactions[i] = released.Transaction{Held: pairs[i].held, Last: pairs[i].last}
 		for j := range size - 2 {
 			pairs[i].between = append(pairs[i].between, released.GuardedKey{Database: 1, Key: fmt.Append(nil, i, "/key", j)})
 		}
@@ -53,11 +47,11 @@ func recordTransactions(ctx context.Context, program, scratch, archive string, s
 		if err := killDuringTransactions(ctx, program, folder, pairs); err != nil {
 			return err
 		}
-		stored, err := readGuardedRecords(filepath.Join(folder, "n1"))
+		stored, err := released.ReadVotes(filepath.Join(folder, "n1"))
 		if err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(pairs, stored.isHalfWritten) || !slices.ContainsFunc(pairs, stored.isUndecided) {
+		if left := released.CountUnfinished(transactions, []released.Votes{stored}); left.Committed == 0 || left.Undecided == 0 {
 			continue
 		}
 		if err := describeOutcomes(ctx, program, folder, pairs); err != nil {
@@ -92,7 +86,7 @@ func (p *keyPair) appendSteps(ctx context.Context, addr string) error {
 		steps = killAfterLarge
 	}
 	for range steps {
-		if err := released.CommandForAll(ctx, addr, keys, "APPEND", stepText); err != nil {
+		if err := released.CommandForAll(ctx, addr, keys, "APPEND", released.StepText); err != nil {
 			return err
 		}
 	}
@@ -126,45 +120,4 @@ func describeOutcomes(ctx context.Context, program, folder string, pairs []keyPa
 		outcomes.Keys = append(outcomes.Keys, held, last)
 	}
 	return outcomes.Write(folder)
-}
-
-// guardedRecords has the stored records of guarded keys, by the names of the keys. It is a storage.Examiner.
-type guardedRecords map[string][]byte
-
-// readGuardedRecords reads a data directory without changing it.
-func readGuardedRecords(dir string) (guardedRecords, error) {
-	records := guardedRecords{}
-	_, err := storage.Check(storage.Options{Dir: dir}, records, engines.Drivers()...)
-	return records, err
-}
-
-func (guardedRecords) Fault(storage.Fault) {} // describeOutcomes fails if the directory is damaged
-func (guardedRecords) Note(_, _ string)    {}
-func (guardedRecords) Progress(_, _ int64) {}
-
-func (r guardedRecords) Pair(key, value []byte) {
-	if kvstore.IsGuardedKey(key) {
-		r[string(kvstore.GuardedKeyAt(key).Bytes())] = bytes.Clone(value)
-	}
-}
-
-// steps returns how often stepText is in the stored value of a key, without the value that a hold has for it.
-func (r guardedRecords) steps(key []byte) int {
-	_, _, value, err := guarded.Inspect(r[string(key)])
-	if err != nil {
-		return 0 // the key has no record yet
-	}
-	return bytes.Count(value.Data, []byte(stepText))
-}
-
-// isHalfWritten reports whether a transaction has committed, but the held key still has its old value.
-func (r guardedRecords) isHalfWritten(p keyPair) bool {
-	return r.steps(p.held.Key) < r.steps(p.last.Key)
-}
-
-// isUndecided reports whether a transaction holds a key, and has not committed.
-func (r guardedRecords) isUndecided(p keyPair) bool {
-	// Beside the value, only a hold can bring this text into a record.
-	isHeld := bytes.Count(r[string(p.held.Key)], []byte(stepText)) > r.steps(p.held.Key)
-	return isHeld && !r.isHalfWritten(p)
 }

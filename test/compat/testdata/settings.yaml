@@ -101,6 +101,8 @@ metrics-buckets:
   - 1s
 tracing-endpoint: http://127.0.0.1:4317
 tracing-sample-ratio: 0.5
+insecure: true
+plain-clients: true
 tls-cert: cert.pem
 tls-key: key.pem
 tls-ca: ca.pem

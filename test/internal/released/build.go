@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	compiled "github.com/dynamo-kv/dynamo/test/internal/program"
@@ -36,6 +37,15 @@ const SeventhCommit = "b7a8b8515a5b18943cbc2e8989f961b76fba4c10"
 
 // EighthCommit is the commit of the eighth release, which is the last one without guarded values above 1 MiB.
 const EighthCommit = "887eb3530cd385db54de075404b32967187b6770"
+
+// NinthCommit is the commit of the ninth release, which is the last one without a guarded Redis database 0.
+const NinthCommit = "dfa268afd7b88d31e3330bf5ae2b44c5fbaf1d1a"
+
+// HasGuardedZero reports whether the new clusters of a release, named by its short commit, have a guarded Redis database 0.
+func HasGuardedZero(release string) bool {
+	lacking := []string{Short(SixthCommit), Short(SeventhCommit), Short(EighthCommit), Short(NinthCommit)}
+	return HasLog(release) && !slices.Contains(lacking, release)
+}
 
 // HasLog reports whether a release, named by its short commit, has the log in front of pebble.
 func HasLog(release string) bool { return HidesLives(release) && release != Short(FifthCommit) }

@@ -20,6 +20,8 @@ import (
 // Guarded describes the guarded keys of an archive. It is in the file GuardedFile.
 type Guarded struct {
 	Keys []GuardedKey `json:"keys"`
+	// Transactions has further keys, whose outcomes are still open. Only ClusterTransactionsArchive has some.
+	Transactions []Transaction `json:"transactions,omitempty"`
 	// Stored is what `dynamo doctor` has found in the data directory of n1: the name of the guard, and the numbers of
 	// records. Backups do not have it.
 	Stored json.RawMessage `json:"stored,omitempty"`

@@ -43,6 +43,10 @@ func Stores() []Store {
 // LayoutChangeArchive has the data directories of three nodes with pebble, in the middle of a layout change.
 const LayoutChangeArchive = "layout-change"
 
+// ClusterTransactionsArchive has the data directories of three nodes with pebble and large guarded keys. The nodes were killed
+// together during transactions.
+const ClusterTransactionsArchive = "cluster-transactions"
+
 // The archives that have the data directory of a single node with guarded keys.
 const (
 	TransactionsArchive      = "transactions"       // the node was killed during transactions across two keys
