@@ -55,10 +55,10 @@ func (b backend) Enqueue(q *clientop.Request, timeout time.Duration, to clientop
 // allowsCounts reports whether clients may get contexts with counts. They may send these to any node, and release 0.9 refuses them.
 func (b backend) allowsCounts() bool { return b.Agreed() >= core.FormatCounts }
 
-// bindWriteID keeps different writes with the same idempotency key apart. Nodes of the oldest format use the client's ID as it
+// bindWriteID keeps different writes with the same idempotency key apart. Nodes of release 0.9 use the client's ID as it
 // is. While one of them may get the first attempt or the retry, all nodes must do so, or the write would be executed twice.
 func (b backend) bindWriteID(q *clientop.Request) {
-	if b.Agreed() > core.FormatOldest {
+	if b.Agreed() >= core.FormatBoundWriteIDs {
 		q.BindWriteID()
 	}
 }

@@ -205,7 +205,7 @@ func (s *Service) storageOptions(p *Parts, r *runtime.Options) storage.Options {
 // That is so once it has a view.
 func (s *Service) hasTakenOverDisk() bool {
 	p := s.parts.Load()
-	return p != nil && !p.stopped.Load() && p.Runtime.Agreed() >= core.FormatOldest
+	return p != nil && !p.stopped.Load() && p.Runtime.Agreed() != 0
 }
 
 // Throttled reports whether requests are so slow that background work is reduced.

@@ -115,7 +115,7 @@ func (r *rounds) encodeNext() []byte {
 		s.Stamp = 0
 	}
 	// Release 0.9 would take Removed for a version. And an empty state must equal the erased record that follows it.
-	if r.m.view.Agreed < core.FormatNewest || s.IsEmpty() {
+	if r.m.view.Agreed < core.FormatRemovals || s.IsEmpty() {
 		s.Value.Removed = 0
 	}
 	var encoded []byte

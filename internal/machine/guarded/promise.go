@@ -17,7 +17,7 @@ const maxPromiseBytes = 32 << 10
 
 // promisesInTenure reports whether this node keeps its next promise for a key out of the key's record.
 func (m *Machine) promisesInTenure(v *vote) bool {
-	canStore := m.view.Agreed >= core.FormatNewest // release 0.9 cannot read such a tenure
+	canStore := m.view.Agreed >= core.FormatTenurePromises // release 0.9 cannot read such a tenure
 	return canStore && isLarge(len(v.State)) && v.tenure.PromiseBytes() < maxPromiseBytes
 }
 

@@ -42,7 +42,7 @@ func (m *Machine) beginRollCall(now core.Now, q *clientop.Request, out *core.Out
 		return
 	}
 	begins := now.Mono
-	if p, ok := m.roster.Peer(q.Change.Nodes[0]); ok && p.Health.Format < core.FormatNewest {
+	if p, ok := m.roster.Peer(q.Change.Nodes[0]); ok && p.Health.Format < core.FormatUndelivered {
 		begins += oldHintDelay
 	}
 	length := min(m.gossip.MessageTimeout(), (q.Deadline-begins)/2) // the voters need the other half

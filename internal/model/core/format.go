@@ -35,3 +35,15 @@ const FormatStoredWriteIDs Format = 22
 
 // FormatCounts is the format from which contexts have version.Counts.
 const FormatCounts Format = 22
+
+// FormatRemovals is the format from which owners store the version of the latest write of a missing key, which WATCH needs.
+const FormatRemovals Format = 22
+
+// FormatSeals is the format from which owners store the seals of their partitions.
+const FormatSeals Format = 22
+
+// FormatTenurePromises is the format from which a tenure has the promises for large records.
+const FormatTenurePromises Format = 22
+
+// FormatBoundWriteIDs is the format from which a write ID has a hash of its write.
+const FormatBoundWriteIDs Format = 22

@@ -340,7 +340,7 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 func (g *guardedRun) submit(p *process, l *loop, now core.Now, q *clientop.Request) {
 	before, call := l.shard.GuardedSerial(), g.calls[q.Req]
 	call.finalFrom = g.w.now + max(0, q.Deadline-now.Mono)
-	call.beforeAgreement = l.view == nil || l.view.Agreed < core.FormatNewest
+	call.beforeAgreement = l.view == nil || l.view.Agreed < core.FormatSeals
 	if l.view != nil && l.view.Cluster != g.w.cluster {
 		// The node has formed a second cluster, which checkSecondCluster judges. Its keys have histories of their own.
 		l.out.Replies = append(l.out.Replies, clientop.Reply{Request: q, Result: clientop.NotExecuted(contract.CodeNotReady)})

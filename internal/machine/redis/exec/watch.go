@@ -30,7 +30,7 @@ func (w *Watch) Begin() Command {
 	return w.read(func(v *clientop.GuardedValue, env *Env) {
 		w.found = clientop.GuardedValue{Type: v.Type, Version: v.Version, Removed: v.Removed}
 		until := env.RemembersUntil
-		if env.Agreed < core.FormatNewest {
+		if env.Agreed < core.FormatRemovals {
 			until = core.Never // the owners remember no removal yet, so an old WATCH knows as much as a new one
 		}
 		w.until = until
