@@ -46,7 +46,7 @@ func TestUpgradeCommands(t *testing.T) {
 	}
 }
 
-// Nodes of the latest release do not name the keys that differ from a file, but the present commands still count them and fail.
+// The present commands fail if keys at nodes of the latest release differ from a file.
 // That release can import what they export from its nodes.
 func TestUpgradeDifferentKeys(t *testing.T) {
 	t.Parallel()

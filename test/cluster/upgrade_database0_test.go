@@ -61,13 +61,13 @@ func (c *defaultURLClient) run(t *testing.T, prefix string) {
 	}
 }
 
-// TestUpgradeKeepsRedisDatabase0 upgrades a cluster while Redis clients use their default URL at every node, until the cluster has
-// recorded the meaning of database 0, and the nodes have lost their setting.
+// TestUpgradeKeepsRedisDatabase0 upgrades a cluster while Redis clients use their default URL at every node, until the members have
+// agreed on the new format. The upgraded nodes lack the setting, because the cluster has recorded it.
 func TestUpgradeKeepsRedisDatabase0(t *testing.T) {
 	t.Parallel()
 	both := build(t, latestProgram, quickPresentProgram)
 	old, present := both[0], both[1]
-	for meaning, setting := range map[string][]string{"ordinary": nil, "2": {"--redis-database-0", "2"}} {
+	for meaning, setting := range map[string][]string{"guarded": nil, "ordinary": {"--redis-database-0", "ordinary"}, "2": {"--redis-database-0", "2"}} {
 		t.Run(meaning, func(t *testing.T) {
 			t.Parallel()
 			u := newUpgrade(t, replicas, old, append([]string{"--quorum", "strict"}, setting...)...)
@@ -75,19 +75,14 @@ func TestUpgradeKeepsRedisDatabase0(t *testing.T) {
 			awaitRounds, stop := u.startDefaultURLClients(keys)
 			defer stop()
 			awaitRounds()
-			u.restart(0, present)
-			awaitRounds()
-			u.checkFirstUpgradedNode(meaning)
-			for i := 1; i < len(u.all); i++ {
-				u.restart(i, present)
-				awaitRounds()
-			}
-			u.awaitDatabase0(nodestatus.RedisDatabase0{Meaning: meaning, Decided: true, Explicit: true})
 			u.args = u.args[:len(u.args)-len(setting)]
 			for i := range u.all {
 				u.restart(i, present)
 				awaitRounds()
 			}
+			u.awaitAgreement()
+			awaitRounds()
+			u.awaitDatabase0(nodestatus.RedisDatabase0{Meaning: meaning, Decided: true, Explicit: setting != nil})
 			stop()
 			u.wantInDatabase0(keys.names)
 		})
@@ -116,21 +111,6 @@ func (u *upgrade) startDefaultURLClients(keys *acknowledgedKeys) (awaitRounds, s
 		stopped.Store(true)
 		running.Wait()
 	}
-}
-
-// checkFirstUpgradedNode checks that the node has database 100 at once, but stores nothing that the other nodes cannot read.
-func (u *upgrade) checkFirstUpgradedNode(meaning string) {
-	u.t.Helper()
-	c := &redisAPI{pick: func() *process { return u.all[0] }}
-	defer c.close()
-	for _, command := range [][]string{{"SELECT", "100"}, {"SET", "shared", "with HTTP"}} {
-		if _, err := c.do(command...); err != nil {
-			u.t.Fatalf("%v with database 0 as %s: %v", command, meaning, err)
-		}
-	}
-	u.wantOutput(1, "with HTTP", "get", "shared")
-	u.wantOutput(0, "until the upgrade from release 0.9 is complete", "put", "early", "v", "--guarded", "--db", "0")
-	u.wantOutput(0, "upgrade of the cluster is not complete", "layout", "set", "--redis-database-0", "guarded", "--force")
 }
 
 // wantOutput runs a command with the program of a node, and checks that its output or its error has a text.
@@ -170,11 +150,11 @@ func (u *upgrade) wantInDatabase0(keys []string) {
 	}
 }
 
-// TestUpgradeByBackup moves the keys of Redis database 0 from a cluster of the latest release to new clusters, with a backup and with
-// an export. A cluster whose clients would not find them must refuse the file, and its advice must work.
+// TestUpgradeByBackup moves the keys of Redis database 0 from a cluster of 0.9, whose files do not record that database, to new clusters,
+// with a backup and with an export. A cluster whose clients would not find them must refuse the file, and its advice must work.
 func TestUpgradeByBackup(t *testing.T) {
 	t.Parallel()
-	both := build(t, latestProgram, presentProgram)
+	both := build(t, ninthProgram, presentProgram)
 	old, present := both[0], both[1]
 	for meaning, setting := range map[string][]string{"ordinary": nil, "2": {"--redis-database-0", "2"}} {
 		t.Run(meaning, func(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestUpgradeWithPipelines sends pipelines for guarded keys to each node while the cluster has both releases. The present one runs
-// them in blocks, whose keys may have a proposer of the older one.
+// TestUpgradeWithPipelines sends pipelines for guarded keys to each node while the cluster has both releases. The keys of a
+// pipeline may have proposers of either release.
 func TestUpgradeWithPipelines(t *testing.T) {
 	t.Parallel()
 	both := build(t, latestProgram, quickPresentProgram)

@@ -48,7 +48,7 @@ func releasedProgram(commit string) programBuild {
 // The programs are built once for all tests, and only if a test needs them.
 var (
 	latestProgram  = releasedProgram(released.LatestCommit())
-	eighthProgram  = releasedProgram(released.EighthCommit)
+	ninthProgram   = releasedProgram(released.NinthCommit)
 	firstProgram   = releasedProgram(released.FirstCommit)
 	presentProgram = sync.OnceValues(func() (program, error) {
 		path, err := binary()

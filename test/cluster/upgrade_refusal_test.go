@@ -18,16 +18,16 @@ import (
 
 // The parts of the messages with which the present program refuses to join an older cluster.
 const (
-	olderRelease = "runs a release older than 0.9"
-	throughNinth = "complete an upgrade to 0.9"
+	olderRelease = "runs a release older than 0.10"
+	throughTenth = "complete an upgrade to 0.10"
 	stopAllNodes = "stop all nodes"
-	notYetAgreed = "has not yet agreed on message format 21"
+	notYetAgreed = "has not yet agreed on message format 22"
 )
 
-// fencedFormat is the format of data directories that releases up to 0.9 refuse.
-const fencedFormat = 4
+// fencedFormat is the format of data directories that all earlier releases refuse.
+const fencedFormat = 5
 
-// olderCluster is a cluster of three nodes that began with a release older than 0.9.
+// olderCluster is a cluster of three nodes that began with an older release.
 type olderCluster struct {
 	*upgrade
 	keys []string // all that were written; each key is also its value
@@ -143,19 +143,19 @@ func (c *olderCluster) refuseMember(previous, present program, message ...string
 	c.awaitAllKeys()
 }
 
-// TestUpgradeBesideOlderRelease replaces one node of a cluster of 0.8 or 0.1 with the present program, and then adds a new
+// TestUpgradeBesideOlderRelease replaces one node of a cluster of 0.9 or 0.1 with the present program, and then adds a new
 // node with that program. Both must exit with a message that names the two ways to upgrade.
 func TestUpgradeBesideOlderRelease(t *testing.T) {
 	t.Parallel()
-	all := build(t, presentProgram, eighthProgram, firstProgram)
+	all := build(t, presentProgram, ninthProgram, firstProgram)
 	present := all[0]
 	for _, old := range all[1:] {
 		t.Run(old.release, func(t *testing.T) {
 			t.Parallel()
 			c := newOlderCluster(t, old)
-			c.refuseMember(old, present, olderRelease, throughNinth, stopAllNodes)
+			c.refuseMember(old, present, olderRelease, throughTenth, stopAllNodes)
 
-			wantMessage(t, c.refusal(len(c.all), present), olderRelease, throughNinth, stopAllNodes)
+			wantMessage(t, c.refusal(len(c.all), present), olderRelease, throughTenth, stopAllNodes)
 			c.wantServing(c.all...)
 			c.awaitAllKeys() // the refused node must not have become a member
 		})
@@ -166,34 +166,32 @@ func TestUpgradeBesideOlderRelease(t *testing.T) {
 // would lose all data.
 func TestUpgradeBesideOlderReleaseInMemory(t *testing.T) {
 	t.Parallel()
-	both := build(t, eighthProgram, presentProgram)
+	both := build(t, ninthProgram, presentProgram)
 	c := newOlderCluster(t, both[0], "--engine", "memory")
 	c.end(0, false)
 	message := c.refusal(0, both[1])
-	wantMessage(t, message, olderRelease, throughNinth)
+	wantMessage(t, message, olderRelease, throughTenth)
 	if strings.Contains(strings.ToLower(message), stopAllNodes) {
 		t.Errorf("the message advises stopping all nodes: %s", message)
 	}
 	c.wantServing(c.all[1:]...)
 }
 
-// TestUpgradeInTwoSteps moves a cluster of 0.8 to 0.9. The present program must exit until the members have agreed on
-// the format of 0.9, and can then replace them node by node.
+// TestUpgradeInTwoSteps moves a cluster of 0.9 to 0.10. The present program must exit until the members have agreed on
+// the format of 0.10, and can then replace them node by node.
 func TestUpgradeInTwoSteps(t *testing.T) {
 	t.Parallel()
-	all := build(t, eighthProgram, latestProgram, presentProgram)
-	eighth, ninth, present := all[0], all[1], all[2]
-	c := newOlderCluster(t, eighth, "--max-value-bytes", "2097152")
+	all := build(t, ninthProgram, latestProgram, quickLatestProgram, presentProgram)
+	ninth, latest, quickLatest, present := all[0], all[1], all[2], all[3]
+	c := newOlderCluster(t, ninth)
 	for i := range c.all {
-		c.restart(i, ninth)
+		c.restart(i, latest)
 	}
-	c.refuseMember(ninth, present, notYetAgreed)
+	c.refuseMember(latest, present, notYetAgreed)
 
-	// A guarded value above 1 MiB needs format 21, so the members agree without waiting for ten minutes.
-	large := released.GuardedKey{Database: 1, Key: []byte("large")}
-	c.until("a large guarded value to be accepted", func() error {
-		return large.Command(t.Context(), c.all[0].Addr, "SET", strings.Repeat("x", 1<<20+1))
-	})
+	for i := range c.all {
+		c.restart(i, quickLatest) // so that the members agree without waiting for ten minutes
+	}
 	c.awaitAgreement()
 	for i := range c.all {
 		c.restart(i, present)
@@ -202,11 +200,11 @@ func TestUpgradeInTwoSteps(t *testing.T) {
 	c.awaitAllKeys()
 }
 
-// TestUpgradeOfStoppedCluster stops all nodes of a cluster of 0.8, and starts the present program on two of the disks. They must
-// serve, and 0.8 must refuse their directories from then on. The third node returns with 0.8, and is upgraded later.
+// TestUpgradeOfStoppedCluster stops all nodes of a cluster of 0.9, and starts the present program on two of the disks. They must
+// serve, and 0.9 must refuse their directories from then on. The third node returns with 0.9, and is upgraded later.
 func TestUpgradeOfStoppedCluster(t *testing.T) {
 	t.Parallel()
-	both := build(t, eighthProgram, presentProgram)
+	both := build(t, ninthProgram, presentProgram)
 	old, present := both[0], both[1]
 	c := newOlderCluster(t, old)
 	lock := released.GuardedKey{Database: 1, Key: []byte("lock")}
@@ -244,6 +242,52 @@ func TestUpgradeOfStoppedCluster(t *testing.T) {
 	c.awaitAllKeys()
 	c.wantServing(c.all...)
 	c.changeGuarded(late, "second", "third")
+}
+
+// TestUpgradeStoppedBeforeAgreement stops all nodes of a cluster that runs 0.10, and could still return to 0.9. The present program
+// must take over their disks, and both releases must then refuse them.
+func TestUpgradeStoppedBeforeAgreement(t *testing.T) {
+	t.Parallel()
+	all := build(t, ninthProgram, latestProgram, presentProgram)
+	ninth, latest, present := all[0], all[1], all[2]
+	c := newOlderCluster(t, ninth)
+	for i := range c.all {
+		c.restart(i, latest)
+	}
+	c.restartTogether(present)
+	c.wantServing(c.all...)
+	c.awaitDatabase0(nodestatus.RedisDatabase0{Meaning: "ordinary", Decided: true, Explicit: true})
+
+	c.end(0, false)
+	c.wantFenced(0, ninth)
+	c.wantFenced(0, latest)
+	c.start(0, present)
+	c.awaitAllKeys()
+}
+
+// TestUpgradeStoppedAfterAgreement stops all nodes of a cluster of the latest release, and starts the present program. That
+// must leave the way back open.
+func TestUpgradeStoppedAfterAgreement(t *testing.T) {
+	t.Parallel()
+	both := build(t, latestProgram, presentProgram)
+	c := newOlderCluster(t, both[0])
+	for _, next := range []program{both[1], both[0]} {
+		c.restartTogether(next)
+		c.wantServing(c.all...)
+		c.awaitAllKeys()
+	}
+}
+
+// restartTogether stops all nodes, and then starts them with a program.
+func (c *olderCluster) restartTogether(run program) {
+	c.t.Helper()
+	for i := range c.all {
+		c.end(i, false)
+	}
+	for i := range c.all {
+		c.start(i, run)
+	}
+	c.awaitStable()
 }
 
 // wantFenced checks that the directory of a stopped node has the format that an older program refuses.

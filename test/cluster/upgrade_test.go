@@ -301,7 +301,10 @@ func (u *upgrade) awaitFallbackLimit() {
 	}
 }
 
-// startClients starts the clients of guarded keys, rows, counters, sets and maps. Nodes must have the quorum "strict".
+// clientSettings are the settings that the clients of startClients need. Those of Redis share their keys with the other interfaces.
+var clientSettings = []string{"--quorum", "strict", "--redis-database-0", "ordinary"}
+
+// startClients starts the clients of guarded keys, rows, counters, sets and maps. Nodes must have clientSettings.
 func (u *upgrade) startClients() {
 	u.t.Helper()
 	u.startGuarded()
@@ -327,7 +330,7 @@ func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	both := build(t, latestProgram, presentProgram)
 	old, present := both[0], both[1]
-	u := newUpgrade(t, 4, old, "--quorum", "strict")
+	u := newUpgrade(t, 4, old, clientSettings...)
 	u.limitFallbacks()
 	u.startClients()
 	u.whileClientsWork(func() {
@@ -359,7 +362,7 @@ func TestUpgradeAgreement(t *testing.T) {
 	t.Parallel()
 	both := build(t, latestProgram, quickPresentProgram)
 	old, present := both[0], both[1]
-	u := newUpgrade(t, replicas, old, "--quorum", "strict")
+	u := newUpgrade(t, replicas, old, clientSettings...)
 	u.startClients()
 	u.whileClientsWork(func() {
 		for i := range u.all {
@@ -369,10 +372,7 @@ func TestUpgradeAgreement(t *testing.T) {
 		u.settle()
 
 		u.end(1, false) // not a node with pebble, whose directory could have a newer format too
-		// The decision on Redis database 0 follows soon after the agreement, and has a format that the release cannot read.
-		if message := u.refusal(1, old); !strings.Contains(message, "invalid decisions: format version is 6") {
-			wantMessage(t, message, "this release is too old for the cluster")
-		}
+		wantMessage(t, u.refusal(1, old), "this release is too old for the cluster")
 		u.start(1, present)
 		u.wantRefusedJoiner(old)
 		u.settle()
