@@ -78,8 +78,7 @@ func (n *Node) GetMany(ctx context.Context, keys iter.Seq[string], options ...Op
 // is unknown.
 //
 // [WithIdempotencyKey] names the write of each key. So with the same name you can repeat all items, some of them in any
-// order, or one with [Node.Put]. A second item for a key fails with ErrInvalidRequest if it differs from the
-// first one, and that is among the 65,536 items before it.
+// order, or one with [Node.Put].
 func (n *Node) PutMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote] {
 	return n.calls.PutMany(ctx, items, options...)
 }

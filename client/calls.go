@@ -78,8 +78,7 @@ func (c *Client) GetMany(ctx context.Context, keys iter.Seq[string], options ...
 // is unknown.
 //
 // [WithIdempotencyKey] names the write of each key. So with the same name you can repeat all items, some of them in any
-// order, or one with [Client.Put]. A second item for a key fails with ErrInvalidRequest if it differs from the
-// first one, and that is among the 65,536 items before it.
+// order, or one with [Client.Put].
 func (c *Client) PutMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote] {
 	return c.calls.PutMany(ctx, items, options...)
 }

@@ -45,14 +45,8 @@ func (s *Store) deleteMany(ctx context.Context, deleteKey deleteFunc, items iter
 type writeFunc func(ctx context.Context, key string, value []byte, seen *store.Context, options ...store.Option) (*store.Context, error)
 
 func (s *Store) writeMany(ctx context.Context, write writeFunc, items iter.Seq[store.Item], options []store.Option) iter.Seq[store.Wrote] {
-	p, each, named := s.paceOf(options), forEach(options), applied(options).Repeat == clientop.RepeatNamed
-	return func(yield func(store.Wrote) bool) {
-		w := writes{write: write, options: each}
-		if named {
-			w.reuse = newReuse()
-		}
-		many(ctx, p, items, w)(yield)
-	}
+	p, w := s.paceOf(options), writes{write: write, options: forEach(options)}
+	return many(ctx, p, items, w)
 }
 
 // forEach returns the options for each request of a batch. It rejects ReportQuorum, because
@@ -101,7 +95,6 @@ func (reads) failure(g store.Got) error { return g.Err }
 type writes struct {
 	write   writeFunc
 	options []store.Option
-	reuse   *reuse // nil without WithIdempotencyKey
 }
 
 // request returns a write whose tries have the same ID. With WithIdempotencyKey all items have its ID. That is enough,
@@ -111,13 +104,8 @@ func (w writes) request(i store.Item) task[store.Wrote] {
 	value := bytes.Clone(i.Value) // the sequence may reuse its memory for the next item
 	var id version.WriteID
 	_, _ = rand.Read(id[:]) // never returns an error
-	var reused error
-	if w.reuse != nil {
-		reused = w.reuse.check(i)
-	}
 	possiblyStored, attempts := false, uint8(0)
 	options := append(slices.Clip(w.options), func(o *Request) {
-		o.Reject(reused)
 		if o.Repeat == clientop.RepeatNamed {
 			return
 		}

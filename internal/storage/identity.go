@@ -21,9 +21,11 @@ const (
 	FormatLayered = 2
 	// FormatLogged may have the log of package writeback.
 	FormatLogged = 3
-	// FormatFenced has data of a cluster that has skipped release 0.9. Older programs would open it, because its
-	// members may not have agreed on a newer message format yet, and would misread the new records.
-	FormatFenced = 4
+	// FormatFirstFence is what FormatFenced was in release 0.10, for clusters that had not agreed on message format 21.
+	FormatFirstFence = 4
+	// FormatFenced was taken over before its cluster had agreed on message format 22. Releases up to 0.9 would open it and
+	// misread the new records. Release 0.10 would pass these records on to such nodes.
+	FormatFenced = 5
 	// Format is the newest version that this program knows.
 	Format = FormatFenced
 )

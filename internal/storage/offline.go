@@ -169,7 +169,7 @@ func (h *Offline) Switch() (kept string, err error) {
 		return "", err
 	}
 	i.Engine = m.To
-	if i.Format < FormatFenced { // that format is about the records, which the copy has too
+	if i.Format < FormatFirstFence { // a fence is about the records, which the copy has too
 		i.Format = driver.format()
 	}
 	if err := h.dir.replaceIdentity(i); err != nil {

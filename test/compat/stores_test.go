@@ -258,6 +258,9 @@ func (s *openedStore) open(ids ...string) {
 		cfg.StorageEngine, cfg.StoragePath, cfg.EncryptionKeyFile = s.store.Engine, filepath.Join(s.dir, id), s.keyFile()
 		cfg.GossipInterval, cfg.RequestTimeout = 100*time.Millisecond, time.Minute
 		cfg.AntiEntropyInterval = 0 // so that n3 gets only the hints
+
+		// A round would remove hidden lives while the test compares the owners, from one owner after another.
+		cfg.TombstoneInterval = 24 * time.Hour
 		if s.store.Datacentres != nil {
 			cfg.Datacentre = s.store.Datacentres[len(s.nodes)]
 			cfg.AntiEntropyInterval = 300 * time.Millisecond // hints for a datacentre expire after three hours

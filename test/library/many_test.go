@@ -192,8 +192,8 @@ func TestManyWithIdempotencyKey(t *testing.T) {
 		}
 
 		twice := []store.Item{{Key: "k", Value: []byte("a")}, {Key: "k", Value: []byte("b")}, {Key: "k", Value: []byte("a")}}
-		wantWrote(t, c.PutMany(ctx, slices.Values(twice), name), nil, store.ErrInvalidRequest, nil)
-		wantValues(t, must(c.Get(ctx, "k"))(t), "a")
+		wantWrote(t, c.PutMany(ctx, slices.Values(twice), name), nil, nil, nil)
+		wantValues(t, must(c.Get(ctx, "k"))(t), "a", "b")
 	})
 }
 

@@ -73,7 +73,7 @@ func restartWithFence(t *testing.T, e *takeoverEngine, fence func() error) *runt
 	return r
 }
 
-// Release 0.9 must be able to open a disk again that has agreed on its format. Any other older disk is fenced first.
+// Release 0.10 must be able to open a disk again that has agreed on its format. Any other older disk is fenced first.
 func TestFencePrecedesTheTakeover(t *testing.T) {
 	for format, want := range map[core.Format]int64{core.FormatOldest - 1: 1, core.FormatOldest: 0} {
 		synctest.Test(t, func(t *testing.T) {

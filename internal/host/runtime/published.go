@@ -29,7 +29,7 @@ type inbox struct {
 
 func newInbox() *inbox { return &inbox{waiting: make(chan *core.Envelope, maxInboxEnvelopes)} }
 
-// Agreed returns the format that all members read, as the cluster has decided.
+// Agreed returns the format that all members read, as the cluster has decided. It returns 0 before the node's first view.
 func (r *Runtime) Agreed() core.Format { return r.view.Load().Agreed }
 
 // Database0 returns the meaning of Redis database 0. known is false until the node has served in a cluster.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/increments"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/runner"
@@ -28,14 +27,14 @@ func newBackend(r *runtime.Runtime, recorder *top.Recorder, jobs *runner.Runner)
 
 // Do implements rules.Backend. It counts the request for the sender in ctx. Only the library's calls have none.
 func (b backend) Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
-	b.bindWriteID(q)
+	q.BindWriteID()
 	if at, ok := rules.BeginByOf(ctx); ok && q.Op.IsWrite() {
 		q.BeginBy = max(1, b.Mono()+time.Until(at))
 	}
 	sender := cmp.Or(top.SenderOf(ctx), b.library)
 	q.Connection = sender.Connection()
 	q.Origin = rules.OriginOf(ctx)
-	q.WithCounts = b.allowsCounts()
+	q.WithCounts = true
 	request := top.Begin(sender, q)
 	began := time.Now()
 	result := b.increments.Do(ctx, q, timeout)
@@ -47,18 +46,6 @@ func (b backend) Do(ctx context.Context, q *clientop.Request, timeout time.Durat
 
 // Enqueue implements rules.Pipeline.
 func (b backend) Enqueue(q *clientop.Request, timeout time.Duration, to clientop.ResultReceiver) {
-	b.bindWriteID(q)
-	q.WithCounts = q.WithCounts && b.allowsCounts()
+	q.BindWriteID()
 	b.Runtime.Enqueue(q, timeout, to)
-}
-
-// allowsCounts reports whether clients may get contexts with counts. They may send these to any node, and release 0.9 refuses them.
-func (b backend) allowsCounts() bool { return b.Agreed() >= core.FormatCounts }
-
-// bindWriteID keeps different writes with the same idempotency key apart. Nodes of release 0.9 use the client's ID as it
-// is. While one of them may get the first attempt or the retry, all nodes must do so, or the write would be executed twice.
-func (b backend) bindWriteID(q *clientop.Request) {
-	if b.Agreed() >= core.FormatBoundWriteIDs {
-		q.BindWriteID()
-	}
 }

@@ -33,7 +33,7 @@ type Options struct {
 	Runtime runtime.Options
 	Tracing tracing.Options
 
-	Limits      rules.Limits  // of requests; New sets Replicas, Partitions and Agreed
+	Limits      rules.Limits  // of requests; New sets Replicas and Partitions
 	MaxClients  int           // limit of client connections; 0 means what the open files allow
 	IdleTimeout time.Duration // of HTTP connections
 	Origins     []string      // whose pages may use HTTP in a browser

@@ -249,7 +249,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	}
 	budget := rules.NewBudget(o.RequestMemory)
 	p.jobs = runner.New(runner.Options{
-		Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes, Agreed: p.Runtime.Agreed,
+		Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes,
 		Backend: p.Runtime, Tracer: tracer, FirstOwner: o.LocalConditions, Budget: budget, SincePause: p.Runtime.SincePause,
 	})
 	p.backend = newBackend(p.Runtime, p.Top, p.jobs)
@@ -259,7 +259,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
 		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions, Unordered: o.RedisUnordered,
 		Database0: p.Runtime.Database0, MaxClients: connections.Clients, Sentinel: s.sentinelOptions(p), ScriptPeers: p.Runtime,
-		Budget: budget, StoredBytes: p.storedBytes, Agreed: p.Runtime.Agreed, SincePause: p.Runtime.SincePause,
+		Budget: budget, StoredBytes: p.storedBytes, SincePause: p.Runtime.SincePause,
 	})
 	p.http = httpapi.New(httpapi.Options{
 		Backend: p.backend, Top: p.Top, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,

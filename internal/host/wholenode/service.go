@@ -74,7 +74,6 @@ func New(o Options) (*Service, error) {
 	s.options.Runtime.Logger, s.options.Runtime.Node.Buckets = s.logger, o.Buckets
 	s.options.Tracing.Logger, s.options.Tracing.Node = s.logger, string(self)
 	s.options.Limits.Replicas, s.options.Limits.Partitions = s.replicas, s.partitions
-	s.options.Limits.Agreed = s.agreed
 	s.metrics = metrics.New(s.reading)
 	return s, s.openCerts()
 }
@@ -258,14 +257,6 @@ func (s *Service) partitions() int {
 		return p.Runtime.Partitions()
 	}
 	return 0
-}
-
-// agreed returns the format that all members read, or the oldest one before Start.
-func (s *Service) agreed() core.Format {
-	if p := s.parts.Load(); p != nil {
-		return p.Runtime.Agreed()
-	}
-	return core.FormatOldest
 }
 
 // Addr returns the host:port at which others reach the node. Before Start it is Options.Addr.

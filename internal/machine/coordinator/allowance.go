@@ -28,7 +28,7 @@ func (r *request) needsOnlyHead() bool {
 
 // limitAnswer tells a peer what its answer can leave out.
 func (r *request) limitAnswer(m *core.Read) {
-	if r.c.view.Agreed >= core.FormatOmittedValues && r.allowance() != 0 {
+	if r.allowance() != 0 {
 		m.Allowance, m.Head = int32(r.allowance()), r.needsOnlyHead()
 	}
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -28,9 +27,6 @@ func (r *request) acceptAttempt(drawn bool) {
 	if !r.Earlier.IsEmpty() {
 		// A client that repeats a failed write has noted that write as failed.
 		r.Context = r.Context.Join(r.Earlier.Without(version.CutClock(o.WriteID, version.MaxAttempts, 0)))
-	}
-	if r.c.view.Agreed < core.FormatCuts {
-		o.Attempt, r.Context = 0, r.Context.WithoutCuts()
 	}
 	r.given = r.Context
 }

@@ -173,9 +173,6 @@ func (f *forwarding) message(now core.Now, p *peer) (core.Message, int) {
 	invariant.Check(!f.mayBegin(), "no node is asked while another one may begin the write")
 	c.attempts = max(1, c.attempts+1)
 	options := r.Options
-	if c.view.Agreed < core.FormatOmittedValues {
-		options.Fetch = clientop.FetchValue
-	}
 	options.Repeat = r.repeat()
 	to := f.executorFor(now, p)
 	p.forward.attempt, p.forward.asksClock = c.attempts, to == nil

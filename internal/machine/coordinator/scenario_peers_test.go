@@ -91,11 +91,7 @@ func (s *scenario) answerTo(question core.Envelope) core.Message {
 	place := string(question.To)
 	switch m := question.Msg.(type) {
 	case *core.Apply:
-		had := s.stored(place)
 		s.store(place, m.Set)
-		if m.Compare && !m.Set.Covers(had) {
-			return &core.ReadReply{Set: had}
-		}
 		return &core.Applied{}
 	case *core.Hint:
 		s.store(place+".hints", m.Set)

@@ -10,7 +10,7 @@ import (
 // no answer, and could not ask another owner to execute an increment or a transaction. Package node has the whole sequence.
 
 // refusedStopping is the refusal of a stopping node. The sender concludes from it that the write was not executed, asks
-// the next node at once, and does not ask this one again. Release 0.9 could not decode a new reason.
+// the next node at once, and does not ask this one again. Release 0.10 could not decode a new reason.
 const refusedStopping = core.RefusedHintsFull
 
 // arrivals is what an orderly stop must know of the forwards that this shard gets.

@@ -184,7 +184,7 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 // promise promises the ballots of a round, and returns the batch that makes this durable.
 func (m *Machine) promise(q *core.Prepare, v *vote, out *core.Out) uint64 {
 	v.Promised = q.Last
-	if m.promisesInTenure(v) {
+	if v.promisesInTenure() {
 		return m.promiseInTenure(q.Key, v.tenure, q.Last, out)
 	}
 	return m.putRecord(q.Key, v.State, &v.Record, out)

@@ -114,8 +114,7 @@ func (r *rounds) encodeNext() []byte {
 	if !s.Value.Exists() && !keepsStamp {
 		s.Stamp = 0
 	}
-	// Release 0.9 would take Removed for a version. And an empty state must equal the erased record that follows it.
-	if r.m.view.Agreed < core.FormatRemovals || s.IsEmpty() {
+	if s.IsEmpty() { // it must equal the erased record that follows it
 		s.Value.Removed = 0
 	}
 	var encoded []byte

@@ -36,7 +36,7 @@ func TestReadDuringAShortRoundAsksOnce(t *testing.T) {
 	}
 }
 
-// An owner of release 0.9 sends no clock, and would ignore the limit.
+// Without the clock of an owner, the proposer cannot give it a time limit.
 func TestNoShortRoundWithAnOwnerWithoutClock(t *testing.T) {
 	c := newCluster(t, "abc")
 	owners := c.ownersInOrder()

@@ -239,17 +239,3 @@ func largePromiseIgnored(t *testing.T) string { return competeForLarge(t, func(*
 func largePromiseVolatile(t *testing.T) string {
 	return competeForLarge(t, func(c *cluster) { c.restart("b") })
 }
-
-// Release 0.9 cannot read a tenure with promises.
-func TestPromiseStaysInTheRecordUntilTheAgreement(t *testing.T) {
-	c := newCluster(t, "abc")
-	c.setView("b", func(v *core.View) { v.Agreed = core.FormatOldest })
-	c.set("abc", value(largeData()))
-	c.write("a", clientop.GuardedWrite{})
-	c.Deliver(without[*core.Accept]("abc"))
-	for name, want := range map[id.Node]int{"a": 1, "b": 0} {
-		if got := len(c.nodes[name].records.tenures[0].Promises); got != want {
-			t.Errorf("the tenure of %v has %d promises; want %d", name, got, want)
-		}
-	}
-}

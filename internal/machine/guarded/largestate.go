@@ -44,7 +44,7 @@ func (r *rounds) isRepeat() bool { return r.tries > 0 || r.short.undecided && !r
 // keepsData reports whether the next state has the value that was found, and the peers probably have it too.
 func (r *rounds) keepsData() bool {
 	next := &r.next.Value
-	if len(next.Data) <= clientop.HeadBytes(r.m.config.SmallBytes) || !r.m.omitsValues() || r.isRepeat() {
+	if len(next.Data) <= clientop.HeadBytes(r.m.config.SmallBytes) || r.isRepeat() {
 		return false
 	}
 	// A read or background work needs a round because an owner may lack the value.

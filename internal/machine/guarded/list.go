@@ -174,7 +174,7 @@ func (l *listing) collect(now core.Now, states []core.AcceptedState, out *core.O
 	l.asksFew = false
 	l.m.start(l) // further answers of owners do not count
 	l.m.wakeAt(&l.ticket, l.request.Deadline)
-	if !l.missesNoFailedWrite() && l.m.view.Agreed >= core.FormatSeals {
+	if !l.missesNoFailedWrite() {
 		// The failed write could appear after the list, or after a flush.
 		l.m.seal(now, l, out)
 		return

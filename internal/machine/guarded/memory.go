@@ -46,9 +46,6 @@ func (m *Machine) Refuse(q *clientop.Request, code contract.Code, out *core.Out)
 	m.finish(q, clientop.NotExecuted(code), out)
 }
 
-// omitsValues reports whether all members read messages that leave values out.
-func (m *Machine) omitsValues() bool { return m.view.Agreed >= core.FormatOmittedValues }
-
 // limitRead leaves out the data that none of the waiting reads may have, here and at the other owners.
 func (r *rounds) limitRead() {
 	largest := 0
@@ -56,9 +53,7 @@ func (r *rounds) limitRead() {
 		largest = max(largest, cmp.Or(p.Allowance, clientop.AnyBytes))
 	}
 	r.known, r.omitted = stateWithin(r.known, largest)
-	if r.m.omitsValues() {
-		r.question.Allowance = largest
-	}
+	r.question.Allowance = largest
 }
 
 // stateWithin returns an encoded state without its data if that exceeds an allowance, and the size of what is left out.

@@ -23,16 +23,6 @@ type repeats []int
 func (r *repeats) Repeat(_ *clientop.Request, bytes int) { *r = append(*r, bytes) }
 func (*repeats) End(*clientop.Request, int)              {}
 
-// newAgreedCluster returns a cluster whose members have agreed on a format.
-func newAgreedCluster(t *testing.T, format core.Format) *cluster {
-	t.Helper()
-	c := newCluster(t, "abc")
-	for _, name := range each(names) {
-		c.setView(name, func(v *core.View) { v.Agreed = format })
-	}
-	return c
-}
-
 // sendsValue runs all nodes for a second, and reports whether one has sent a medium value to another.
 func (c *cluster) sendsValue() (sends bool) {
 	c.runWith(names, time.Second, func(e *core.Envelope) bool {
@@ -47,34 +37,31 @@ func (c *cluster) sendsValue() (sends bool) {
 }
 
 func TestReadGetsOnlyTheSizeOfALargeValue(t *testing.T) {
-	for _, format := range []core.Format{core.FormatOldest, core.FormatNewest} {
-		for _, forwards := range []bool{false, true} {
-			c := newAgreedCluster(t, format)
-			c.set("abc", mediumValue("v"))
-			if forwards {
-				c.trust("d")
-			}
-			var sizes repeats
-			c.nodes["d"].config.Reads = &sizes
-			get := func(fetch clientop.Fetch) *reply {
-				return c.submit("d", &clientop.Request{
-					Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}, Options: clientop.Options{Fetch: fetch}, Allowance: clientop.SmallReadBytes,
-				})
-			}
-			head, whole := get(clientop.FetchHead), get(clientop.FetchValue)
-			omits := format == core.FormatNewest
-			if c.sendsValue() == omits || !head.won() || head.Guarded.Size() != mediumBytes {
-				t.Errorf("format %d, forwarded %v: the wrong data is sent, or the read of the head ends with %v", format, forwards, head.Code)
-			}
-			if omits && (whole.Code != 0 || len(sizes) != 1 || sizes[0] != mediumBytes) {
-				t.Errorf("forwarded %v: the read of the value ends with %v, and waits for %v", forwards, whole.Code, sizes)
-			}
+	for _, forwards := range []bool{false, true} {
+		c := newCluster(t, "abc")
+		c.set("abc", mediumValue("v"))
+		if forwards {
+			c.trust("d")
+		}
+		var sizes repeats
+		c.nodes["d"].config.Reads = &sizes
+		get := func(fetch clientop.Fetch) *reply {
+			return c.submit("d", &clientop.Request{
+				Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}, Options: clientop.Options{Fetch: fetch}, Allowance: clientop.SmallReadBytes,
+			})
+		}
+		head, whole := get(clientop.FetchHead), get(clientop.FetchValue)
+		if c.sendsValue() || !head.won() || head.Guarded.Size() != mediumBytes {
+			t.Errorf("forwarded %v: the value is sent, or the read of the head ends with %v", forwards, head.Code)
+		}
+		if whole.Code != 0 || len(sizes) != 1 || sizes[0] != mediumBytes {
+			t.Errorf("forwarded %v: the read of the value ends with %v, and waits for %v", forwards, whole.Code, sizes)
 		}
 	}
 }
 
 func TestUnchangedValueIsNotSentAgain(t *testing.T) {
-	c := newAgreedCluster(t, core.FormatNewest)
+	c := newCluster(t, "abc")
 	c.set("abc", mediumValue("v"))
 	lost := c.create("a", "x")
 	if c.sendsValue() || lost.Guarded == nil || c.read("bc") != string(mediumValue("v").Data) {
@@ -84,7 +71,7 @@ func TestUnchangedValueIsNotSentAgain(t *testing.T) {
 
 // keptDataIsOld lets a round that changes nothing ask an owner that has missed the latest write.
 func keptDataIsOld(t *testing.T) string {
-	c := newAgreedCluster(t, core.FormatNewest)
+	c := newCluster(t, "abc")
 	c.set("abc", mediumValue("v"))
 	c.set("ab", mediumValue("w"))
 	lost := c.create("a", "x")
@@ -98,7 +85,7 @@ func keptDataIsOld(t *testing.T) string {
 }
 
 func TestRoundsWaitForMemory(t *testing.T) {
-	c := newAgreedCluster(t, core.FormatNewest)
+	c := newCluster(t, "abc")
 	keys := []string{"k1", "k2", "k3"}
 	for _, c.key = range keys {
 		c.set("abc", mediumValue("v"))

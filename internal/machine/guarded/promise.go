@@ -16,9 +16,8 @@ import (
 const maxPromiseBytes = 32 << 10
 
 // promisesInTenure reports whether this node keeps its next promise for a key out of the key's record.
-func (m *Machine) promisesInTenure(v *vote) bool {
-	canStore := m.view.Agreed >= core.FormatTenurePromises // release 0.9 cannot read such a tenure
-	return canStore && isLarge(len(v.State)) && v.tenure.PromiseBytes() < maxPromiseBytes
+func (v *vote) promisesInTenure() bool {
+	return isLarge(len(v.State)) && v.tenure.PromiseBytes() < maxPromiseBytes
 }
 
 // promiseInTenure promises a ballot for a key, and returns the batch that makes this durable. t is the tenure of its partition.

@@ -216,9 +216,6 @@ func (r *request) forward(now core.Now, c *contact, out *core.Out) {
 		until := min(due+m.config.PeerTimeout, r.Deadline)
 		message.Start, message.BeginBy, r.unanswered = c.clock.start, c.clock.Earliest(until), append(r.unanswered, sentWrite{c.node, until})
 	}
-	if !m.omitsValues() {
-		message.Allowance = 0
-	}
 	if r.sent++; r.sent == 1 {
 		m.counters.Forwarded++
 	}

@@ -191,7 +191,7 @@ func (m *Machine) voteForSeal(now core.Now, p ring.Partition, q *core.Scan, out 
 		return core.RefusedInvalid
 	}
 	t, votes := m.tenure(p, out)
-	if !votes || m.view.Agreed < core.FormatSeals { // release 0.9 cannot read a tenure with a seal
+	if !votes {
 		return core.RefusedNotOwner
 	}
 	needsPromise, needsSeal := t.forgotten <= q.Outbids || t.Ceiling <= q.Outbids, q.Seals && t.Sealed < q.Outbids

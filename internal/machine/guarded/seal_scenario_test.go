@@ -159,13 +159,3 @@ func TestListsSealOnlyOnce(t *testing.T) {
 		t.Errorf("the second list has the code %v without any wait, and writes %d bytes", list.Code, c.written)
 	}
 }
-
-// Release 0.9 cannot read a tenure with a seal.
-func TestNoSealUntilTheAgreement(t *testing.T) {
-	c, first, _, third := newLedCluster(t)
-	c.restart(id.Node(first))
-	c.setView("e", func(v *core.View) { v.Agreed = core.FormatOldest })
-	if c.readByList("e" + first + third); c.nodes[id.Node(third)].records.tenures[0].Sealed != 0 {
-		t.Error("an owner has a seal")
-	}
-}

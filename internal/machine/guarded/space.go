@@ -34,7 +34,7 @@ const (
 // reserveForPromise reports whether this node has the space to promise for a key of which it knows v.
 func (m *Machine) reserveForPromise(q *core.Prepare, v *vote) bool {
 	own := &v.Record
-	if m.promisesInTenure(v) {
+	if v.promisesInTenure() {
 		return m.space.Reserve(q.Key, 0, func() bool { return q.Cleans || m.mayChange(own) })
 	}
 	return m.space.Reserve(q.Key, len(own.State), func() bool { return m.fullDiskPromises(q, own) })

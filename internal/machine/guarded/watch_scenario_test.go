@@ -29,9 +29,7 @@ func watchScenarios() []coretest.Scenario {
 	}
 }
 
-func (c *cluster) agreedLimits() schedule.Limits {
-	return schedule.Limits{Timeout: time.Minute, MaxBytes: 100, Agreed: func() core.Format { return c.nodes["a"].view.Agreed }}
-}
+func watchLimits() schedule.Limits { return schedule.Limits{Timeout: time.Minute, MaxBytes: 100} }
 
 func parseAll(commands ...string) (parsed []exec.Command) {
 	for _, command := range commands {
@@ -45,7 +43,7 @@ func parseAll(commands ...string) (parsed []exec.Command) {
 // runBatch executes commands for one key in the shipped queue at node a.
 func (c *cluster) runBatch(commands ...exec.Command) {
 	key := commands[0].Key
-	queue := schedule.NewKeyQueue(c.agreedLimits(), c.database, kvstore.NewKey(key), rand.New(rand.NewPCG(1, 0)))
+	queue := schedule.NewKeyQueue(watchLimits(), c.database, kvstore.NewKey(key), rand.New(rand.NewPCG(1, 0)))
 	for _, command := range commands {
 		queue.Add(&schedule.Job{Command: command, Arrived: c.Now, Done: func(schedule.Result) {}})
 	}
@@ -68,7 +66,7 @@ func (c *cluster) exec(w *exec.Watch, commands ...string) *transaction {
 		watches = append(watches, w)
 	}
 	c.starts++
-	x := &transaction{c: c, mono: c.Now, scheduler: schedule.NewScheduler(c.agreedLimits(), rand.New(rand.NewPCG(c.starts, 0)))}
+	x := &transaction{c: c, mono: c.Now, scheduler: schedule.NewScheduler(watchLimits(), rand.New(rand.NewPCG(c.starts, 0)))}
 	job := &schedule.Job{Command: exec.Transaction(parseAll(commands...), watches), Database: c.database, Arrived: c.Now}
 	job.Done = func(r schedule.Result) { x.result = r }
 	x.attempts = x.scheduler.Add(job)
@@ -200,19 +198,5 @@ func TestOnlyWritesBreakAWatch(t *testing.T) {
 				t.Errorf("deleted before: %v: %s", wasDeleted, failure)
 			}
 		}
-	}
-}
-
-func TestNoRemovalIsStoredBeforeTheAgreement(t *testing.T) {
-	c := newAgreedCluster(t, core.FormatOldest)
-	c.createAndDelete()
-	read := c.await(c.submit("a", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}}))
-	if read.Guarded.Removed != 0 {
-		t.Errorf("the owners have stored the removal %d, which release 0.9 takes for a version", read.Guarded.Removed)
-	}
-	w := c.watch("x")
-	c.run("abc", 2*schedule.RemovalMemory(c.database))
-	if failure := c.exec(w, "set x 2").mustCommit("a long time"); failure != "" {
-		t.Error(failure)
 	}
 }

@@ -93,7 +93,7 @@ type Config struct {
 	ForceServe bool
 	// HasSetAside says that the data directory has data that the node has set aside.
 	HasSetAside bool
-	// Fenced says that releases up to 0.9 refuse the data directory; see core.Out.Fence.
+	// Fenced says that all earlier releases refuse the data directory; see core.Out.Fence.
 	Fenced bool
 	// InMemory says that the node loses its data whenever it stops.
 	InMemory bool

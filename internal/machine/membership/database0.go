@@ -1,16 +1,10 @@
 package membership
 
-import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/decision"
-)
+import "github.com/dynamo-kv/dynamo/internal/model/decision"
 
 // firstDatabase0 returns the meaning of Redis database 0 in a cluster that this node forms.
 func (m *Machine) firstDatabase0() decision.Database0 {
-	switch setting := m.cfg.RedisDatabase0; {
-	case m.health.OwnFormat() < core.FormatDatabase0:
-		return decision.Database0{}
-	case setting.Explicit:
+	if setting := m.cfg.RedisDatabase0; setting.Explicit {
 		return decision.Database0{}.Next(setting.Meaning)
 	}
 	return decision.Database0{Number: 1, Meaning: decision.Guarded}
@@ -24,10 +18,10 @@ func (m *Machine) database0() decision.Database0 {
 	return decision.Database0{Meaning: m.cfg.inheritedDatabase0(), Explicit: true}
 }
 
-// inheritedDatabase0 returns the meaning of Redis database 0 in a cluster that release 0.9 has formed.
+// inheritedDatabase0 returns the meaning of Redis database 0 in a cluster that a release before 0.10 has formed.
 func (c *Config) inheritedDatabase0() decision.Meaning {
 	if c.RedisDatabase0.Meaning == decision.Guarded {
-		// Release 0.9 had no such database, so the cluster's keys are elsewhere, and clients would lose them.
+		// These releases had no such database, so the cluster's keys are elsewhere, and clients would lose them.
 		return decision.Ordinary
 	}
 	return c.RedisDatabase0.Meaning

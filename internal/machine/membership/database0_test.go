@@ -14,7 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
-// afterTrial is enough time for upgraded members to agree on their format, and then on Redis database 0.
+// afterTrial is enough time for upgraded members to agree on their format.
 const afterTrial = 11 * time.Minute
 
 func setting(m decision.Meaning) decision.Database0 {
@@ -24,7 +24,7 @@ func setting(m decision.Meaning) decision.Database0 {
 // fromRelease09 restarts all nodes with the decisions of release 0.9, and each with its setting for Redis database 0.
 func (w *world) fromRelease09(t *testing.T, settings ...decision.Database0) {
 	t.Helper()
-	stopWithFormat(t, w.nodes, core.FormatOldest)
+	stopWithFormat(t, w.nodes, format09)
 	for i, n := range w.nodes {
 		n.cfg.RedisDatabase0 = settings[i%len(settings)]
 		n.restart(t)
@@ -85,11 +85,6 @@ func TestUpgradeKeepsDatabase0(t *testing.T) {
 		w.wantMeaning(want)
 		w.fromRelease09(t, given)
 		w.run(time.Minute)
-		if r := nodes[0].setDatabase0(decision.Guarded); r.Result.Code != contract.CodeRefused {
-			t.Errorf("during the trial period, a change ends with %+v", r)
-		}
-		expectRecorded(t, "while release 0.9 may return", nodes, decision.Database0{})
-		w.run(afterTrial)
 		for _, n := range nodes {
 			n.cfg.RedisDatabase0 = setting(9)
 			n.restart(t)

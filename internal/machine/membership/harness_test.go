@@ -46,7 +46,7 @@ type world struct {
 	faults   []string    // violated invariants
 	log      func(format string, args ...any)
 	messages bool                   // log all messages
-	retired  map[string]core.Format // addresses of releases before 0.9, to which the transport sends nothing
+	retired  map[string]core.Format // addresses of releases before 0.10, to which the transport sends nothing
 	sending  func(e *core.Envelope)
 	serving  func(n *node, v *core.View) // called with each new view
 }

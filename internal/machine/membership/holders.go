@@ -4,7 +4,7 @@ import "github.com/dynamo-kv/dynamo/internal/model/core"
 
 // announceHints puts into this node's record which owners and partitions still lack its hints.
 func (m *Machine) announceHints() {
-	all := core.Undelivered{Known: m.health.OwnFormat() >= core.FormatUndelivered}
+	all := core.Undelivered{Known: true}
 	for i := range m.planner.Reports {
 		r := &m.planner.Reports[i]
 		all.Known = all.Known && !r.Stamp.IsZero() // a shard reads its hints with its first view

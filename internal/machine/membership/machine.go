@@ -253,9 +253,7 @@ func (m *Machine) SetKept(now core.Now, k core.Kept, out *core.Out) {
 // NoteLostHints tells the other members that this node's disk has lost hints, so that they compare their partitions.
 func (m *Machine) NoteLostHints(now core.Now, out *core.Out) {
 	m.gossip.DetectStall(now)
-	if m.topology.Agreed() >= core.FormatLostHints {
-		m.filling.NoteLostHints(max(1, m.rng.Uint64()))
-	}
+	m.filling.NoteLostHints(max(1, m.rng.Uint64()))
 	m.finishStep(now, out)
 }
 

@@ -49,7 +49,7 @@ func stopWithFormat(t *testing.T, nodes []*node, f core.Format) {
 		n.crash()
 		n.decide(t, func(s *decision.State) {
 			s.Format = uint32(f)
-			if f < core.FormatDatabase0 {
+			if f <= format09 {
 				s.Database0 = decision.Database0{}
 			}
 		})
@@ -384,7 +384,7 @@ func TestFormatScenarios(t *testing.T) { coretest.RunScenarios(t, formatScenario
 func formatScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "agree-with-older", Bug: "agree-with-older", Run: agreeWithOlder},
-		{Name: "replace-beside-0.8", Bug: "skip-release-check", Run: replaceBesideRetired},
+		{Name: "replace-beside-0.9", Bug: "skip-release-check", Run: replaceBesideRetired},
 		{Name: "take-over-unfenced", Bug: "no-fence", Run: takeOverUnfenced},
 		{Name: "going-back", Bug: "agree-while-down", Run: goingBack},
 		{Name: "older-returns", Bug: "serve-older", Run: olderReturns},

@@ -32,7 +32,7 @@ func (c *releaseCheck) isOpen() bool { return c.endsAt != 0 }
 
 // needsFence reports whether older releases would open this disk, although they cannot read what this one writes.
 func (m *Machine) needsFence() bool {
-	// After the decision on core.FormatOldest, releases before 0.9 refuse the disk by themselves, and 0.9 must still be
+	// After the decision on core.FormatOldest, releases before 0.10 refuse the disk by themselves, and 0.10 must still be
 	// able to open it for a downgrade.
 	return m.roster.Cluster != 0 && m.topology.DecidedFormat() < core.FormatOldest && !m.written.fenced
 }
@@ -109,7 +109,7 @@ func (m *Machine) noteRelease(now core.Now, e *core.Envelope, out *core.Out) {
 	}
 }
 
-// OlderRelease tells the machine that the node at addr runs a release before 0.9, so the transport sends nothing to it.
+// OlderRelease tells the machine that the node at addr runs a release before 0.10, so the transport sends nothing to it.
 // format is 0 if it has answered like release 0.1, or like any other HTTP server.
 func (m *Machine) OlderRelease(now core.Now, addr string, format core.Format, out *core.Out) {
 	m.gossip.DetectStall(now)

@@ -13,14 +13,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
-// format08 is the message format of release 0.8.
-const format08 = core.FormatOldest - 1
+// format09 is the message format of release 0.9.
+const format09 = core.FormatOldest - 1
 
 // Parts of the messages with which a node stops.
 const (
-	olderThan09 = "runs a release older than 0.9"
-	stopAll     = "stop all nodes"
-	notAgreed   = "has not yet agreed on message format 21"
+	olderThan010 = "runs a release older than 0.10"
+	stopAll      = "stop all nodes"
+	notAgreed    = "has not yet agreed on message format 22"
 )
 
 // stoppedCluster returns three stopped nodes whose disks have agreed on a format.
@@ -34,7 +34,7 @@ func stoppedCluster(t *testing.T, f core.Format) (*world, []*node) {
 	return w, nodes
 }
 
-// runPreviousRelease starts nodes as release 0.9, which neither checks releases nor raises the format by itself.
+// runPreviousRelease starts nodes as release 0.10, which neither checks releases nor raises the format by itself.
 func runPreviousRelease(t *testing.T, w *world, nodes []*node) {
 	t.Helper()
 	for _, n := range nodes {
@@ -72,54 +72,54 @@ func expectRefusal(t *testing.T, w *world, n *node, want ...string) {
 }
 
 func TestNodeStopsBesideRetiredRelease(t *testing.T) {
-	for _, format := range []core.Format{0, format08} {
+	for _, format := range []core.Format{0, format09} {
 		t.Run(fmt.Sprint(format), func(t *testing.T) {
 			w, nodes := stoppedCluster(t, format)
 			w.retired = map[string]core.Format{"n3:1": format}
-			expectRefusal(t, w, nodes[0], "n3 ", olderThan09, stopAll, "complete an upgrade to 0.9")
+			expectRefusal(t, w, nodes[0], "n3 ", olderThan010, stopAll, "complete an upgrade to 0.10")
 		})
 	}
 }
 
 // The members may have new addresses, so the seeds are asked too.
 func TestNodeStopsBesideRetiredSeed(t *testing.T) {
-	w, nodes := stoppedCluster(t, format08)
-	w.retired, nodes[0].cfg.Seeds = map[string]core.Format{"moved:1": format08}, []string{"moved:1"}
-	expectRefusal(t, w, nodes[0], "the node at moved:1 "+olderThan09)
+	w, nodes := stoppedCluster(t, format09)
+	w.retired, nodes[0].cfg.Seeds = map[string]core.Format{"moved:1": format09}, []string{"moved:1"}
+	expectRefusal(t, w, nodes[0], "the node at moved:1 "+olderThan010)
 }
 
 // The node cannot reach the old member, but gets its gossip.
 func TestNodeStopsAfterGossipOfRetiredRelease(t *testing.T) {
-	w, nodes := stoppedCluster(t, format08)
+	w, nodes := stoppedCluster(t, format09)
 	runPreviousRelease(t, w, nodes[1:2])
-	w.usePrograms()["n2"] = format08
+	w.usePrograms()["n2"] = format09
 	w.cut[[2]string{"n1:1", "n2:1"}] = true
-	expectRefusal(t, w, nodes[0], "n2 "+olderThan09)
+	expectRefusal(t, w, nodes[0], "n2 "+olderThan010)
 }
 
 // Neither a slow disk nor a pause of the process may use up the time in which the members can answer.
 func TestReleaseCheckOutlastsDelays(t *testing.T) {
-	w, nodes := stoppedCluster(t, format08)
-	w.retired = map[string]core.Format{"n3:1": format08}
+	w, nodes := stoppedCluster(t, format09)
+	w.retired = map[string]core.Format{"n3:1": format09}
 	w.disk = func() time.Duration { return 10 * time.Second }
-	expectRefusal(t, w, nodes[0], olderThan09)
+	expectRefusal(t, w, nodes[0], olderThan010)
 
 	w.disk, w.retired = func() time.Duration { return time.Millisecond }, nil
 	w.after(100*time.Millisecond, func() {
-		nodes[1].stalled, w.retired = w.now+10*time.Second, map[string]core.Format{"n3:1": format08}
+		nodes[1].stalled, w.retired = w.now+10*time.Second, map[string]core.Format{"n3:1": format09}
 	})
-	expectRefusal(t, w, nodes[1], olderThan09)
+	expectRefusal(t, w, nodes[1], olderThan010)
 }
 
 func TestNodeStopsBesideUnfinishedUpgrade(t *testing.T) {
-	w, nodes := stoppedCluster(t, format08)
+	w, nodes := stoppedCluster(t, format09)
 	runPreviousRelease(t, w, nodes[1:])
 	expectRefusal(t, w, nodes[0], notAgreed)
 }
 
-// A disk that has missed the agreement must still be able to return to 0.9.
+// A disk that has missed the agreement must still be able to return to 0.10.
 func TestMissedAgreementNeedsNoFence(t *testing.T) {
-	w, nodes := stoppedCluster(t, format08)
+	w, nodes := stoppedCluster(t, format09)
 	for _, n := range nodes[1:] {
 		n.decide(t, func(s *decision.State) { s.Number, s.Format = s.Number+1, uint32(core.FormatOldest) })
 	}
@@ -137,7 +137,7 @@ func TestStoppedClusterIsTakenOver(t *testing.T) {
 	for _, pause := range []time.Duration{0, time.Second, time.Minute} {
 		for _, hasDecisions := range []bool{true, false} {
 			t.Run(fmt.Sprint(pause, hasDecisions), func(t *testing.T) {
-				w, nodes := stoppedCluster(t, format08)
+				w, nodes := stoppedCluster(t, format09)
 				w.serving = func(n *node, _ *core.View) {
 					if !n.cfg.Fenced && core.Format(n.machine.Status().Decisions.Format) < core.FormatOldest {
 						t.Errorf("%s serves a disk that older releases would open", n.cfg.Self)
@@ -169,11 +169,11 @@ func TestStoppedClusterIsTakenOver(t *testing.T) {
 
 // A fenced disk has no way back, so its node keeps serving if an old member returns.
 func TestFencedNodeStartsBesideRetiredRelease(t *testing.T) {
-	w, nodes := stoppedCluster(t, format08)
+	w, nodes := stoppedCluster(t, format09)
 	n := nodes[0]
 	n.restart(t)
 	w.run(5 * time.Second)
-	w.retired = map[string]core.Format{"n3:1": format08}
+	w.retired = map[string]core.Format{"n3:1": format09}
 	n.restart(t)
 	w.run(time.Minute)
 	if n.failed != nil || n.view == nil {
@@ -191,13 +191,13 @@ func (w *world) addJoiner(seeds ...string) *node {
 }
 
 func TestJoinerStopsBesideOlderCluster(t *testing.T) {
-	w, nodes := stoppedCluster(t, format08)
-	w.retired = map[string]core.Format{"n1:1": format08}
+	w, nodes := stoppedCluster(t, format09)
+	w.retired = map[string]core.Format{"n1:1": format09}
 	n := w.addJoiner("n1")
-	expectRefusal(t, w, n, olderThan09, stopAll)
+	expectRefusal(t, w, n, olderThan010, stopAll)
 
 	n.cfg.InMemory = true
-	if expectRefusal(t, w, n, olderThan09); strings.Contains(fmt.Sprint(n.failed), stopAll) {
+	if expectRefusal(t, w, n, olderThan010); strings.Contains(fmt.Sprint(n.failed), stopAll) {
 		t.Errorf("an in-memory cluster gets the advice: %v", n.failed)
 	}
 
@@ -210,7 +210,7 @@ func TestJoinerStopsBesideOlderCluster(t *testing.T) {
 func TestJoinerIgnoresRetiredSeed(t *testing.T) {
 	w, nodes := growCluster(t, 3)
 	nodes[0].crash()
-	w.retired = map[string]core.Format{"n1:1": format08}
+	w.retired = map[string]core.Format{"n1:1": format09}
 	n := w.addJoiner("n1", "n2")
 	n.restart(t)
 	w.run(time.Minute)
@@ -219,30 +219,30 @@ func TestJoinerIgnoresRetiredSeed(t *testing.T) {
 	}
 }
 
-// replaceBesideRetired plays the scenario replace-beside-0.8: an operator installs this release on n1, while n2 runs 0.8.
+// replaceBesideRetired plays the scenario replace-beside-0.9: an operator installs this release on n1, while n2 runs 0.9.
 func replaceBesideRetired(t *testing.T) string {
 	t.Helper()
-	w, nodes := stoppedCluster(t, format08)
-	w.retired = map[string]core.Format{"n2:1": format08}
+	w, nodes := stoppedCluster(t, format09)
+	w.retired = map[string]core.Format{"n2:1": format09}
 	nodes[0].restart(t)
 	w.run(time.Minute)
 	if nodes[0].cfg.Fenced {
-		return "n1 can neither work with n2 nor go back to 0.8"
+		return "n1 can neither work with n2 nor go back to 0.9"
 	}
 	return ""
 }
 
-// takeOverUnfenced plays the scenario take-over-unfenced: n1 starts alone on the disk of 0.8, so nothing can be decided.
+// takeOverUnfenced plays the scenario take-over-unfenced: n1 starts alone on the disk of 0.9, so nothing can be decided.
 func takeOverUnfenced(t *testing.T) string {
 	t.Helper()
-	w, nodes := stoppedCluster(t, format08)
+	w, nodes := stoppedCluster(t, format09)
 	nodes[0].restart(t)
 	w.run(time.Minute)
 	if nodes[0].view == nil {
 		t.Fatal("n1 does not serve")
 	}
 	if !nodes[0].cfg.Fenced {
-		return "0.8 would open the disk of n1, and misread its new records"
+		return "0.9 would open the disk of n1, and misread its new records"
 	}
 	return ""
 }

@@ -18,9 +18,6 @@ const (
 
 	// rollCallTries is how often a silent member is asked, because messages can be lost.
 	rollCallTries = 4
-
-	// oldHintDelay is how late a member of release 0.9 may show its first hint in its record.
-	oldHintDelay = 1200 * time.Millisecond
 )
 
 // rollCall asks all members for their records before a node may stop. The failure detector needs seconds to notice a crash or a
@@ -41,16 +38,12 @@ func (m *Machine) beginRollCall(now core.Now, q *clientop.Request, out *core.Out
 		refuseChange(q, contract.CodeOverloaded, "too many requests to stop a node are waiting; try again later", out)
 		return
 	}
-	begins := now.Mono
-	if p, ok := m.roster.Peer(q.Change.Nodes[0]); ok && p.Health.Format < core.FormatUndelivered {
-		begins += oldHintDelay
-	}
-	length := min(m.gossip.MessageTimeout(), (q.Deadline-begins)/2) // the voters need the other half
+	length := min(m.gossip.MessageTimeout(), (q.Deadline-now.Mono)/2) // the voters need the other half
 	if length <= 0 {
 		refuseChange(q, contract.CodeRefused, "the timeout is too short to ask the other nodes; use at least 2s", out)
 		return
 	}
-	m.rollCalls = append(m.rollCalls, &rollCall{request: q, begins: begins, ends: begins + length, askAt: begins, answered: map[id.Node]uint64{}})
+	m.rollCalls = append(m.rollCalls, &rollCall{request: q, begins: now.Mono, ends: now.Mono + length, askAt: now.Mono, answered: map[id.Node]uint64{}})
 }
 
 // noteRollCallAnswer notes a member's answer to a gossip request of this process.

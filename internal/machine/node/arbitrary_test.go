@@ -383,7 +383,7 @@ func (c *chaos) forgeRequest(n *chaosNode) {
 	key, guard, first := c.key(), n.view.Guard.Name, c.ballot()
 	guarded := kvstore.NewGuardedKey(kvstore.DefaultDatabase, key)
 	m := oneOf[core.Message](c,
-		&core.Apply{Key: key, Set: c.set(), Compare: c.chance(50)},
+		&core.Apply{Key: key, Set: c.set()},
 		&core.Slice{Items: []clientop.Item{{Key: key, Set: c.set()}, {Key: c.key(), Set: c.set()}}[:c.IntN(3)]},
 		&core.Hint{Key: key, Set: c.set(), Owner: oneOf(c, c.nodes...).id},
 		&core.Read{Key: key, Hints: c.chance(50), Write: c.writeID()},

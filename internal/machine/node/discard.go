@@ -115,7 +115,7 @@ func (d *Discard) planControl(store kvstore.Store, s *stored.State, self id.Node
 	}
 	if len(d.Hints) > 0 { // other owners may lack what the lost markers stood for
 		fill.Compared = 0
-		if core.Format(s.Decisions.Format) >= core.FormatLostHints {
+		if core.Format(s.Decisions.Format) >= core.FormatLostHints { // otherwise the disk's own release must still be able to read the record
 			// An owner may now have the only copy of a write, and must not stop before it has compared its partitions.
 			fill.LostHints = name
 		}

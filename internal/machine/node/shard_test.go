@@ -155,8 +155,8 @@ func TestLeavingNodeStoresNothing(t *testing.T) {
 	}
 }
 
-// An owner says what it had beside an overwrite, and which writes were replaced within the last minute.
-func TestOwnerAnswersWithWhatTheCoordinatorMisses(t *testing.T) {
+// An owner says which writes were replaced within the last minute.
+func TestOwnerNamesReplacedWrites(t *testing.T) {
 	b := newTestShard(controlOptions("a:1"), newLayout(t, "n1", "n2", "n3"))
 	key := newKey("k")
 	ask := func(m core.Message) core.Message {
@@ -171,12 +171,9 @@ func TestOwnerAnswersWithWhatTheCoordinatorMisses(t *testing.T) {
 	first := put(version.Siblings{}, "n2", 1)
 	second := put(first, "n2", 2)
 	for _, set := range []version.Siblings{first, second, second} {
-		if got, ok := ask(&core.Apply{Key: key, Set: set, Compare: true}).(*core.ReadReply); ok {
-			t.Errorf("a set that misses nothing is answered with %v", got.Set)
+		if got, ok := ask(&core.Apply{Key: key, Set: set}).(*core.Applied); !ok {
+			t.Errorf("a set is answered with %+v", got)
 		}
-	}
-	if got, ok := ask(&core.Apply{Key: key, Set: put(version.Siblings{}, "n3", 3), Compare: true}).(*core.ReadReply); !ok || !got.Set.Equal(second) {
-		t.Errorf("a set that misses a value is answered with %+v", got)
 	}
 	replaced := func(write byte) bool {
 		return ask(&core.Read{Key: key, Write: version.WriteID{write}}).(*core.ReadReply).Replaced != nil

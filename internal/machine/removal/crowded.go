@@ -6,19 +6,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/model/types"
-	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-const (
-	// maxCrowded limits the keys that wait for a round. A key above the limit is reported again by a later write.
-	maxCrowded = 1 << 12
-
-	// upgradeLives is how many of its oldest hidden lives a key keeps during an upgrade from release 0.9, and how many of its newest.
-	upgradeLives = 32
-)
+// maxCrowded limits the keys that wait for a round. A key above the limit is reported again by a later write.
+const maxCrowded = 1 << 12
 
 // crowdedKeys has the keys with many hidden lives, which cannot wait for the next search.
 type crowdedKeys struct {
@@ -63,15 +55,6 @@ func (rm *Remover) takeCrowded(now core.Now, out *core.Out) (p *partition, items
 func (rm *Remover) beginCrowded(now core.Now, out *core.Out) {
 	p, items := rm.takeCrowded(now, out)
 	if len(items) == 0 || !rm.view.Clock.MayDestroyAt(now) {
-		return
-	}
-	if rm.view.Agreed < core.FormatSilentMembers {
-		// Members of release 0.9 cannot be polled, and destroy such lives without asking anyone. This node does the same,
-		// though far later, or rate limiters would stop during the upgrade.
-		for _, item := range items {
-			bounds := expiry.MiddleLives(item.Set, int64(now.Wall), upgradeLives)
-			rm.local.RemoveVersions(item.Key, types.Removable([]version.Siblings{item.Set}, bounds), out)
-		}
 		return
 	}
 	r := &round{partition: p, kind: core.RoundLives, isUrgent: true}

@@ -22,7 +22,6 @@ type confirmedCuts struct {
 
 func (oldCuts) limit() int { return maxClocks }
 
-// dueSpans finds nothing before the members have agreed on core.FormatCuts, because no key has cuts then.
 func (oldCuts) dueSpans(_ core.Now, p ring.Partition) []span {
 	return []span{spanOf(p, kvstore.DueClock, kvstore.DueEntriesAndCuts, kvstore.DueCuts)}
 }

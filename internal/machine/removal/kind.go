@@ -39,9 +39,9 @@ func (rm *Remover) rulesOf(k core.RoundKind) kindRules {
 // dueSpans returns where the due index has the keys for a round of any kind. It returns none if such a round cannot run.
 func (rm *Remover) dueSpans(now core.Now, p *partition, k core.RoundKind) []span {
 	switch {
-	case k == core.RoundLives && rm.view.Agreed >= core.FormatSilentMembers:
+	case k == core.RoundLives:
 		return []span{spanOf(p.number, kvstore.DueHidden, 0, rm.expiredBy(now))}
-	case k == core.RoundLives, rm.layout == nil:
+	case rm.layout == nil:
 		return nil
 	}
 	return rm.rulesOf(k).dueSpans(now, p.number)

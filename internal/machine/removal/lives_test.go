@@ -210,21 +210,6 @@ func TestLivesAreRemovedDuringLayoutChange(t *testing.T) {
 	}
 }
 
-func TestLivesAreBoundedDuringUpgrade(t *testing.T) {
-	c := newSettled(t)
-	for _, m := range c.members {
-		v := *m.view
-		v.Agreed = core.FormatOldest
-		m.SetView(c.at(m), &v)
-	}
-	first := c.changeAtOwners(increment(), time.Nanosecond).Versions[0].Dot
-	c.run(time.Second)
-	most := c.countInWindows(3*upgradeLives, time.Second)
-	if most > 2*upgradeLives+10 || c.read(c.owners[0]).Versions[len(c.read(c.owners[0]).Versions)-2].Dot != first || count[*core.Poll](c) > 0 {
-		t.Errorf("the key has had %d lives, and is %v after %d polls", most, c.read(c.owners[0]), count[*core.Poll](c))
-	}
-}
-
 func TestExpiredSiblingsAreRemoved(t *testing.T) {
 	c := newSettled(t)
 	for range 30 {

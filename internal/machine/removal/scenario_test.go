@@ -377,10 +377,13 @@ func TestServeRefuses(t *testing.T) {
 		"key of another partition": {func(_ *core.Envelope, m *core.Confirm) {
 			m.Keys = []core.KeyDigest{{Key: newKey("of another partition")}}
 		}, core.RefusedInvalid},
+		"track of hidden lives": {func(e *core.Envelope, m *core.Confirm) {
+			e.Msg = &core.Track{Round: m.Round + 1, Members: m.Members, Kind: core.RoundLives}
+		}, core.RefusedInvalid},
 	} {
 		e, m := good, confirm
-		test.change(&e, &m)
 		e.Msg = &m
+		test.change(&e, &m)
 		c.owners[1].Serve(c.Time(), &e, &c.owners[1].out)
 		answer := c.owners[1].out.Sends[0].Msg
 		c.owners[1].out.Reset()

@@ -39,7 +39,10 @@ func (rm *Remover) refuse(e *core.Envelope) core.Refusal {
 	}
 	_, members, keys := fieldsOf(e.Msg)
 	isElsewhere := func(k core.KeyDigest) bool { return l.At(k.Key.Position()) != e.Partition }
+	track, isTrack := e.Msg.(*core.Track)
 	switch {
+	case isTrack && track.Kind == core.RoundLives: // such a round has no tracks
+		return core.RefusedInvalid
 	case l == nil || e.Stamp != stamp:
 		return core.RefusedBehind
 	case int(e.Partition) >= l.Partitions() || slices.ContainsFunc(keys, isElsewhere):
@@ -110,8 +113,6 @@ func (rm *Remover) mayRegainVersions(p ring.Partition) bool {
 // track begins a track, or returns its changes. k is the track of this round, or nil.
 func (rm *Remover) track(now core.Now, p ring.Partition, k *track, m *core.Track, out *core.Out) *core.Tracked {
 	switch {
-	case m.Kind == core.RoundLives: // the leader runs release 0.9, and gives up its round
-		return &core.Tracked{}
 	case m.Collect && k == nil:
 		return &core.Tracked{}
 	case m.Collect:

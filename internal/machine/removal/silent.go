@@ -77,10 +77,10 @@ func (r *round) noteQuiet(now core.Now, quiet time.Duration) {
 // wasQuietSince reports whether no participant has been in contact with a silent member since a time, by the latest answers.
 func (r *round) wasQuietSince(at time.Duration) bool { return len(r.silent) == 0 || r.contactAt < at }
 
-// hasSilent reports whether a member is down, and rounds may leave it out.
+// hasSilent reports whether a member is down.
 func (rm *Remover) hasSilent() bool {
 	isDown := func(p core.Peer) bool { return rm.sender.IsDown(p.ID) }
-	return rm.view.Agreed >= core.FormatSilentMembers && slices.ContainsFunc(rm.view.Peers, isDown)
+	return slices.ContainsFunc(rm.view.Peers, isDown)
 }
 
 // leaveOutSilent gives a round all members as participants, except for those that are down.

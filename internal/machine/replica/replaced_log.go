@@ -54,9 +54,7 @@ func (r *Replica) OpenReplaced(now core.Now, v *core.View, out *core.Out) {
 		r.loadReplaced(l, out)
 		r.replaced.turnAt = now.Mono + id.MaxMessageAge
 	}
-	survivesRestart := r.config.JournalBytes > 0
-	// Release 0.9 would never remove these records, and its doctor would report them as damage.
-	log.writes = survivesRestart && v.Agreed >= core.FormatStoredWriteIDs
+	log.writes = r.config.JournalBytes > 0 // otherwise the store does not survive a restart
 }
 
 // loadReplaced reads this shard's records, and those of starts with another number of shards.

@@ -24,7 +24,7 @@ func writeIDScenarios() []coretest.Scenario {
 func TestWriteIDScenarios(t *testing.T) { coretest.RunScenarios(t, writeIDScenarios()) }
 
 // startShard starts a shard of a node with a disk, and returns its view.
-func (h *harness) startShard(shard, shards int, agreed core.Format) *core.View {
+func (h *harness) startShard(shard, shards int) *core.View {
 	l, err := ring.Form(16, 1, []ring.Member{{ID: "a", Weight: 1}})
 	if err != nil {
 		h.t.Fatal(err)
@@ -32,7 +32,7 @@ func (h *harness) startShard(shard, shards int, agreed core.Format) *core.View {
 	h.out.Reset()
 	h.ids++
 	h.Replica = New(Config{Self: "a", Start: uint64(h.ids), Shard: shard, Shards: shards, JournalBytes: 1 << 20}, h.store)
-	v := &core.View{Self: "a", Agreed: agreed, Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseCopy}}
+	v := &core.View{Self: "a", Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseCopy}}
 	h.OpenReplaced(core.Now{}, v, &h.out)
 	return v
 }
@@ -69,7 +69,7 @@ func (h *harness) runUntil(end time.Duration) {
 func retryAfterRestart(t *testing.T) string {
 	const keys = 100
 	h := newHarness(t)
-	h.startShard(0, 1, core.FormatNewest)
+	h.startShard(0, 1)
 	for i := range 2 * keys {
 		if h.overwrite(fmt.Sprint(i/2), i); i%3 == 0 {
 			h.commit()
@@ -78,7 +78,7 @@ func retryAfterRestart(t *testing.T) string {
 	h.commit()
 	for _, shards := range []int{1, 3} {
 		for shard := range shards {
-			l := h.startShard(shard, shards, core.FormatNewest).ReadLayout()
+			l := h.startShard(shard, shards).ReadLayout()
 			h.ForgetReplaced(core.Now{Mono: id.MaxMessageAge}, &h.out)
 			for i := range keys {
 				key := fmt.Sprint(i)
@@ -95,7 +95,7 @@ func retryAfterRestart(t *testing.T) string {
 func storedIDsExpire(t *testing.T) string {
 	h := newHarness(t)
 	for start, shards := range []int{2, 1} {
-		h.startShard(shards-1, shards, core.FormatNewest)
+		h.startShard(shards-1, shards)
 		for i := range 50 {
 			h.overwrite("k", 50*start+i)
 		}
@@ -112,22 +112,12 @@ func storedIDsExpire(t *testing.T) string {
 
 func TestStoredIDsAreBounded(t *testing.T) {
 	h := newHarness(t)
-	h.startShard(0, 1, core.FormatNewest)
+	h.startShard(0, 1)
 	key := newKey("k").Data()
 	for range 3 * maxReplaced {
 		h.noteReplaced(key, []version.Version{{WriteID: version.WriteID{1}}}, nil, &h.out)
 	}
 	if h.runUntil(0); h.storedIDs() != 2*maxReplaced {
 		t.Errorf("%d IDs are stored; want %d", h.storedIDs(), 2*maxReplaced)
-	}
-}
-
-func TestNoIDsAreStoredBeforeTheAgreement(t *testing.T) {
-	h := newHarness(t)
-	h.startShard(0, 1, core.FormatOldest)
-	h.overwrite("k", 1)
-	h.overwrite("k", 2)
-	if h.commit(); h.storedIDs() != 0 || !h.overwrite("k", 1) {
-		t.Errorf("%d IDs are stored; want them only in memory", h.storedIDs())
 	}
 }

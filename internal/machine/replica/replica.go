@@ -156,18 +156,11 @@ func (r *Replica) dropped(key kvstore.Key) version.Clock {
 // nothing, if the set breaks an invariant or the node has no space for it. If the store
 // fails, it sets out.Failed and refuses nothing.
 func (r *Replica) Apply(key kvstore.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal) {
-	_, batch, why = r.Merge(key, set, out)
-	return batch, why
-}
-
-// Merge is Apply, and also returns the set that the replica had.
-func (r *Replica) Merge(key kvstore.Key, set version.Siblings, out *core.Out) (had version.Siblings, batch uint64, why core.Refusal) {
 	rec, _, batch, ok := r.load(key.Data(), out)
 	if !ok {
-		return had, 0, 0
+		return 0, 0
 	}
-	batch, why = r.merge(key, rec, batch, set, out)
-	return rec.set, batch, why
+	return r.merge(key, rec, batch, set, out)
 }
 
 // Complete returns the whole set of a message that may have only a difference; see core.Apply. ok is false if the replica

@@ -35,7 +35,7 @@ type GuardedValue struct {
 	// Version grows with each change of the key, also after it was gone. It is below 2^63, and 0 if the key does not exist.
 	Version uint64
 	// Removed is only set if the key does not exist. It is the version of its latest write, for as long as the owners keep its record,
-	// and otherwise 0. They note it from format 22 on. A write ignores it.
+	// and otherwise 0. A write ignores it.
 	Removed uint64
 	// Stamp is only set in the result of a GuardedStep. It changes with the version, but also with each delete, expiry, hold and abort.
 	Stamp uint64

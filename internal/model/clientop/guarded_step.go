@@ -40,7 +40,7 @@ type GuardedStep struct {
 	// Large says that the attempt has more than SmallTransactionKeys, or a value above MaxTransactionBytes. Other requests then wait
 	// longer for it.
 	Large bool
-	// AnySize lets a ReadStep or WaitStep get a value above MaxTransactionBytes. It needs the message format 22.
+	// AnySize lets a ReadStep or WaitStep get a value above MaxTransactionBytes.
 	AnySize bool
 
 	// The other keys are in the same database.

@@ -45,7 +45,7 @@ type Out struct {
 	// durable and beside later ones. Until they are durable, each read or write between their first and last key waits. Then
 	// the shard is told. It has one ingest at a time, as the last effect of a drain.
 	Ingest []kvstore.Write
-	// Fence, from Control, makes releases up to 0.9 refuse the data directory. That must be durable before any other effect.
+	// Fence, from Control, makes all earlier releases refuse the data directory. That must be durable before any other effect.
 	Fence bool
 	// Sync says that the batch must be committed with Sync, whatever the settings say.
 	Sync        bool

@@ -43,7 +43,7 @@ type (
 		Start   uint64
 		BeginBy time.Duration
 		Peeks   bool // as in Guarded
-		// Allowance is the size of the largest value whose data a read gets; 0: any. It needs FormatOmittedValues.
+		// Allowance is the size of the largest value whose data a read gets; 0: any.
 		Allowance int
 	}
 	// Proposed has the result of a Propose, as in Guarded. With any other code, another node may still succeed.
@@ -99,7 +99,7 @@ type (
 		LostPromise bool
 		// Sealed is a ballot up to which no state of the partition is decided that the owner lacks; 0: there is none.
 		Sealed Ballot
-		// Start and Clock are as in Proposed. Release 0.9 sends neither.
+		// Start and Clock are as in Proposed.
 		Start uint64
 		Clock time.Duration
 	}
@@ -128,8 +128,7 @@ type (
 		// has forwarded with this request ID.
 		DataOf    ReqID
 		DataStart uint64
-		// KeepsData says that State lacks its data too. The receiver refuses it unless its own value has the same version. It needs
-		// FormatOmittedValues.
+		// KeepsData says that State lacks its data too. The receiver refuses it unless its own value has the same version.
 		KeepsData bool
 	}
 	// Accepted answers an Accept.
@@ -163,7 +162,7 @@ type (
 		// power of two up to MaxSpanParts.
 		Parts uint8
 		// Outbids, unless it is 0, first asks for a promise above this ballot for all keys of the partition. With Seals, the owner also
-		// stores it as Prepared.Sealed. Both need the format 22.
+		// stores it as Prepared.Sealed.
 		Outbids Ballot
 		Seals   bool
 	}

@@ -72,9 +72,6 @@ type (
 	Apply struct {
 		Key kvstore.Key
 		Set version.Siblings
-		// Compare comes only from release 0.9. It asks for a ReadReply instead of Applied if the replica had anything that Set lacks. It has the
-		// replica's set from before the merge.
-		Compare bool
 		// Whole is 0 unless Set has only the difference that a write has made. Then it is the DigestOf the whole set, and
 		// the receiver answers RefusedDifference unless its merge has this digest.
 		Whole uint64
@@ -83,7 +80,6 @@ type (
 	}
 	// Applied says that the replica durably stores the set of an Apply, or newer versions.
 	Applied struct {
-		Unfilled bool // as in ReadReply; only set if the Apply has asked to compare
 		// Rate is how many bytes a second the background work that has asked may move, for the sake of the sender's clients.
 		// It is 0 for other requests.
 		Rate int64
@@ -123,7 +119,7 @@ type (
 		// Hints asks a fallback for the hint that it has of the key, instead of its replica.
 		Hints bool
 		// Head asks for an excerpt without the data of whole values above clientop.HeadBytes. Allowance is the size of the largest set
-		// that the answer may have; 0: any. Both need FormatOmittedValues.
+		// that the answer may have; 0: any.
 		Head      bool
 		Allowance int32
 		// Write asks whether a version of this write was replaced lately. It is zero except for repeated writes.
@@ -438,16 +434,13 @@ func (m *Forward) SetArgument(b []byte) (err error) {
 	return err
 }
 
-var appliedFilled, appliedUnfilled = Applied{}, Applied{Unfilled: true} //nolint:gochecknoglobals // constants of a struct type
+var appliedWithoutRate Applied //nolint:gochecknoglobals // a constant of a struct type
 
 // AppliedWith returns the answer to an Apply. Without a rate it does not allocate, because each replica sends one for
 // each write. The caller must not change it.
-func AppliedWith(unfilled bool, rate int64) *Applied {
-	switch {
-	case rate != 0:
-		return &Applied{Unfilled: unfilled, Rate: rate}
-	case unfilled:
-		return &appliedUnfilled
+func AppliedWith(rate int64) *Applied {
+	if rate != 0 {
+		return &Applied{Rate: rate}
 	}
-	return &appliedFilled
+	return &appliedWithoutRate
 }

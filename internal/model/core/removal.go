@@ -9,9 +9,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// FormatSilentMembers is the format from which rounds can leave out members that are down, and remove lives without waiting.
-const FormatSilentMembers Format = 22
-
 // RoundKind says what a removal round removes. The numbers are part of Track.
 type RoundKind uint8
 
@@ -20,8 +17,8 @@ const (
 	RoundKeys         RoundKind = iota // whole keys, which were deleted or have expired
 	RoundIdleClocks                    // all clock entries without a version, from keys that do not change
 	RoundActiveClocks                  // clock entries of ended actors, even from keys that change
-	RoundLives                         // hidden lives; such a round has no Track, unless release 0.9 leads it
-	RoundCuts                          // cuts, even from keys that change; only with FormatCuts
+	RoundLives                         // hidden lives; such a round has no Track
+	RoundCuts                          // cuts, even from keys that change
 	RoundKinds                         // the number of kinds
 )
 
@@ -36,7 +33,7 @@ type (
 		Kind        RoundKind
 		FilterBytes int // 1 to MaxFilterBytes
 		Collect     bool
-		// Silent has the members that the round leaves out, because they are down. It needs FormatSilentMembers.
+		// Silent has the members that the round leaves out, because they are down.
 		Silent []id.Node
 	}
 	// Tracked describes a holder's track of a round.
@@ -74,7 +71,7 @@ type (
 	// Forgotten lists the keys that the owner has left as they were, as ascending indexes into Forget.Keys.
 	Forgotten struct{ Except []uint32 }
 
-	// Poll asks a member for its copies of some keys, unless they have the leader's digest. It needs FormatSilentMembers.
+	// Poll asks a member for its copies of some keys, unless they have the leader's digest.
 	// Reply: Polled.
 	Poll struct {
 		Members uint64

@@ -21,7 +21,7 @@ const (
 // Undelivered says for which owners and partitions a node has hints or markers. Members gossip it, so that reads can ask for writes
 // that the owners still lack. It has a fixed size, so it may name owners and partitions that have none. It never omits any.
 type Undelivered struct {
-	// Known is false for a node that has just started, or runs release 0.9. Such a node may have any hints.
+	// Known is false for a node that has just started. Such a node may have any hints.
 	Known bool
 	// Unowned is set if the node has keys that it does not own. Its markers may stand for these.
 	Unowned bool

@@ -18,7 +18,7 @@ func TestUndeliveredSurvivesItsEncoding(t *testing.T) {
 	}
 }
 
-// A member of release 0.9 says only whether it has any hints.
+// A member without a summary says only whether it has any hints.
 func TestMemberWithoutSummaryMayHoldAnyHints(t *testing.T) {
 	m := Member{}
 	if !m.MayHoldHints() || !m.Undelivered.MayHavePartition(1) || !m.Undelivered.MayHaveOwner("n2") {

@@ -25,16 +25,6 @@ func (k *Key) CountHidden(at int64) (n int) {
 	return n
 }
 
-// MiddleLives returns the bounds that leave a key its oldest and its newest hidden lives, n of each.
-func MiddleLives(set version.Siblings, at int64, n int) Bounds {
-	k := collect(set, true, nil)
-	hidden := k.Expiries(nil, at)
-	if len(hidden) <= 2*n {
-		return Bounds{}
-	}
-	return Bounds{BornAfter: hidden[n-1] - 1, ExpiredBy: hidden[len(hidden)-n-1]}
-}
-
 // Removable returns the versions of the lives that have expired in all copies of a key, and in their merge. The first copy is that of
 // the node that removes them. A life stays if it has a version for which isNeeded returns true.
 func Removable(copies []version.Siblings, merged version.Siblings, b Bounds, isNeeded func(*version.Version) bool) version.Clock {

@@ -27,8 +27,9 @@
 //
 // No tool demands the remaining steps:
 //
-//  6. Older nodes take the kind for an unreadable hash. Let its commands create it only when exec.Env.Agreed has a message format that
-//     those nodes lack, and note the first byte in /contributing/formats.md.
+//  6. Older nodes take the kind for an unreadable hash. Let its commands create it only when the members have agreed on a message
+//     format that those nodes lack: pass runtime.Runtime.Agreed to exec.Env through schedule.Limits, and compare it with a new constant
+//     in package core. Note the first byte in /contributing/formats.md.
 //  7. Add a key of the kind to /test/compat/record/guarded.go and /test/internal/released/guarded.go, so that later releases must read it.
 //  8. Name the kind in the comments of the fields Type in server/httpapi/keycontent.go and server/sizes/report.go, in the import's help in
 //     /cmd/dynamo/internal/data, and in /docs/redis.md. Then run make docs.

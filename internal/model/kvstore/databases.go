@@ -16,7 +16,7 @@ const (
 	OrdinaryDatabase Database = 0
 	// DefaultDatabase has the guarded keys of requests that name no database.
 	DefaultDatabase Database = 1
-	// GuardedZero is the database that Redis clients of a new cluster know as 0. Release 0.9 cannot read its keys.
+	// GuardedZero is the database that Redis clients of a new cluster know as 0.
 	GuardedZero Database = MaxDatabase
 )
 

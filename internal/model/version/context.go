@@ -34,7 +34,7 @@ type Context struct {
 func NewContext(key []byte, c Clock) Context { return ContextAt(xxhash.Sum64(key), c) }
 
 // ContextAt returns a context for the key with this xxhash. It is also the key's position in the
-// hash space. A context has no cuts: they would make tokens long, and clients of release 0.9 could not decode them.
+// hash space. A context has no cuts: they would make tokens long, and older Go clients could not decode them.
 func ContextAt(keyHash uint64, c Clock) Context { return Context{Clock: c.WithoutCuts(), key: keyHash} }
 
 // IsZero reports whether c is the zero Context.

@@ -15,7 +15,7 @@ import (
 // That is no failure, so the next connection may follow at once.
 var ErrFinished = errors.New("the peer has closed the connection")
 
-// OlderReleaseError means that a peer runs a release before 0.9. It gets no messages, because it could misread them.
+// OlderReleaseError means that a peer runs a release before 0.10. It gets no messages, because it could misread them.
 type OlderReleaseError struct {
 	// Format is the newest format that the peer reads. It is 0 if the peer has answered like release 0.1, which may also
 	// mean that it is some other HTTP server.

@@ -67,7 +67,7 @@ func TestBrokenConnectionIsDialledOnceMore(t *testing.T) {
 	}
 }
 
-// A release before 0.9 could misread a message. Release 0.1 sends no format, and counts as format 1.
+// A release before 0.10 could misread a message. Release 0.1 sends no format, and counts as format 1.
 func TestOlderReleaseGetsNoMessages(t *testing.T) {
 	for hello, want := range map[core.Format][]core.Format{0: {1}, core.FormatOldest - 1: {core.FormatOldest - 1}, core.FormatOldest: nil} {
 		synctest.Test(t, func(t *testing.T) {

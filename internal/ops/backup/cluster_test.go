@@ -68,7 +68,7 @@ func newCluster(t testing.TB, number uint64, partitions int) *cluster {
 		s := httpapi.New(httpapi.Options{
 			Backend: c, Logger: slog.New(slog.DiscardHandler),
 			Limits: rules.Limits{
-				Replicas: func() int { return 1 }, Agreed: func() core.Format { return core.FormatNewest }, MaxValueBytes: 1 << 20, Timeout: time.Minute,
+				Replicas: func() int { return 1 }, MaxValueBytes: 1 << 20, Timeout: time.Minute,
 			},
 		})
 		h := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -230,7 +230,7 @@ func (r *restoring) batches(records iter.Seq[Record]) iter.Seq[batch] {
 
 // write has a node write records. The batch then has those that another node may still write.
 func (r *restoring) write(ctx context.Context, addr string, b *batch) error {
-	done, err := r.send(ctx, addr, b.records, r.Replace, r.DryRun)
+	done, err := r.send(ctx, addr, b.records)
 	if refused, ok := errors.AsType[*answerError](err); ok && len(b.records) == 1 && refused.code == contract.CodeTooLarge.String() {
 		r.count(&Restored{}, 0, []FailedKey{NewFailedKey(b.records[0].Name(), refused.code, refused.message)})
 		return nil
@@ -238,20 +238,16 @@ func (r *restoring) write(ctx context.Context, addr string, b *batch) error {
 	if err != nil {
 		return err
 	}
-	different, err := r.findDifferent(ctx, addr, b.records, done)
-	if err != nil {
-		return err
-	}
-	return r.sort(addr, b, done, different)
+	return r.sort(addr, b, done, findDifferent(b.records, done))
 }
 
 // send sends records to a node, and returns its answer.
-func (r *restoring) send(ctx context.Context, addr string, records []Record, replace, dryRun bool) (*Restored, error) {
+func (r *restoring) send(ctx context.Context, addr string, records []Record) (*Restored, error) {
 	query := url.Values{}
-	if replace {
+	if r.Replace {
 		query.Set("replace", "true")
 	}
-	if dryRun {
+	if r.DryRun {
 		query.Set("dry_run", "true")
 	}
 	answer, err := r.Nodes.ask(ctx, addr, RestorePath, query, r.Prefix, r.codec.AppendBlock(nil, &Block{Records: records}))

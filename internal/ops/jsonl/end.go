@@ -16,7 +16,6 @@ const moreField = `"more":true`
 // "total", and each other line gets "more":true. So it holds back one line.
 type marker struct {
 	out   io.Writer
-	off   bool // write the lines as they are
 	held  []byte
 	lines uint64
 	bytes int64 // that were written
@@ -41,7 +40,7 @@ func (m *marker) end(complete bool) error {
 // write writes the held line, if there is one, with a further field.
 func (m *marker) write(field string) error {
 	line := m.held
-	if line != nil && !m.off {
+	if line != nil {
 		line = append(bytes.TrimSuffix(line, []byte("}\n")), ","+field+"}\n"...)
 	}
 	n, err := m.out.Write(line)

@@ -11,9 +11,9 @@ import (
 )
 
 // exportOf returns the lines of an export of three keys, whose reading has this result.
-func exportOf(t *testing.T, unmarked bool, partial int, failure error) []string {
+func exportOf(t *testing.T, partial int, failure error) []string {
 	var out strings.Builder
-	e, err := Export(&ExportOptions{Unmarked: unmarked, Progress: func(backup.Progress) {}, Read: func(each func(*backup.Block) error) (int, error) {
+	e, err := Export(&ExportOptions{Progress: func(backup.Progress) {}, Read: func(each func(*backup.Block) error) (int, error) {
 		for _, key := range []string{"a", "b", "c"} {
 			if err := each(&backup.Block{Records: []backup.Record{{Key: kvstore.NewKey(key), Values: []backup.Value{{Data: []byte("v")}}}}}); err != nil {
 				return 0, err
@@ -28,9 +28,9 @@ func exportOf(t *testing.T, unmarked bool, partial int, failure error) []string 
 }
 
 func TestExportProvesItsEnd(t *testing.T) {
-	whole, old := exportOf(t, false, 0, nil), exportOf(t, true, 0, nil)
-	if len(whole) != 3 || old[2] != `{"key":"c","value":"v"}`+"\n" {
-		t.Fatalf("the exports have %q and %q", whole, old)
+	whole, old := exportOf(t, 0, nil), []string{`{"key":"a","value":"v"}`, `{"key":"b","value":"v"}`}
+	if len(whole) != 3 {
+		t.Fatalf("the export has %q", whole)
 	}
 	for name, tt := range map[string]struct {
 		lines    []string
@@ -40,8 +40,8 @@ func TestExportProvesItsEnd(t *testing.T) {
 		"in another order":      {slices.Concat(whole[2:], whole[:2]), true},
 		"joined":                {slices.Concat(whole, old, whole), true},
 		"of an older release":   {old, true},
-		"interrupted":           {exportOf(t, false, 0, errors.New("no quorum")), false},
-		"from too few owners":   {exportOf(t, false, 1, nil), false},
+		"interrupted":           {exportOf(t, 0, errors.New("no quorum")), false},
+		"from too few owners":   {exportOf(t, 1, nil), false},
 		"without its end":       {whole[:2], false},
 		"without its start":     {whole[1:], false},
 		"joined with a cut one": {slices.Concat(whole[:1], whole), false},

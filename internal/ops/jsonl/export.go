@@ -26,7 +26,6 @@ type ExportOptions struct {
 	Prefix     []byte // of the keys to export
 	Datacentre string // that Read uses
 	Database0  string // the meaning of Redis database 0 that the lines record; empty: none
-	Unmarked   bool   // omit the fields that prove the end, which release 0.9 cannot import
 	Progress   func(backup.Progress)
 }
 
@@ -44,7 +43,7 @@ type Exported struct {
 // Export writes a line for each key, in no particular order.
 func Export(o *ExportOptions, to io.Writer) (e Exported, err error) {
 	out, partitions := bufio.NewWriterSize(to, bufferBytes), 0
-	lines := &marker{out: out, off: o.Unmarked}
+	lines := &marker{out: out}
 	e.Datacentre = o.Datacentre
 	e.Partial, err = o.Read(func(b *backup.Block) error {
 		for i := range b.Records {

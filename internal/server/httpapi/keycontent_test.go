@@ -12,7 +12,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -42,7 +41,6 @@ func (k *oneGuardedKey) Do(_ context.Context, q *clientop.Request, _ time.Durati
 func callConsole(t *testing.T, b rules.Backend, method, target, body, ifMatch string) *httptest.ResponseRecorder {
 	t.Helper()
 	s := withConsole(newServer(b), 0)
-	s.Limits.Agreed = func() core.Format { return core.FormatNewest }
 	r, w := httptest.NewRequestWithContext(t.Context(), method, target, strings.NewReader(body)), httptest.NewRecorder()
 	if ifMatch != "" {
 		r.Header.Set(headerIfMatch, ifMatch)

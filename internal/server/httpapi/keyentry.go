@@ -83,7 +83,7 @@ func (s *Server) applyEntryChange(key []byte, v *clientop.GuardedValue, change *
 	if line != "" {
 		return none, rules.Invalidf("%s", strings.TrimPrefix(line, "ERR "))
 	}
-	changed, reply := command.Apply(*v, exec.Env{Now: time.Now().UnixNano(), MaxBytes: s.Limits.MaxValueBytes, Agreed: s.Limits.Agreed()})
+	changed, reply := command.Apply(*v, exec.Env{Now: time.Now().UnixNano(), MaxBytes: s.Limits.MaxValueBytes})
 	if reply.Kind == exec.KindError {
 		return none, rules.Invalidf("%s", strings.TrimPrefix(string(reply.Data), "ERR "))
 	}

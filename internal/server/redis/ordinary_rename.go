@@ -7,7 +7,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -51,26 +50,15 @@ func rename(c *call, args [][]byte) {
 
 // removeFound deletes exactly what a read has found. What other clients have written since is not in the copy, so it stays.
 func (r *request) removeFound(found version.Siblings) {
-	if found.HasCounts() && !r.call.session.server.allowsCounts() {
-		// A node of release 0.9 would ignore the counts. One concurrent increment would then leave its node's whole total under
-		// both names.
-		r.remove(false)
-		return
-	}
 	r.again(r.replacing(&clientop.Request{Op: clientop.OpDelete}, found))
 }
 
 // replacing completes a write of the request's key, so that it replaces what a read has found.
 func (r *request) replacing(q *clientop.Request, found version.Siblings) *clientop.Request {
 	q.Key, q.Context, q.HasContext = r.Key, found.Clock, true
-	if r.call.session.server.allowsCounts() {
-		q.Counts = types.CountsOf(found, false, id.MaxValueBytes)
-	}
+	q.Counts = types.CountsOf(found, false, id.MaxValueBytes)
 	return q
 }
-
-// allowsCounts reports whether all members understand version.Counts.
-func (s *Server) allowsCounts() bool { return s.Agreed == nil || s.Agreed() >= core.FormatCounts }
 
 // step starts a request for a key, waits for it, and reports whether it has succeeded. It starts none after a failure. Only a
 // handler may call it.

@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
@@ -45,8 +44,6 @@ type Options struct {
 	SincePause  rules.SincePause  // may be nil
 	Logger      *slog.Logger
 	MaxClients  int // the connections that the node accepts, for INFO
-	// Agreed returns the format that all members read; nil: the newest one.
-	Agreed func() core.Format
 	// Database0 returns what clients get as database 0, if the node knows that; nil: ordinary keys. All other options have the
 	// numbers of the stored databases.
 	Database0 func() (meaning decision.Meaning, known bool)

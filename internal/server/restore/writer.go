@@ -11,7 +11,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
@@ -314,21 +313,17 @@ func (w *Writer) checkValues(values []backup.Value) *rules.Refused {
 // checkGuarded is checkValues for a guarded key.
 func (w *Writer) checkGuarded(r *backup.Record) *rules.Refused {
 	v := r.Values[0].Guarded()
-	maxBytes := max(w.Limits.MaxValueBytes, clientop.SmallGuardedBytes) // each release restores small values, whatever its setting
 	if !v.Kind().IsCollection() {
+		maxBytes := max(w.Limits.MaxValueBytes, clientop.SmallGuardedBytes) // each release restores small values, whatever its setting
 		if len(v.Data) > maxBytes {
 			return w.tooLarge(len(v.Data))
 		}
 		return nil
 	}
-	maxEntries, until := types.MaxFields, " until all nodes have been upgraded"
-	if w.Limits.Agreed() >= core.FormatLargeCollections {
-		maxBytes, maxEntries, until = clientop.MaxGuardedBytes, clientop.MaxGuardedEntries, ""
-	}
 	entries := v.Kind().Len(v.Data) // 0 for an encoding that this release cannot read, so such a key is restored as it is
-	if len(v.Data) > maxBytes || entries > maxEntries {
+	if len(v.Data) > clientop.MaxGuardedBytes || entries > clientop.MaxGuardedEntries {
 		return &rules.Refused{Code: contract.CodeTooLarge, Message: fmt.Sprintf("a set, hash or sorted set has %d bytes and %d members or fields; "+
-			"the limits are %d and %d%s", len(v.Data), entries, maxBytes, maxEntries, until)}
+			"the limits are %d and %d", len(v.Data), entries, clientop.MaxGuardedBytes, clientop.MaxGuardedEntries)}
 	}
 	return nil
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
@@ -65,19 +64,15 @@ func TestLimitsOfGuardedKeys(t *testing.T) {
 		return backup.Value{Type: types.Map, Data: kinds.EncodeFields(fields)}
 	}
 	for i, tt := range []struct {
-		agreed core.Format
-		value  backup.Value
-		want   string // in the refusal
+		value backup.Value
+		want  string // in the refusal
 	}{
-		{core.FormatNewest, hash(clientop.MaxGuardedEntries, 150), ""},
-		{core.FormatNewest, hash(clientop.MaxGuardedEntries+1, 0), "the limits are 16777216 and 100000"},
-		{core.FormatNewest, hash(1, clientop.MaxGuardedBytes), "the limits are 16777216 and 100000"},
-		{core.FormatNewest, backup.Value{Data: make([]byte, 1<<20+1)}, "max-value-bytes"},
-		{core.FormatOldest, hash(types.MaxFields, 90), ""},
-		{core.FormatOldest, hash(types.MaxFields+1, 0), "until all nodes have been upgraded"},
-		{core.FormatOldest, hash(1, 1<<20), "until all nodes have been upgraded"},
+		{hash(clientop.MaxGuardedEntries, 150), ""},
+		{hash(clientop.MaxGuardedEntries+1, 0), "the limits are 16777216 and 100000"},
+		{hash(1, clientop.MaxGuardedBytes), "the limits are 16777216 and 100000"},
+		{backup.Value{Data: make([]byte, 1<<20+1)}, "max-value-bytes"},
 	} {
-		w := Writer{Limits: rules.Limits{MaxValueBytes: 1 << 20, Agreed: func() core.Format { return tt.agreed }}}
+		w := Writer{Limits: rules.Limits{MaxValueBytes: 1 << 20}}
 		err := w.checkGuarded(&backup.Record{Database: 1, Values: []backup.Value{tt.value}})
 		if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Message, tt.want) {
 			t.Errorf("case %d: the error is %v; want %q", i, err, tt.want)

@@ -68,8 +68,6 @@ func explainGuarded(op clientop.Op, r clientop.Result, ifUnknown string) string 
 		}
 	case contract.CodeQuorum:
 		message = contract.CodeNoMajority.Info().Message
-	case contract.CodeInvalidRequest: // shards have only this reason
-		message = "guarded database 0 does not exist until the upgrade from release 0.9 is complete; use a database from 1 to 15"
 	case contract.CodeStorageFull:
 		message = "too few owners of the guarded key have space{outcome}"
 	case contract.CodeWrongType:

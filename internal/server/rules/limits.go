@@ -7,7 +7,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -25,11 +24,10 @@ const KeysTimeout = 30 * time.Second
 
 // Limits says which requests a node accepts from clients, over any protocol.
 type Limits struct {
-	Replicas      func() int         // returns the cluster's N; r and w must be between 1 and N
-	Partitions    func() int         // returns the cluster's number of them, or 0 if the node has no cluster yet
-	Agreed        func() core.Format // returns the format that all members read, on which the limits of guarded collections depend
-	MaxValueBytes int                // largest value, in bytes
-	Timeout       time.Duration      // of requests that set none; see DefaultTimeout
+	Replicas      func() int    // returns the cluster's N; r and w must be between 1 and N
+	Partitions    func() int    // returns the cluster's number of them, or 0 if the node has no cluster yet
+	MaxValueBytes int           // largest value, in bytes
+	Timeout       time.Duration // of requests that set none; see DefaultTimeout
 }
 
 // DefaultTimeout returns the timeout of a request that sets none. Writes of large values get more

@@ -11,28 +11,22 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
-// withOversized is withSteps for a cluster with a format, in which the keys that begin with "big" have oversized values. It checks
+// withOversized is withSteps for a cluster in which the keys that begin with "big" have oversized values. It checks
 // that no attempt gets more than two of them.
-func withOversized(t *testing.T, format core.Format, test func(t *testing.T, l *stepLog)) {
+func withOversized(t *testing.T, test func(t *testing.T, l *stepLog)) {
 	t.Helper()
 	big := &clientop.GuardedValue{Type: types.Value, Version: 1, Data: make([]byte, clientop.MaxTransactionBytes+1)}
 	withSteps(t, func(t *testing.T, l *stepLog) {
-		l.agreed = format
 		sent := map[uint64]map[string]bool{} // by attempt
 		l.answer = func(key string, s *clientop.GuardedStep) clientop.Result {
 			switch {
-			case s.AnySize && format < core.FormatLargeCollections:
-				t.Errorf("the read of %s has a field that older nodes do not know", key)
 			case !strings.HasPrefix(key, "big") || s.Kind != clientop.ReadStep:
 				return clientop.Result{}
-			case format < core.FormatOmittedValues:
-				return clientop.NotExecuted(contract.CodeSetTooLarge)
 			case !s.AnySize:
 				return clientop.Result{Code: contract.CodeOK, Guarded: new(big.Within(clientop.SmallReadBytes))}
 			case sent[s.ID] == nil:
@@ -49,28 +43,24 @@ func withOversized(t *testing.T, format core.Format, test func(t *testing.T, l *
 
 func TestJobHasUpToTwoOversizedValues(t *testing.T) {
 	many := strings.Join(numbered("k%d", 2*schedule.MaxStepsAtOnce), " ")
-	for format, refused := range map[core.Format]map[string]bool{
-		core.FormatOldest: {"a b": false, "a big1": true},
-		core.FormatNewest: {
-			"a b": false, "a big1": false, "a big1 big2": false, "a big1 big2 big3": true, "big4 big5 " + many: false, "big4 big5 big6 " + many: true,
-		},
-	} {
-		withOversized(t, format, func(t *testing.T, l *stepLog) {
-			for keys := range refused {
-				l.add("strlen", keys)
-			}
-			l.runner.Wait()
-			for keys, want := range refused {
-				if r := l.results[keys]; r.Code != contract.CodeOK || r.Reply.Aborts != want {
-					t.Errorf("format %d: the job for %.20s ends with %v, %q", format, keys, r.Code, r.Reply.Data)
-				}
-			}
-		})
+	refused := map[string]bool{
+		"a b": false, "a big1": false, "a big1 big2": false, "a big1 big2 big3": true, "big4 big5 " + many: false, "big4 big5 big6 " + many: true,
 	}
+	withOversized(t, func(t *testing.T, l *stepLog) {
+		for keys := range refused {
+			l.add("strlen", keys)
+		}
+		l.runner.Wait()
+		for keys, want := range refused {
+			if r := l.results[keys]; r.Code != contract.CodeOK || r.Reply.Aborts != want {
+				t.Errorf("the job for %.20s ends with %v, %q", keys, r.Code, r.Reply.Data)
+			}
+		}
+	})
 }
 
 func TestJobsWithManyOversizedValuesKeepTheirOrder(t *testing.T) {
-	withOversized(t, core.FormatNewest, func(t *testing.T, l *stepLog) {
+	withOversized(t, func(t *testing.T, l *stepLog) {
 		jobs := slices.Concat([]string{"shared a"}, numbered("shared big%d", 7), []string{"shared b"})
 		l.run("strlen", jobs...)
 		if !slices.Equal(l.ended, jobs) {
@@ -113,18 +103,16 @@ func TestJobsWithLargeValuesGetMoreTime(t *testing.T) {
 func TestPreviewFindsOversizedValues(t *testing.T) {
 	const calls = 3
 	const source = "local n = redis.call('incr', KEYS[1]) return redis.call('strlen', 'big' .. n)"
-	for format, isRefused := range map[core.Format]bool{core.FormatOldest: true, core.FormatNewest: false} {
-		withOversized(t, format, func(t *testing.T, l *stepLog) {
-			l.runScripts(t, source, calls)
-			for i := range calls {
-				r := l.results[strconv.Itoa(i)]
-				hasRead := r.Reply.Number == clientop.MaxTransactionBytes+1
-				if r.Code != contract.CodeOK || r.Reply.Aborts != isRefused || hasRead == isRefused {
-					t.Errorf("format %d: call %d ends with %v, %d and %q", format, i, r.Code, r.Reply.Number, r.Reply.Data)
-				}
+	withOversized(t, func(t *testing.T, l *stepLog) {
+		l.runScripts(t, source, calls)
+		for i := range calls {
+			r := l.results[strconv.Itoa(i)]
+			hasRead := r.Reply.Number == clientop.MaxTransactionBytes+1
+			if r.Code != contract.CodeOK || r.Reply.Aborts || !hasRead {
+				t.Errorf("call %d ends with %v, %d and %q", i, r.Code, r.Reply.Number, r.Reply.Data)
 			}
-		})
-	}
+		}
+	})
 }
 
 // fetches counts the reads that get the data of a value.
@@ -140,7 +128,6 @@ func withMegabytes(t *testing.T, test func(t *testing.T, l *stepLog, f *fetches)
 	stored := clientop.GuardedValue{Type: types.Value, Version: 1, Data: make([]byte, 1<<20)}
 	withSteps(t, func(t *testing.T, l *stepLog) {
 		f := new(fetches)
-		l.agreed = core.FormatNewest
 		l.runner.memory = rules.NewBudget(16 << 20).NewMemory(rules.MaxHeldBytes)
 		l.runner.options.Backend = coretest.Backend(func(q *clientop.Request, left time.Duration) clientop.Result {
 			r := l.do(q, left)

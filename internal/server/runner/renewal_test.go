@@ -34,7 +34,7 @@ func TestKeepWatching(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := &register{}
-			limits := schedule.Limits{Timeout: timeout, Agreed: func() core.Format { return core.FormatNewest }}
+			limits := schedule.Limits{Timeout: timeout}
 			r.runner = New(Options{Backend: coretest.Backend(r.do), Limits: limits})
 			w := &exec.Watch{Key: []byte("k")}
 			r.runner.Go(r.runner.Add(&schedule.Job{Command: w.Begin(), Database: database, Done: func(schedule.Result) {}}))

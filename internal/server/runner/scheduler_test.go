@@ -15,7 +15,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
@@ -25,7 +24,6 @@ import (
 type stepLog struct {
 	runner  *Runner
 	patient bool // of new jobs
-	agreed  core.Format
 
 	mu      sync.Mutex
 	answer  func(key string, s *clientop.GuardedStep) clientop.Result // a result without a code stands for the usual one
@@ -39,7 +37,7 @@ func withSteps(t *testing.T, test func(t *testing.T, l *stepLog)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &stepLog{steps: map[clientop.StepKind][]string{}, results: map[string]schedule.Result{}}
 		l.answer = func(string, *clientop.GuardedStep) clientop.Result { return clientop.Result{} }
-		l.runner = New(Options{Backend: coretest.Backend(l.do), Timeout: timeout, MaxBytes: 100, Agreed: func() core.Format { return l.agreed }})
+		l.runner = New(Options{Backend: coretest.Backend(l.do), Timeout: timeout, MaxBytes: 100})
 		test(t, l)
 		if n := l.runner.scheduler.Keys(); n > 0 {
 			t.Errorf("the scheduler remembers %d keys", n)
@@ -180,8 +178,8 @@ func TestSizeOfValuesCountsForEachJob(t *testing.T) {
 		if reads := len(l.steps[clientop.ReadStep]); reads > schedule.MaxStepsAtOnce {
 			t.Errorf("a job reads %d MiB before it is refused", reads)
 		}
-		l.run("strlen", "a b", "a c d e", "a f g h i", "a j k l")
-		for keys, want := range map[string]bool{many: true, "a c d e": false, "a f g h i": true, "a j k l": false} {
+		l.run("strlen", "a b", "a c d e f g", "a h i j k l m", "a n o p q r")
+		for keys, want := range map[string]bool{many: true, "a c d e f g": false, "a h i j k l m": true, "a n o p q r": false} {
 			if r := l.results[keys]; r.Code != contract.CodeOK || r.Reply.Aborts != want {
 				t.Errorf("the job for %.20s ends with %v, %q", keys, r.Code, r.Reply.Data)
 			}

@@ -19,13 +19,11 @@ func formatUsers() map[string][]string {
 		"joining":    {"isAdmitted"},
 		"membership": {"needsFence", "noteRelease"},
 		"membertest": {"Start"},
-		"redis":      {"newGuardedTrial"},
 		"sim":        {"WithUpgrade", "checkAgreed", "hasAgreed", "newWorld", "start", "upgrade"},
 		"topology":   {"Agreed", "CheckFormat", "UnfinishedUpgradeError"},
 		"transport":  {"Error", "greet"},
 		"upkeep":     {"neededChange", "upgradeComplete"},
 		"voting":     {"endRound"},
-		"wholenode":  {"agreed"},
 		"wire":       {"EncodeHello"},
 	}
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/retry"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
@@ -30,8 +29,6 @@ type attemptsOfWrite struct {
 	// remembers is set if the client keeps receipts. receipt is that of the key when the write began.
 	remembers bool
 	receipt   *retry.Receipt
-	// beforeAgreement is set if a node has got an attempt while it may not have numbered attempts yet.
-	beforeAgreement bool
 }
 
 // beginAttempts decides how a client makes the attempts at a write.
@@ -63,7 +60,6 @@ func (w *workload) beginAttempts(o *operation) {
 // numberAttempt adds the number of an attempt and the client's earlier writes to its request.
 func (a *attempt) numberAttempt(r *clientop.Request) {
 	wr := a.operation.write
-	wr.beforeAgreement = wr.beforeAgreement || a.node.view == nil || a.node.view.Agreed < core.FormatCuts
 	if !wr.id.IsZero() {
 		r.Options.Attempt, r.NodeRetries = a.inSeries, wr.numbering == numberedByNode
 	}

@@ -1,17 +1,11 @@
 package sim
 
-import (
-	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/decision"
-)
+import "github.com/dynamo-kv/dynamo/internal/model/decision"
 
 // database0Setting returns the setting for Redis database 0 with which a process starts.
 func (w *facts) database0Setting(p *process) decision.Database0 {
 	settings := []decision.Database0{{}, {Meaning: decision.Ordinary, Explicit: true}, {Meaning: 2, Explicit: true}, {Meaning: decision.Guarded, Explicit: true}}
-	choice := w.plan.Seed
-	if w.plan.FirstFormat == 0 { // in a cluster of the previous release, all nodes must have the same setting
-		choice += uint64(p.index + p.starts)
-	}
+	choice := w.plan.Seed + uint64(p.index+p.starts)
 	return settings[choice%uint64(len(settings))]
 }
 
@@ -34,9 +28,6 @@ func (c database0Checker) observe(e event) {
 	v := change.view
 	if earlier, found := c.meanings[v.Cluster]; found && v.Database0 != earlier {
 		c.fail("database0", "%v has %v as Redis database 0, which was %v", change.of.id, v.Database0, earlier)
-	}
-	if v.Agreed < core.FormatDatabase0 && v.Database0 == decision.Guarded {
-		c.fail("database0", "%v has a guarded Redis database 0, which members with the format %d cannot read", change.of.id, v.Agreed)
 	}
 	c.meanings[v.Cluster] = v.Database0
 }

@@ -10,13 +10,8 @@ import (
 type formatChecker struct{ *facts }
 
 func (c formatChecker) observe(e event) {
-	switch e := e.(type) {
-	case viewChanges:
-		c.checkAgreed(e.of, e.view)
-	case sent:
-		if omitsValues(e.envelope.Msg) && e.by.view.Agreed < core.FormatOmittedValues {
-			c.fail("format", "%v sends a %T that needs the format %d before the members have agreed on it", e.by.id, e.envelope.Msg, core.FormatOmittedValues)
-		}
+	if change, ok := e.(viewChanges); ok {
+		c.checkAgreed(change.of, change.view)
 	}
 }
 

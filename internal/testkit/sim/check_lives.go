@@ -125,8 +125,8 @@ func (c livesChecker) checkRound(p *process, k *keyHistory, old, set version.Sib
 		k.removedLives.Add(at)
 		k.livesRemovedAt = c.now
 	}
-	if len(content) == 0 || p.view.Agreed < core.FormatSilentMembers {
-		return // release 0.9 promises nothing
+	if len(content) == 0 {
+		return
 	}
 	c.report.Stats.RemovedLives += uint64(len(byLife))
 	c.trace.printf(c.now, "  %v removes %d lives of %s", p.id, len(byLife), k.key)

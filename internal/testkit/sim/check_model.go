@@ -187,7 +187,7 @@ func (c modelChecker) seenBy(i int, wr *write) audit.Set {
 	seen.And(k.writesWithOthers(mints)).Each(func(n int) {
 		// The last attempt at a numbered write has cancelled the others. Whoever has seen only an earlier one has not seen the write.
 		switch other := k.mixed.writes[n]; {
-		case other.numbering == notNumbered || other.beforeAgreement:
+		case other.numbering == notNumbered:
 			if c.excusedIf(other.maySendTwice(), executedTwice) {
 				unseen.Add(n)
 			}

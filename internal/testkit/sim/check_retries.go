@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
@@ -66,10 +65,6 @@ func (c *retryChecker) observe(e event) {
 		if wr := e.operation.write; wr != nil && wr.numbering != notNumbered {
 			c.writeEnded(e.operation, e.result)
 		}
-	case sent:
-		if m, ok := e.envelope.Msg.(*core.Forward); ok && m.Options.Attempt != 0 && e.by.view.Agreed < core.FormatCuts {
-			c.fail("format", "%v numbers an attempt before the members have agreed on the format %d", e.by.id, core.FormatCuts)
-		}
 	}
 }
 
@@ -98,17 +93,17 @@ func (c *retryChecker) noteMint(e minted) {
 
 func (c *retryChecker) writeEnded(o *operation, r *clientop.Result) {
 	wr, at := o.write, clientAndKey{o.client.index, o.key.index}
-	if wr.outcome == audit.Done && !wr.beforeAgreement {
+	if wr.outcome == audit.Done {
 		c.checkAcknowledged(wr, r.Context)
 	}
-	if o.isSkipped(r) && !wr.beforeAgreement {
+	if o.isSkipped(r) {
 		c.checkSkipped(wr)
 	}
 	delete(c.earlier, wr)
 
 	// The client of a write without an ID is like a Redis connection. Without an answer it has lost that connection.
 	knowsWrite := !wr.id.IsZero() || r.Outcome == clientop.Written || r.Abandoned != nil
-	if wr.remembers && knowsWrite && !wr.beforeAgreement && wr.outcome != audit.NotWritten {
+	if wr.remembers && knowsWrite && wr.outcome != audit.NotWritten {
 		all := append(slices.Clone(c.ended[at]), wr)
 		c.ended[at] = all[max(0, len(all)-rememberedWrites):]
 	}

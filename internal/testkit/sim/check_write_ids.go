@@ -38,7 +38,7 @@ func (c writeIDChecker) observe(e event) {
 		c.noteReplaced(e)
 	case written:
 		if kvstore.IsReplacedKey(e.write.Key) && !e.write.Delete {
-			c.noteStored(e)
+			c.storedAt[e.by] = c.now
 		}
 	case rangesDiscarded:
 		if e.lost.Overlaps(kvstore.AllReplaced()) {
@@ -51,17 +51,10 @@ func (c writeIDChecker) observe(e event) {
 	}
 }
 
-func (c writeIDChecker) noteStored(e written) {
-	c.storedAt[e.by] = c.now
-	if e.loop.view.Agreed < core.FormatStoredWriteIDs {
-		c.fail("write IDs", "%v stores the IDs of replaced writes before the members have agreed on that", e.by.id)
-	}
-}
-
 func (c writeIDChecker) noteReplaced(e replicaChanges) {
 	p := e.at
 	view := p.shards[int(c.partitionOf(e.key.position()))%len(p.shards)].view
-	if view == nil || view.Agreed < core.FormatStoredWriteIDs || mayLackSpace(view) {
+	if view == nil || mayLackSpace(view) {
 		return
 	}
 	recent := c.replaced[p]

@@ -450,7 +450,7 @@ func (w *workload) submit(a *attempt) {
 		Arrived: w.mono(p), Deadline: w.mono(p) + o.timeout, Trace: traceOf(a.number), Connection: w.connectionOf(clientop.ID(a.number)),
 	}
 	w.chooseFetch(r)
-	w.askForCounts(r, p)
+	r.WithCounts = true // as the shell does
 	w.connect(r, a)
 	if o.write != nil {
 		if r.Update = o.write.update; r.Update == nil {

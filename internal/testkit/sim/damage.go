@@ -157,7 +157,7 @@ func (w *facts) noteDiscarded(p *process, k *keyHistory, replica, all version.Cl
 }
 
 // overlooksDiscard reports whether a node that knows p as m cannot know what p lacks. It still takes the process that has
-// found the damage for alive, or p has lost hints and has not told it: p is unreachable, or the members include release 0.9.
+// found the damage for alive, or p has lost hints and has not told it, because p is unreachable.
 func (w *injector) overlooksDiscard(p *process, m *telemetry.MemberStatus) bool {
 	d := p.lostDisk.discard
 	if d.hints {

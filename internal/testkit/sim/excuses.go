@@ -26,7 +26,6 @@ const (
 	mostClocksWrong
 	lossAccepted
 	unnoticedCopy
-	listBeforeAgreement
 	sessionStale
 	keptTables
 	tooFewFilled
@@ -109,10 +108,6 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"unnoticed-copy", "the guarded keys in use; their histories end", "when a restored disk votes",
 			"Two clients can still win the same lock if a node starts from a copy while all members that saw its later votes are down or unreachable, or if you skip the check with `--force-serve`.",
 		},
-		listBeforeAgreement: {
-			"list-before-agreement", "a list of guarded keys, for the order of failed writes", "during an upgrade, until its node knows of the agreement",
-			"A list settles a failed write only once the members have agreed on the new format.",
-		},
 		sessionStale: {
 			"session-stale", "a read with a context that no working node covers", "while a member does not work, or all voters are lost",
 			"If a member does not answer, the read tries again until its deadline, and then fails with `stale`.",
@@ -184,4 +179,4 @@ const Exclusions = `
     new addresses for more than one node                         separated nodes might never find each other again
     pauses and message delays above 30 s                         real nodes close their connections then, which the model does not do
     lost disks and other features beside small disks             their checkers need a history, which has too few keys to fill a disk
-    disks of releases before 0.9                                 the code cannot write them; test/compat starts recorded clusters`
+    disks of releases before 0.10                                the code cannot write them; test/compat starts recorded clusters`

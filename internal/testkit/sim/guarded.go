@@ -162,9 +162,8 @@ type guardedCall struct {
 	versions        []uint64      // with which proposers have asked owners to accept the write
 	proposed        time.Duration // when the last of them was first sent
 	// finalFrom is when the node has answered with an error, or else when the request's timeout has passed at that node.
-	finalFrom       time.Duration
-	stoppedAt       time.Duration // when its node would have answered at the end of a graceful shutdown; 0: it has not
-	beforeAgreement bool          // its node has not known of the agreement on the newest format, without which a list cannot seal
+	finalFrom time.Duration
+	stoppedAt time.Duration // when its node would have answered at the end of a graceful shutdown; 0: it has not
 }
 
 func newGuardedRun(w *world) *guardedRun {
@@ -340,7 +339,6 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 func (g *guardedRun) submit(p *process, l *loop, now core.Now, q *clientop.Request) {
 	before, call := l.shard.GuardedSerial(), g.calls[q.Req]
 	call.finalFrom = g.w.now + max(0, q.Deadline-now.Mono)
-	call.beforeAgreement = l.view == nil || l.view.Agreed < core.FormatSeals
 	if l.view != nil && l.view.Cluster != g.w.cluster {
 		// The node has formed a second cluster, which checkSecondCluster judges. Its keys have histories of their own.
 		l.out.Replies = append(l.out.Replies, clientop.Reply{Request: q, Result: clientop.NotExecuted(contract.CodeNotReady)})

@@ -68,9 +68,6 @@ func (g *guardedRun) judge(k *guardedKey) {
 // withFinalFailures returns a history in which each write that has failed comes before all requests that begin after its error, or never.
 func (g *guardedRun) withFinalFailures(k *guardedKey, effects []effect) (strict []effect) {
 	for _, e := range effects {
-		if e.kind == sees && g.w.excusedIf(e.call.op == clientop.OpGuardedList && e.call.beforeAgreement, listBeforeAgreement) {
-			continue
-		}
 		if e.kind == mayWin && (k.retiredAt == 0 || e.call.finalAt() < k.retiredAt) {
 			e.until = min(e.until, e.call.finalAt())
 		}

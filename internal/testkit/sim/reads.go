@@ -77,20 +77,3 @@ func (s *ReadStats) count(m core.Message) {
 		s.Omitted++
 	}
 }
-
-// omitsValues reports whether a request needs core.FormatOmittedValues.
-func omitsValues(m core.Message) bool {
-	switch m := m.(type) {
-	case *core.Read:
-		return m.Allowance != 0 || m.Head
-	case *core.Forward:
-		return m.Options.Fetch == clientop.FetchHead
-	case *core.Propose:
-		return m.Allowance != 0
-	case *core.Prepare:
-		return m.Allowance != 0
-	case *core.Accept:
-		return m.KeepsData
-	}
-	return false
-}

@@ -148,9 +148,8 @@ type redisCall struct {
 	watched  *redisWatch
 
 	// These describe the WATCH of a transaction.
-	watchedAt    time.Duration // when it was sent
-	watchLasts   time.Duration // a missing key may count as changed afterwards
-	watchIsExact bool          // all members knew then that they can store removals
+	watchedAt  time.Duration // when it was sent
+	watchLasts time.Duration // a missing key may count as changed afterwards
 
 	began, ended time.Duration // ended is 0 while the client waits
 	finalFrom    time.Duration // when its node has answered, or else its timeout has passed there; 0: it has not arrived
@@ -516,7 +515,7 @@ func (r *redisRun) add(s redisServer, job *schedule.Job) {
 }
 
 func (s redisServer) limits() schedule.Limits {
-	return schedule.Limits{Timeout: s.timeout, MaxBytes: clientop.MaxGuardedBytes, Agreed: func() core.Format { return s.p.agreed }}
+	return schedule.Limits{Timeout: s.timeout, MaxBytes: clientop.MaxGuardedBytes}
 }
 
 // nodeOf returns the queues of a running process.

@@ -100,7 +100,7 @@ func parseHistory(history string) *redisKey {
 		c.ended = c.began + time.Millisecond
 		c.finalFrom = c.ended
 		if rest, isExec := strings.CutPrefix(command, "exec "); isExec || command == "watch" {
-			command, c.watch, c.watchIsExact = rest, 1, true
+			command, c.watch = rest, 1
 		}
 		if command != "watch" {
 			c.commands = []redisCommand{parseModelCommand(command)}

@@ -21,9 +21,9 @@ type oversizedMember struct {
 	counter int // the first own member of its client, which counts the appended bytes
 }
 
-// useOversized gives the last client of a crowd an oversized value, if the plan and the cluster allow one.
+// useOversized gives the last client of a crowd an oversized value, if the plan allows one.
 func (r *redisRun) useOversized(c *redisCrowd) {
-	if r.w.guarded.large.mayWrite() && r.w.hasAgreed() {
+	if r.w.guarded.large.mayWrite() {
 		c.oversized = oversizedMember{member: c.members, counter: c.own[len(c.own)-1][0]}
 		c.members++
 	}

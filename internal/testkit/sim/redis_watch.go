@@ -26,7 +26,6 @@ func (r *redisRun) watchAndExecute(k *redisKey, p *process, call *redisCall, don
 	call.watched = &redisWatch{Key: k.member(call.watchOn), gen: p.gen}
 	watch := &redisCall{watch: call.watch, watchOn: call.watchOn, watched: call.watched}
 	call.watchedAt = w.now
-	call.watchIsExact = w.hasAgreed()
 	call.watchLasts = schedule.RemovalMemory(k.database())
 	r.begin(k, p, watch, func() {
 		if watch.outcome != redisReplied {
@@ -82,8 +81,7 @@ func (m *redisModel) endWatch(c *redisCall) (aborts bool) {
 	m.unchanged &^= c.watch
 	m.missing &^= c.watch
 
-	mayCommit := isUnchanged || isMissingAgain && !c.watchIsExact
 	isOld := c.watchLasts != 0 && c.ended-c.watchedAt > c.watchLasts*9/10 // the clock of its node may be fast
-	mayAbort := !isUnchanged || isMissingAgain && isOld
-	return !mayCommit || mayAbort && c.outcome == redisReplied && c.replies == nil
+	mayAbort := isMissingAgain && isOld
+	return !isUnchanged || mayAbort && c.outcome == redisReplied && c.replies == nil
 }

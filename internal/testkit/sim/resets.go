@@ -4,18 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // Clients also reset counters and maps with the context of a read, as RENAME does. typeChecker then expects that exactly the
 // increments remain which that read has not seen.
-
-// askForCounts lets a read return counts, as the shell does once the members have agreed on them.
-func (w *workload) askForCounts(r *clientop.Request, p *process) {
-	r.WithCounts = p.view != nil && p.view.Agreed >= core.FormatCounts
-}
 
 // maxResetAge limits the age of such a context. It is far below the time of a removal round, after which a share can absorb the
 // amounts that were read, and owners refuse the reset.

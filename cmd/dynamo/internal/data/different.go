@@ -45,9 +45,7 @@ func (c *choice) judge(different uint64, keys []backup.DifferentKey) error {
 // listDifferent adds lines for the keys that differ from the file.
 func listDifferent(b *cli.Page, different uint64, keys []backup.DifferentKey) {
 	listCount(b, different, "not changed: exists with other values or another expiry")
-	if len(keys) > 0 { // nodes of release 0.9 only count them
-		listSome(b, keys, int(different)-len(keys), backup.MaxFailed, func(k *backup.DifferentKey) { b.Linef("  %s", keyText(&k.ListedKey)) })
-	}
+	listSome(b, keys, int(different)-len(keys), backup.MaxFailed, func(k *backup.DifferentKey) { b.Linef("  %s", keyText(&k.ListedKey)) })
 }
 
 // keyText returns the name of a key in quotes, with its database or sort key.

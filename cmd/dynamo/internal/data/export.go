@@ -120,13 +120,11 @@ func (e *export) run(cmd *cobra.Command, path string) error {
 	defer nodes.Close()
 	nodes.Partial = e.partial
 	var database0 string
-	mayReturn := !st.RedisDatabase0.Decided // to release 0.9, which cannot import the newer fields
-	if !mayReturn {
+	if st.RedisDatabase0.Decided { // otherwise the nodes may differ
 		database0 = st.RedisDatabase0.Meaning
 	}
 	return e.write(cmd, path, p, &jsonl.ExportOptions{
 		Database0: database0,
-		Unmarked:  mayReturn,
 		Read: func(each func(*backup.Block) error) (int, error) {
 			return backup.ReadRecords(cmd.Context(), nodes, st, []byte(e.prefix), e.skipGuarded, each)
 		},

@@ -79,7 +79,7 @@ type Tenure struct {
 	// Ceiling is at least each ballot that this disk has promised in memory, or for a seal. It is 0 if there was none.
 	Ceiling core.Ballot
 
-	// The remaining fields need the format 22.
+	// Tenures of releases before 0.10 lack the remaining fields.
 
 	// Sealed is a ballot up to which the records have all that was decided, or ever will be. It is 0 unless a list has needed it.
 	Sealed core.Ballot

@@ -11,9 +11,6 @@ func (a *applier) setDatabase0() {
 	wanted := a.change.Database0
 	self := a.st.Member(a.st.Self)
 	switch {
-	case core.Format(a.state.Format) < core.FormatDatabase0:
-		a.refuse("the upgrade of the cluster is not complete; run this release on all nodes until they have agreed on message format %d, "+
-			"which takes 10 minutes", core.FormatDatabase0)
 	case len(a.st.OtherDatacentres) > 0 && a.st.OtherDatacentres[0].ID < self.HomeID:
 		a.refuse("%s is a node of %s, and the nodes of the first datacentre decide this; %s", a.st.Self, a.state.Home, a.referTo(a.st.OtherDatacentres[0].ID))
 	case present.IsDecided() && present.Explicit && present.Meaning == wanted:

@@ -215,7 +215,7 @@ type Fill struct {
 	Joined   bool   // as in core.View
 	Filling  bool   // partitions are not filled
 	Compared uint64 // as in core.Member, or 0
-	// LostHints is as in core.Member. It is stored only if it is not 0, which needs core.FormatLostHints.
+	// LostHints is as in core.Member. It is stored only if it is not 0.
 	LostHints uint64
 }
 

@@ -16,16 +16,16 @@ func CheckFormat(s *decision.State) error {
 		core.FormatNewest, s.Format)
 }
 
-// OlderReleaseError returns why this node cannot start beside a peer that runs a release before 0.9.
+// OlderReleaseError returns why this node cannot start beside a peer that runs a release before 0.10.
 func OlderReleaseError(peer string, inMemory bool) error {
 	if inMemory { // stopping all nodes would lose the data
-		return fmt.Errorf("%s runs a release older than 0.9; first complete an upgrade to 0.9, one node at a time", peer)
+		return fmt.Errorf("%s runs a release older than 0.10; first complete an upgrade to 0.10, one node at a time", peer)
 	}
-	return fmt.Errorf("%s runs a release older than 0.9; either first complete an upgrade to 0.9, or stop all nodes and start this release on each; the data is unchanged", peer)
+	return fmt.Errorf("%s runs a release older than 0.10; either first complete an upgrade to 0.10, or stop all nodes and start this release on each; the data is unchanged", peer)
 }
 
-// UnfinishedUpgradeError returns why this node cannot start beside a peer that runs 0.9, and still uses an older format.
+// UnfinishedUpgradeError returns why this node cannot start beside a peer that runs 0.10, and still uses an older format.
 func UnfinishedUpgradeError(peer string) error {
-	return fmt.Errorf("%s runs release 0.9, but its cluster has not yet agreed on message format %d; run 0.9 on all nodes, this one included, "+
+	return fmt.Errorf("%s runs release 0.10, but its cluster has not yet agreed on message format %d; run 0.10 on all nodes, this one included, "+
 		"until they log that they have agreed, which takes 10 minutes; the data is unchanged", peer, core.FormatOldest)
 }

@@ -12,7 +12,7 @@ func (u *Upkeep) neededDatabase0() (needed decision.Database0, ok bool) {
 		// Another datacentre may have decided. This one follows, so that the meaning stays if that datacentre is removed.
 		return newest, newest != t.Decisions.Database0
 	}
-	if t.Agreed() < core.FormatDatabase0 || !t.IsFirstDatacentre() || t.LacksDatacentre() {
+	if !t.IsFirstDatacentre() || t.LacksDatacentre() {
 		return needed, false
 	}
 	inherited := u.roster.Self.RedisDatabase0

@@ -14,7 +14,7 @@
 //
 // # Redis database 0
 //
-// In a cluster of release 0.9, each node's setting gives the meaning of Redis database 0. After the
+// In a cluster from before release 0.10, each node's setting gives the meaning of Redis database 0. After the
 // decision on the format, the first datacentre records that meaning as soon as all members announce
 // the same one. The other datacentres copy its decisions on this subject.
 package upkeep

@@ -50,7 +50,7 @@ const (
 	allowPlan            // this node has planned the next layout
 	removeFinished       // a node without partitions has stopped
 	foundDatacentre      // a datacentre has enough nodes for copies of its own
-	raiseFormat          // the decisions come from the disks of a release before 0.9
+	raiseFormat          // the decisions come from the disks of a cluster that had not agreed on core.FormatOldest
 	firstGuard           // a request waits for a guard
 	changeGuard          // the guard needs another second group, or none
 	finishGuard          // the second group has copied its partitions

@@ -7,7 +7,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -18,9 +17,7 @@ type Env struct {
 	// Mono is a time after the read of the guarded values. Until the Mono RemembersUntil, their owners keep the record of each write that
 	// has followed the command's arrival. Only a Watch needs them.
 	Mono, RemembersUntil time.Duration
-	// Agreed is the format that all members read, on which some limits depend. It is 0 for ordinary keys.
-	Agreed core.Format
-	Random *rand.Rand
+	Random               *rand.Rand
 	// Seed is that of Random, and of math.random in a script. Repeatable sets it; it is 0 for a single command.
 	Seed uint64
 	// FirstRun is the Now of the first run of a script or transaction; see Repeatable. 0: this is that run.

@@ -7,16 +7,15 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // The files in server/redis/testdata compare the replies with those of Redis.
 
-// upgraded returns the environment of a node with the default settings, whose cluster has agreed on the newest format.
-func upgraded() Env {
-	return Env{Now: 1e18, MaxBytes: id.DefaultMaxValueBytes, Agreed: core.FormatNewest, Random: rand.New(rand.NewPCG(1, 2))}
+// guardedEnv returns the environment for guarded keys at a node with the default settings.
+func guardedEnv() Env {
+	return Env{Now: 1e18, MaxBytes: id.DefaultMaxValueBytes, Random: rand.New(rand.NewPCG(1, 2))}
 }
 
 func parse(t testing.TB, table Table, command string) Command {
@@ -31,7 +30,7 @@ func parse(t testing.TB, table Table, command string) Command {
 
 func apply(t testing.TB, v clientop.GuardedValue, command string) (clientop.GuardedValue, Reply) {
 	t.Helper()
-	return parse(t, NewTable(), command).Apply(v, upgraded())
+	return parse(t, NewTable(), command).Apply(v, guardedEnv())
 }
 
 // Disks and backups have this format.

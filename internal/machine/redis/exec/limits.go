@@ -5,7 +5,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -20,20 +19,12 @@ const (
 	maxCopiedBytes = 2 << 30
 )
 
-// isUpgraded reports whether the limits of core.FormatLargeCollections apply.
-func (e *Env) isUpgraded() bool { return e.Agreed >= core.FormatLargeCollections }
-
-// untilUpgrade returns the end of an error line for a limit that the upgrade will raise.
-func (e *Env) untilUpgrade() string {
-	if e.isUpgraded() || e.Recording != nil {
-		return ""
-	}
-	return " until all nodes have been upgraded"
-}
+// isGuarded reports whether the commands work on guarded keys, which have higher limits than ordinary ones.
+func (e *Env) isGuarded() bool { return e.Recording == nil }
 
 // maxEntries returns how many members or fields a set, hash or sorted set can have.
 func (e *Env) maxEntries() int {
-	if e.isUpgraded() {
+	if e.isGuarded() {
 		return clientop.MaxGuardedEntries
 	}
 	return types.MaxFields
@@ -44,27 +35,25 @@ func (k *key) checkSize(before *clientop.GuardedValue) Reply {
 	isCollection := k.Kind().IsCollection()
 	switch size := len(k.Data); {
 	case k.Type == before.Type && size <= len(before.Data): // a value above a lowered limit may shrink
-	case isCollection && k.isUpgraded():
+	case isCollection && k.isGuarded():
 		if size > clientop.MaxGuardedBytes {
 			return refuse(refusal.TooLarge, fmt.Sprintf("ERR a set, hash or sorted set can have at most %d MiB; remove some of its data, or use several keys",
 				clientop.MaxGuardedBytes>>20))
 		}
-	case size > k.MaxBytes && isCollection:
-		return k.tooLarge(k.untilUpgrade())
 	case size > k.MaxBytes:
-		return k.tooLarge("")
+		return k.tooLarge()
 	}
 	return Reply{}
 }
 
-// tooLarge returns the error for a value above Env.MaxBytes. until ends its line.
-func (k *key) tooLarge(until string) Reply {
-	return refuse(refusal.TooLarge, fmt.Sprintf("ERR the value would have more than %d bytes, the limit of this node (MaxValueBytes)%s", k.MaxBytes, until))
+// tooLarge returns the error for a value above Env.MaxBytes.
+func (k *key) tooLarge() Reply {
+	return refuse(refusal.TooLarge, fmt.Sprintf("ERR the value would have more than %d bytes, the limit of this node (MaxValueBytes)", k.MaxBytes))
 }
 
 // LargeValues returns how many values of a transaction or script do not count for MaxValuesBytes.
 func (e *Env) LargeValues() int {
-	if e.isUpgraded() {
+	if e.isGuarded() {
 		return maxLargeValues
 	}
 	return 0
@@ -100,8 +89,8 @@ func (e *Env) Allows(t Tally) bool {
 
 // TooLargeValues returns the error for values that Allows refuses.
 func (e *Env) TooLargeValues() Reply {
-	exception := e.untilUpgrade()
-	if e.isUpgraded() {
+	exception := ""
+	if e.isGuarded() {
 		exception = ", apart from the two largest"
 	}
 	return Abort(fmt.Sprintf("ERR the keys of a transaction or script can have at most %d MiB together%s; nothing was written", MaxValuesBytes>>20, exception))

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -37,12 +36,6 @@ func filled(t testing.TB, command string, entries, nameBytes int) clientop.Guard
 	return v
 }
 
-func beforeUpgrade() Env {
-	env := upgraded()
-	env.Agreed = core.FormatOldest
-	return env
-}
-
 func TestLimitsOfCollections(t *testing.T) {
 	long.Only(t)
 	table := NewTable()
@@ -52,10 +45,8 @@ func TestLimitsOfCollections(t *testing.T) {
 			entries, nameBytes int // at the limit
 			want               string
 		}{
-			{upgraded(), clientop.MaxGuardedEntries, 6, "at most 100000 members"},
-			{upgraded(), 16, 1<<20 - 12, "at most 16 MiB"},
-			{beforeUpgrade(), types.MaxFields, 6, " until all nodes have been upgraded"},
-			{beforeUpgrade(), 1, 1<<20 - 12, "(MaxValueBytes) until all nodes have been upgraded"},
+			{guardedEnv(), clientop.MaxGuardedEntries, 6, "at most 100000 members"},
+			{guardedEnv(), 16, 1<<20 - 12, "at most 16 MiB"},
 		} {
 			full := filled(t, command, tt.entries, tt.nameBytes)
 			v, r := parse(t, table, command+" k"+fmt.Sprintf(entry, strings.Repeat("x", 200))).Apply(full, tt.env)
@@ -101,18 +92,18 @@ func TestLimitsOfTransactions(t *testing.T) {
 		sizes []int
 		want  bool
 	}{
-		{upgraded(), []int{small, large, small, large}, true},
-		{upgraded(), []int{1, small, large, small, large}, false},
-		{upgraded(), []int{large, large, large}, false},
-		{beforeUpgrade(), []int{small, small}, true},
-		{beforeUpgrade(), []int{small, small, 1}, false},
+		{guardedEnv(), []int{small, large, small, large}, true},
+		{guardedEnv(), []int{1, small, large, small, large}, false},
+		{guardedEnv(), []int{large, large, large}, false},
+		{Env{Recording: new(Recording)}, []int{small, small}, true},
+		{Env{Recording: new(Recording)}, []int{small, small, 1}, false},
 	} {
 		var tally Tally
 		for _, size := range tt.sizes {
 			tally.Add(size)
 		}
 		if got := tt.env.Allows(tally); got != tt.want {
-			t.Errorf("format %d allows %v: %v", tt.env.Agreed, tt.sizes, got)
+			t.Errorf("guarded %v: Allows(%v) is %v", tt.env.isGuarded(), tt.sizes, got)
 		}
 	}
 }
@@ -122,7 +113,7 @@ func TestTransactionCopiesALimitedAmount(t *testing.T) {
 	write := parse(t, NewTable(), "expire k 100") // it counts like any write, and is quick
 	const most = maxCopiedBytes / clientop.MaxGuardedBytes
 	for writes, wantsAbort := range map[int]bool{most: false, most + 1: true} {
-		v, r := Transaction(slices.Repeat([]Command{write}, writes), nil).Apply(largest, upgraded())
+		v, r := Transaction(slices.Repeat([]Command{write}, writes), nil).Apply(largest, guardedEnv())
 		if r.Aborts != wantsAbort || Same(largest, v) != wantsAbort {
 			t.Errorf("%d writes return %.100s", writes, show(r))
 		}
@@ -136,7 +127,7 @@ func BenchmarkOneEntry(b *testing.B) {
 			{"hset", "hget k " + name}, {"hset", "hset k " + name + " w"}, {"zadd", "zscore k " + name}, {"zadd", "zadd k 1 " + name},
 		} {
 			b.Run(fmt.Sprint(strings.Fields(tt.command)[0], "/", entries), func(b *testing.B) {
-				v, c, env := filled(b, tt.fill, entries, len(name)), parse(b, NewTable(), tt.command), upgraded()
+				v, c, env := filled(b, tt.fill, entries, len(name)), parse(b, NewTable(), tt.command), guardedEnv()
 				for b.Loop() {
 					c.Apply(v, env)
 				}

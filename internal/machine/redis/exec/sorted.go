@@ -143,8 +143,8 @@ func (r ranking) reply(withScores bool) Reply {
 }
 
 func (k *key) tooManyMembers() Reply {
-	return refuse(refusal.TooLarge, fmt.Sprintf("ERR a sorted set can have at most %d members%s; remove some, or use several keys",
-		k.maxEntries(), k.untilUpgrade()))
+	return refuse(refusal.TooLarge, fmt.Sprintf("ERR a sorted set can have at most %d members; remove some, or use several keys",
+		k.maxEntries()))
 }
 
 func zrem(k *key, names [][]byte) Reply {

@@ -81,7 +81,7 @@ func setrange(k *key, args [][]byte) Reply {
 	case len(part) == 0:
 		return count(len(k.Data))
 	case offset > int64(k.MaxBytes):
-		return k.tooLarge("")
+		return k.tooLarge()
 	}
 	data := make([]byte, max(len(k.Data), int(offset)+len(part)))
 	copy(data, k.Data)

@@ -197,7 +197,7 @@ func TestCollectionsAgreeWithTheirTwin(t *testing.T) {
 				command, want := kind.step(w)
 				before, saved := v.Data, bytes.Clone(v.Data)
 				var reply Reply
-				v, reply = parse(t, table, command).Apply(v, upgraded())
+				v, reply = parse(t, table, command).Apply(v, guardedEnv())
 				switch {
 				case show(reply) != want:
 					t.Fatalf("%s, seed %d: %s returns %s; want %s", name, seed, command, show(reply), want)
@@ -214,7 +214,7 @@ func TestCollectionsAgreeWithTheirTwin(t *testing.T) {
 func TestRandomMembersAreDifferentAndEquallyLikely(t *testing.T) {
 	const draws = 3000
 	set, _ := apply(t, clientop.GuardedValue{}, "sadd k a b c")
-	pop, env := parse(t, NewTable(), "spop k 2"), upgraded()
+	pop, env := parse(t, NewTable(), "spop k 2"), guardedEnv()
 	seen := map[string]int{}
 	for range draws {
 		rest, taken := pop.Apply(set, env)

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // removedNow is the GuardedValue.Removed of a key whose value a command has removed. It is above all versions.
@@ -29,11 +28,7 @@ func (w *Watch) Until() time.Duration { return w.until }
 func (w *Watch) Begin() Command {
 	return w.read(func(v *clientop.GuardedValue, env *Env) {
 		w.found = clientop.GuardedValue{Type: v.Type, Version: v.Version, Removed: v.Removed}
-		until := env.RemembersUntil
-		if env.Agreed < core.FormatRemovals {
-			until = core.Never // the owners remember no removal yet, so an old WATCH knows as much as a new one
-		}
-		w.until = until
+		w.until = env.RemembersUntil
 	})
 }
 

@@ -38,19 +38,10 @@ const (
 type Limits struct {
 	Timeout  time.Duration // of a job, from its arrival
 	MaxBytes int           // largest string
-	// Agreed returns the format that all members read, on which the limits of collections and transactions depend. If it is nil,
-	// the lower limits apply.
-	Agreed func() core.Format
 }
 
 // env returns an environment that has only the limits.
-func (l *Limits) env() exec.Env {
-	env := exec.Env{MaxBytes: l.MaxBytes}
-	if l.Agreed != nil {
-		env.Agreed = l.Agreed()
-	}
-	return env
-}
+func (l *Limits) env() exec.Env { return exec.Env{MaxBytes: l.MaxBytes} }
 
 // ApplyWithoutKey executes a command that has no key, and returns its reply.
 func (l *Limits) ApplyWithoutKey(now core.Now, random *rand.Rand, c exec.Command) exec.Reply {

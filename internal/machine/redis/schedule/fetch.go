@@ -139,7 +139,7 @@ func (a *attempt) noteOversized(keys []int) {
 	}
 }
 
-// refuseJobsWith ends the jobs with one of some keys, whose values are too large for a transaction until all members are upgraded.
+// refuseJobsWith ends the jobs with one of some keys, whose proposers have refused to send values of that size.
 func (q *Transaction) refuseJobsWith(keys []int) {
 	tooLarge, env := q.queuesAt(keys), q.limits.env()
 	refused, others := split(q.jobs, func(j *Job) bool { return j.usesAny(tooLarge) })

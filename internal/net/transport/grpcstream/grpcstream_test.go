@@ -180,7 +180,7 @@ func TestOddPeers(t *testing.T) {
 	}
 }
 
-// olderPeer is a node of release 0.8.
+// olderPeer is a node of release 0.9.
 type olderPeer struct {
 	peerpb.UnimplementedPeerServer
 	got chan *peerpb.Batch

@@ -134,7 +134,7 @@ func greetAsHTTP(conn net.Conn) error {
 	return err
 }
 
-// greetWithOlderFormat answers like release 0.8.
+// greetWithOlderFormat answers like release 0.9.
 func greetWithOlderFormat(conn net.Conn) error {
 	hello, err := (&peerpb.Batch{From: "b", Format: uint32(core.FormatOldest - 1)}).MarshalVT()
 	if err != nil {

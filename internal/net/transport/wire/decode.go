@@ -75,7 +75,7 @@ func message(in *peerpb.Envelope) (m core.Message, reply bool, err error) {
 	case *peerpb.Envelope_Apply:
 		return asRequest(apply(in.Apply))
 	case *peerpb.Envelope_Applied:
-		return asReply(core.AppliedWith(in.Applied.GetUnfilled(), in.Applied.GetRate()), nil)
+		return asReply(core.AppliedWith(in.Applied.GetRate()), nil)
 	case *peerpb.Envelope_Hint:
 		return asRequest(hint(in.Hint))
 	case *peerpb.Envelope_Hinted:
@@ -240,7 +240,7 @@ func apply(in *peerpb.Apply) (core.Message, error) {
 		return nil, err
 	}
 	s, summary, err := setOrSummary(in.Set, in.Summary)
-	return &core.Apply{Key: key, Set: s, Summary: summary, Compare: in.Compare, Whole: in.Whole}, err
+	return &core.Apply{Key: key, Set: s, Summary: summary, Whole: in.Whole}, err
 }
 
 func relay(in *peerpb.Relay) (core.Message, error) {

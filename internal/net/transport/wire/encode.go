@@ -106,11 +106,11 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 	out.Trace, out.Rows = appendTrace(s.trace[:0], e.Trace), rowBits(e.Msg)
 	switch m := e.Msg.(type) {
 	case *core.Apply:
-		s.apply.Key, s.apply.Set, s.apply.Compare, s.apply.Whole = m.Key.Bytes(), c.set(m.Set), m.Compare, m.Whole
+		s.apply.Key, s.apply.Set, s.apply.Whole = m.Key.Bytes(), c.set(m.Set), m.Whole
 		s.apply.Summary = c.summary(m.Summary)
 		out.Message = &s.applyOf
 	case *core.Applied:
-		s.applied.Unfilled, s.applied.Rate = m.Unfilled, m.Rate
+		s.applied.Rate = m.Rate
 		out.Message = &s.appliedOf
 	case *core.Read:
 		s.read.Key, s.read.Hints, s.read.WriteId, s.read.Known = m.Key.Bytes(), m.Hints, writeID(&m.Write), m.Known

@@ -371,9 +371,9 @@ func genSearch(t *rapid.T) core.Message {
 func genMessage(t *rapid.T) core.Message {
 	switch rapid.IntRange(0, 24).Draw(t, "kind") {
 	case 0:
-		return &core.Apply{Key: genKey(t), Set: genSet(t), Compare: rapid.Bool().Draw(t, "compare"), Whole: rapid.Uint64().Draw(t, "whole")}
+		return &core.Apply{Key: genKey(t), Set: genSet(t), Whole: rapid.Uint64().Draw(t, "whole")}
 	case 1:
-		return &core.Applied{Unfilled: rapid.Bool().Draw(t, "unfilled"), Rate: rapid.Int64().Draw(t, "rate")}
+		return &core.Applied{Rate: rapid.Int64().Draw(t, "rate")}
 	case 2:
 		return &core.Read{
 			Key: genKey(t), Hints: rapid.Bool().Draw(t, "hints"), Write: version.WriteID{rapid.Byte().Draw(t, "write")},
@@ -558,8 +558,8 @@ func samples(tb testing.TB) []core.Message {
 		Decided: 5, Line: decided.Line, Decisions: decided, Expect: 3, Refusal: "node n1 was removed", Wall: 13,
 	}
 	return append([]core.Message{
-		&core.Apply{Key: kvstore.NewKey("key"), Set: set, Compare: true, Whole: 7},
-		&core.Applied{Unfilled: true, Rate: 8},
+		&core.Apply{Key: kvstore.NewKey("key"), Set: set, Whole: 7},
+		&core.Applied{Rate: 8},
 		&core.Read{Key: kvstore.NewKey("key"), Hints: true, Write: w.ID, Known: 7, Head: true, Allowance: 8},
 		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true, Kept: true, Same: 7, Rate: 8, Omitted: 9},
 		&core.Forward{

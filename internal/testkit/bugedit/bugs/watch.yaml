@@ -21,7 +21,7 @@
   mistake: A WATCH of a missing key holds for longer than the owners keep the record of a write.
   edits:
     - in: machine/redis/exec.Watch.Until
-      start: return core.Never
+      start: return math.MaxInt64
 
 - name: watch-commits-late
   mistake: A transaction may commit at a watched key of a cache after the record of a write can have been erased.
