@@ -52,8 +52,8 @@ func TestIdentityRefused(t *testing.T) {
 		name, from, to string
 		want           error
 	}{
-		{"newer", `"format": 1`, `"format": 5`, ErrForeign},
-		{"newer with more in it", `"format": 1`, `"format": 5, "colour": "red"`, ErrForeign},
+		{"newer", `"format": 1`, `"format": 6`, ErrForeign},
+		{"newer with more in it", `"format": 1`, `"format": 6, "colour": "red"`, ErrForeign},
 		{"more in it", `"format": 1`, `"format": 1, "colour": "red"`, ErrDamaged},
 		{"no format", `"format": 1,`, ``, ErrDamaged},
 		{"format below the first", `"format": 1`, `"format": -1`, ErrDamaged},

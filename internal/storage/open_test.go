@@ -121,7 +121,7 @@ func TestOptions(t *testing.T) {
 // TestRefused opens directories that do not belong to the node. Nothing in them may
 // change.
 func TestRefused(t *testing.T) {
-	const newer = `{"format": 5}`
+	const newer = `{"format": 6}`
 	const red = `{"format": 1, "engine": "red", "node": "n1", "instance": "000000000000002a"}`
 	for _, test := range []struct {
 		name  string
@@ -132,7 +132,7 @@ func TestRefused(t *testing.T) {
 		{"another engine", map[string]string{"identity.json": strings.Replace(red, "red", "blue", 1), "blue/store": ""}, storage.ErrForeign, `engine "blue", and "red" is configured`},
 		{"an unknown engine", map[string]string{"identity.json": strings.Replace(red, "red", "green", 1), "green/x": ""}, storage.ErrForeign, `engine "green"`},
 		{"another node", map[string]string{"identity.json": strings.Replace(red, "n1", "n2", 1), "red/store": ""}, storage.ErrForeign, `node "n2", and this is "n1"`},
-		{"a newer format", map[string]string{"identity.json": newer, "red/store": ""}, storage.ErrForeign, "format 5"},
+		{"a newer format", map[string]string{"identity.json": newer, "red/store": ""}, storage.ErrForeign, "format 6"},
 		{"other files", map[string]string{"thesis.txt": "all of it"}, storage.ErrForeign, `"thesis.txt"`},
 		{"a store without an identity", map[string]string{"red/store": ""}, storage.ErrDamaged, "no identity.json"},
 		{"an identity without a store", map[string]string{"identity.json": red}, storage.ErrDamaged, `"red" is missing`},

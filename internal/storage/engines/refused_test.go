@@ -126,11 +126,11 @@ func TestRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		newer := regexp.MustCompile(`"format": \d`).ReplaceAllString(string(identity), `"format": 5`)
+		newer := regexp.MustCompile(`"format": \d`).ReplaceAllString(string(identity), `"format": 6`)
 		if err := os.WriteFile(path, []byte(newer), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		checkRefused(t, o, storage.ErrForeign, "format 5, and this program supports up to 4; use the newer program")
+		checkRefused(t, o, storage.ErrForeign, "format 6, and this program supports up to 5; use the newer program")
 		if err := os.WriteFile(path, identity, 0o600); err != nil {
 			t.Fatal(err)
 		}
