@@ -28,6 +28,32 @@ type ownClock struct {
 	origin time.Duration
 }
 
+// givenUpAt returns the Mono from which this node uses its clock without a comparison, or core.Never if the state is known.
+func (o *ownClock) givenUpAt() time.Duration {
+	if o.unknownSince == core.Never {
+		return core.Never
+	}
+	return o.unknownSince + compareWithin
+}
+
+// due returns when a write that waits for the comparison may have to begin or fail.
+func (o *ownClock) due() time.Duration {
+	if len(o.uncompared.waiting) == 0 {
+		return core.Never
+	}
+	return min(o.uncompared.due(), o.givenUpAt())
+}
+
+// compareBy returns the Mono until which a request waits for the comparison. That can take a whole gossip interval, which by default
+// is more than half of a request's time. In the last quarter the request runs, or its refusal reaches the node that has forwarded it.
+func compareBy(q *clientop.Request) time.Duration { return q.Deadline - (q.Deadline-q.Arrived)/4 }
+
+// wasSetSince reports whether the wall clock was set since Wall minus Mono was origin. A comparison then says nothing about the
+// time that an earlier request has computed its expiry from.
+func wasSetSince(now core.Now, origin time.Duration) bool {
+	return (now.Wall - now.Mono - origin).Abs() > core.NormalClockError
+}
+
 // clockCode returns why this node must not act on expiries, or CodeOK.
 func (c *Coordinator) clockCode(now core.Now) contract.Code {
 	state := c.view.Clock.At(now)
@@ -36,7 +62,7 @@ func (c *Coordinator) clockCode(now core.Now) contract.Code {
 	} else {
 		c.clock.unknownSince = min(c.clock.unknownSince, now.Mono)
 	}
-	awaitsComparison := state == core.ClockUnknown && now.Mono-c.clock.unknownSince < compareWithin
+	awaitsComparison := state == core.ClockUnknown && now.Mono < c.clock.givenUpAt()
 	switch {
 	case state == core.ClockWrong:
 		// With a clock that is behind, this node would acknowledge a value that has already expired for all others.
@@ -102,8 +128,8 @@ func (c *Coordinator) unlessWrongClock(now core.Now, rows []clientop.Item, resul
 	return result
 }
 
-// awaitClock lets a request wait until the clock is compared, which takes one exchange of gossip.
-func (c *Coordinator) awaitClock(now core.Now, q *clientop.Request, out *core.Out) {
+// queueForClock lets a request that has not begun wait until the clock is compared, which usually takes one exchange of gossip.
+func (c *Coordinator) queueForClock(now core.Now, q *clientop.Request, out *core.Out) {
 	if len(c.clock.uncompared.waiting) >= maxUncompared {
 		c.refuseRequest(q, contract.CodeNotReady, out)
 		return
@@ -115,18 +141,28 @@ func (c *Coordinator) awaitClock(now core.Now, q *clientop.Request, out *core.Ou
 }
 
 // submitCompared submits the requests that wait for the clock again, if it was compared. It refuses them if the clock was
-// set meanwhile, because the comparison says nothing about the time from which their expiries were computed.
+// set meanwhile.
 func (c *Coordinator) submitCompared(now core.Now, out *core.Out) {
 	if c.clockCode(now) == contract.CodeNotReady {
 		return
 	}
 	waiting := c.clock.uncompared.waiting
-	c.clock.uncompared = queue{}
+	c.clock.uncompared.waiting = nil
 	for _, q := range waiting {
-		if (now.Wall - now.Mono - c.clock.origin).Abs() > core.NormalClockError {
+		if wasSetSince(now, c.clock.origin) {
 			c.refuseRequest(q, contract.CodeNotReady, out)
 		} else {
 			c.Submit(now, q, out)
 		}
 	}
+}
+
+// resumeCompared continues the running requests that wait for the clock, after its state has changed.
+func (c *Coordinator) resumeCompared(now core.Now, out *core.Out) {
+	for _, r := range c.slots {
+		if r.isRunning() && r.awaitedClock {
+			r.run(now, then(settle), out)
+		}
+	}
+	c.admitQueued(now, out)
 }

@@ -60,7 +60,6 @@ func TestChangesAndTheClock(t *testing.T) {
 		"wrong, without an end":   {core.ClockWrong, 0, false, contract.CodeOK},
 		"wrong for long":          {core.ClockWrong, compareWithin, true, contract.CodeWrongClock},
 		"unknown, without an end": {core.ClockUnknown, 0, false, contract.CodeOK},
-		"unknown":                 {core.ClockUnknown, 0, true, contract.CodeNotReady},
 		"unknown for long":        {core.ClockUnknown, compareWithin, true, contract.CodeOK},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -126,4 +125,66 @@ func TestForwardedChangeWithTTLHasALife(t *testing.T) {
 	if set := b.take("b").Msg.(*core.Apply).Set; set.CountExpiries() != 1 {
 		t.Errorf("the key is %+v; want its expiry as a version of its own", set)
 	}
+}
+
+// Whether these requests depend on the clock shows only when they have read their key.
+func TestRequestsThatFindATTLWaitForTheClock(t *testing.T) {
+	requests := map[string]func(b *bench){
+		"increment":              func(b *bench) { b.submit(b.increment()) },
+		"get of a Redis command": func(b *bench) { b.get(b.key(true), clientop.Options{ByClock: true}) },
+		"delete if the key exists": func(b *bench) {
+			r := b.put(true)
+			r.Op, r.Value, r.Options.Overwrite, r.Options.IfExists = clientop.OpDelete, nil, true, true
+			b.submit(r)
+		},
+	}
+	events := map[string]struct {
+		then func(b *bench)
+		want contract.Code
+	}{
+		"is right":         {func(b *bench) { b.clockView(core.ClockRight) }, contract.CodeOK},
+		"is wrong":         {func(b *bench) { b.clockView(core.ClockWrong) }, contract.CodeWrongClock},
+		"stays unknown":    {func(b *bench) { b.pass(1600 * time.Millisecond) }, contract.CodeNotReady},
+		"is set meanwhile": {func(b *bench) { b.now.Wall += time.Hour; b.clockView(core.ClockRight) }, contract.CodeNotReady},
+	}
+	for request, submit := range requests {
+		for event, c := range events {
+			t.Run(request+", the clock "+event, func(t *testing.T) {
+				b := newBench(t, "a", 3)
+				b.clockView(core.ClockUnknown)
+				expires := b.now.Wall + 2*time.Hour
+				submit(b)
+				b.answerReads(expires)
+				const longestRound = 1200 * time.Millisecond // of gossip, with the default interval
+				b.pass(longestRound)
+				b.now.Wall += longestRound
+				if !b.HasClients() {
+					t.Fatalf("the request does not wait: %+v", b.result())
+				}
+				c.then(b)
+				if c.want != contract.CodeNotReady {
+					b.answerReads(expires)
+				}
+				b.commit()
+				for _, n := range b.targets() {
+					if e := b.take(n); b.HasClients() {
+						b.answer(e, &core.Applied{})
+					}
+				}
+				if r := b.result(); r.Code != c.want {
+					t.Errorf("%+v; want %v", r, c.want)
+				}
+			})
+		}
+	}
+}
+
+// A node that reaches no peer stops waiting for the comparison, although no view tells it so.
+func TestWaitingEndsWhenTheComparisonIsGivenUp(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.clockView(core.ClockUnknown)
+	b.pass(compareWithin - time.Second)
+	b.submit(b.expiring())
+	b.pass(time.Second)
+	b.take("b")
 }

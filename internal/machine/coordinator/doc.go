@@ -24,6 +24,7 @@
 //	                                             repairing
 //
 // A search and a blocking repair may restart the request too, and each task may finish it.
+// A request that finds a TTL before this node has compared its clock waits in awaitclock.go, and then restarts.
 // Six more tasks run alone, in requests of their own.
 //
 //	file         task         what it does

@@ -169,6 +169,9 @@ func (r *request) conclude(now core.Now, t quorum.Tally, out *core.Out) outcome 
 	if r.mustReadWhole(out) {
 		return r.readWhole()
 	}
+	if r.readNeedsComparison(now) {
+		return then(awaitClock)
+	}
 	r.c.countQuorum(telemetry.QuorumRead, quorum.Won, t)
 	if r.c.view.Clock.At(now) == core.ClockRight { // owners that have dropped this data need no repair
 		r.found.merged = expiry.Drop(r.found.merged, int64(now.Wall-core.MaxClockError))
@@ -177,7 +180,7 @@ func (r *request) conclude(now core.Now, t quorum.Tally, out *core.Out) outcome 
 		// The owners may have had the key for years. The votes tell the client that only fallbacks have answered.
 		return finishWith(t.Result(contract.CodeQuorum, clientop.NotWritten))
 	}
-	if r.Options.IfExists && r.found.partial.stored.IsEmpty() {
+	if r.maySkip() {
 		if result, skipped := r.skipIfMissing(now, t); skipped {
 			return finishWith(result)
 		}
@@ -215,6 +218,9 @@ func (r *request) concludeGet(now core.Now, t quorum.Tally, out *core.Out) outco
 	}
 	return then(repair)
 }
+
+// maySkip reports whether a write is executed only if its key exists, and the read must decide that.
+func (r *request) maySkip() bool { return r.Options.IfExists && r.found.partial.stored.IsEmpty() }
 
 // skipIfMissing returns the result of a write with Options.IfExists that must not go on.
 func (r *request) skipIfMissing(now core.Now, t quorum.Tally) (result clientop.Result, skipped bool) {

@@ -19,27 +19,34 @@ func newLimiter(c Config) *admission.RequestLimiter[*clientop.Request] {
 }
 
 // queue has requests of clients that wait for something else than the limiter, in the order of their arrival. Nothing of
-// them is done, and only their clients know of them. Each waits for at most half of its time.
+// them is done, and only their clients know of them.
 type queue struct {
+	// limit returns the Mono at which a request has waited for too long. If it is nil, a request waits for half of its time.
+	limit   func(*clientop.Request) time.Duration
 	waiting []*clientop.Request
-	// lateAt is the earliest Mono at which one of the requests may be late.
-	lateAt time.Duration
+	// earliest is the earliest Mono at which one of the requests may be late.
+	earliest time.Duration
 }
 
 func (q *queue) add(r *clientop.Request) {
-	q.lateAt = min(q.due(), lateAt(r))
+	q.earliest = min(q.due(), q.lateAt(r))
 	q.waiting = append(q.waiting, r)
 }
 
-// lateAt returns the Mono at which a request has waited for more than half of its time.
-func lateAt(r *clientop.Request) time.Duration { return r.Arrived + (r.Deadline-r.Arrived)/2 + 1 }
+// lateAt returns the Mono at which a request has waited for too long.
+func (q *queue) lateAt(r *clientop.Request) time.Duration {
+	if q.limit != nil {
+		return q.limit(r)
+	}
+	return r.Arrived + (r.Deadline-r.Arrived)/2 + 1
+}
 
 // due returns when a request may be late.
 func (q *queue) due() time.Duration {
 	if len(q.waiting) == 0 {
 		return core.Never
 	}
-	return q.lateAt
+	return q.earliest
 }
 
 // Submit takes a client's request: it begins, waits or is refused.
@@ -97,7 +104,7 @@ func (c *Coordinator) checkReady(now core.Now, q *clientop.Request, out *core.Ou
 	case c.Backlog(now).IsLate(now.Mono, q.Arrived, q.Deadline):
 		c.refuseExpired(q, contract.CodeOverloaded, out)
 	case may == contract.CodeNotReady:
-		c.awaitClock(now, q, out)
+		c.queueForClock(now, q, out)
 	case may != contract.CodeOK:
 		c.refuseRequest(q, may, out)
 	default:
@@ -159,7 +166,7 @@ func (q *queue) refuseLate(now core.Now, refuse func(*clientop.Request)) (n uint
 	waiting := q.waiting
 	q.waiting = waiting[:0]
 	for _, r := range waiting {
-		if lateAt(r) <= now.Mono {
+		if q.lateAt(r) <= now.Mono {
 			n++
 			refuse(r)
 		} else {

@@ -45,6 +45,8 @@ type request struct {
 	limited bool
 	// wentOn is set once a write has ended its read, which may have changed its context.
 	wentOn bool
+	// awaitedClock is set once the request has waited for the comparison of clocks.
+	awaitedClock bool
 	// minted is set once this node has stored the version of the write, or a get has begun to complete a delete.
 	minted bool
 	// replied is set if the request owes nobody a clientop.Result: it has sent one, or is background work. It may still be running.
@@ -214,8 +216,8 @@ func (r *request) answer(now core.Now, result clientop.Result, out *core.Out) {
 		result.Code, result.Required = contract.CodeQuorum, r.rule.Need(c.view.ReadLayout())
 	}
 	r.noteReplied()
-	searched := r.found.searches > 0                                                // it took long because of what its client has seen, not because of the load
-	if !searched && !r.Background && r.Op != clientop.OpRestore && !r.readsRows() { // a forward does not have Background
+	waited := r.found.searches > 0 || r.awaitedClock                              // it took long, but not because of the load
+	if !waited && !r.Background && r.Op != clientop.OpRestore && !r.readsRows() { // a forward does not have Background
 		c.addLatency(now.Mono - r.Arrived)
 	}
 	if r.Op == clientop.OpWatch {
@@ -244,7 +246,7 @@ func (r *request) answer(now core.Now, result clientop.Result, out *core.Out) {
 
 // target returns how long the request should take, or 0 if its time says nothing about the load of other nodes.
 func (r *request) target() time.Duration {
-	if len(r.calls.peers) == 0 || r.found.searches > 0 {
+	if len(r.calls.peers) == 0 || r.found.searches > 0 || r.awaitedClock {
 		return 0
 	}
 	target := r.c.config.PeerTimeout / fastShare

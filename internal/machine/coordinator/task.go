@@ -66,6 +66,7 @@ const (
 	search                     // The request asks all members for what its client has seen.
 	repair                     // A get brings owners up to date.
 	complete                   // A get stores the tombstone that it has found at enough nodes.
+	awaitClock                 // The request has found a TTL, and waits until this node has compared its clock.
 	write                      // This node mints the version and replicates it.
 	forward                    // Another node executes the write.
 	readRows                   // The request reads a range of a collection, or its changes.
@@ -119,6 +120,8 @@ func (r *request) run(now core.Now, o outcome, out *core.Out) {
 			o = r.start(now, newRepairing(r), out)
 		case complete:
 			o = r.start(now, &completing{r: r, answer: o.result}, out)
+		case awaitClock:
+			o = r.start(now, &awaitingClock{r: r}, out)
 		case write:
 			o = r.start(now, newWriting(r, o.read), out)
 		case forward:

@@ -68,6 +68,8 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 	case res.Code == contract.CodeOK:
 		w.found = res.Found
 		return w.replicate(now, res, out)
+	case res.Code == contract.CodeNotReady: // the key has a TTL
+		return then(awaitClock)
 	case res.Code == contract.CodeClockTooLong && local.RefuseLongClock:
 		return r.handOver(res.Set.Clock, w.read)
 	case res.Code == contract.CodeStorageFull && r.from == nil && !r.standsIn:

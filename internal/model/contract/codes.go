@@ -61,7 +61,8 @@ const (
 	// and their status shows what delays the removal.
 	CodeClockTooLong
 	// CodeNotReady means that the node does not know yet which nodes store the key, its disk hangs, or its datacentre is leaving. A request
-	// that depends on a TTL also gets this code until the node has compared its clock with its peers. Nothing was written. Ask another node.
+	// that depends on a TTL also gets this code if it has waited in vain for the node to compare its clock with its peers.
+	// Nothing was written. Ask another node.
 	CodeNotReady
 	// CodeStopped means that the node is stopping. Ask another node.
 	CodeStopped

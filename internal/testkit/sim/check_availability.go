@@ -260,17 +260,19 @@ func (c availabilityChecker) mayFail(a *attempt, at reach, code contract.Code) b
 	sharedFallback := !o.strict && o.write != nil && len(a.view.Layouts.Live) > 1 && bits.OnesCount32(at.owners&^at.working) > 1
 	lostForward := o.write != nil && o.write.onlyOnce() && o.write.forwardedTo&^at.working&^at.stopped != 0
 	return c.excusedIf(lostForward, incrementUnknown) || c.excusedIf(o.needsOwners() && c.lacksFilled(a, at), tooFewFilled) ||
-		c.excusedIf(sharedFallback, twoLayouts) || c.mayRefuseByClock(code, a.began, at.working)
+		c.excusedIf(sharedFallback, twoLayouts) || c.mayRefuseByClock(code, a.began, o.timeout, at.working)
 }
 
 // mayRefuseByClock reports whether a clock excuses the failure of a request that has used some nodes.
-func (w *facts) mayRefuseByClock(code contract.Code, began time.Duration, nodes uint32) bool {
+func (w *facts) mayRefuseByClock(code contract.Code, began, timeout time.Duration, nodes uint32) bool {
 	since := max(0, began-clockComparison)
 	started := func(p *process) bool { return p.isIn(nodes) && max(p.servesSince, p.joinedAt, p.lastStallEnd) >= since }
 	uncompared := slices.ContainsFunc(w.nodes, started) || w.trouble.clockJumped > since
+	// A request must wait for the comparison for three quarters of its time, unless a clock is set meanwhile.
+	gaveUp := uncompared && w.now-began >= 3*timeout/4 || w.trouble.clockJumped >= began
 	anyWrong := slices.ContainsFunc(w.nodes, func(p *process) bool { return w.trouble.hadWrongClock(p, since) })
 	return w.excusedIf(code == contract.CodeWrongClock && anyWrong, clockRefusal) ||
-		w.excusedIf(code == contract.CodeNotReady && uncompared, clockUncompared)
+		w.excusedIf(code == contract.CodeNotReady && gaveUp, clockUncompared)
 }
 
 // keepsPartition reports whether discarded ranges have replicas or hints of a request's partition.

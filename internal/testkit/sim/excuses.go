@@ -133,8 +133,8 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"A node whose clock is more than 10 s off answers `wrong_clock` to requests that depend on a TTL, and strict writes through that node can fail.",
 		},
 		clockUncompared: {
-			"clock-uncompared", "a request that depends on a TTL", "for 15 s after a start, a pause or a jump of a clock",
-			"After a start, a pause or a jump of its clock, a node needs up to 10 s to compare clocks with its peers, and meanwhile requests that depend on a TTL wait or get `not_ready`.",
+			"clock-uncompared", "a request that depends on a TTL, and has waited", "for 15 s after a start, a pause or a jump of a clock",
+			"After a start, a pause or a jump of its clock, a node needs up to 10 s to compare clocks with its peers. Requests that depend on a TTL wait for that, and get `not_ready` if three quarters of their timeout pass or the clock is set meanwhile.",
 		},
 		longQueue: {
 			"long-queue", "a request that is refused as overloaded", "while its shard runs one request at a time, and has a long queue",

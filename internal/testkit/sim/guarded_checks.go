@@ -195,7 +195,7 @@ func (g *guardedRun) checkAvailable(p *process, call *guardedCall, r *clientop.R
 	}
 	if g.stats.Undisturbed++; r.Guarded == nil && r.GuardedPage == nil {
 		w.verify(func() {
-			if !w.mayRefuseByClock(r.Code, call.began, working) {
+			if !w.mayRefuseByClock(r.Code, call.began, call.deadline-call.began, working) {
 				w.fail("availability", "%v answers %v of %v with %v, although all members have worked or stopped in order", p.id, call.op, call.key.key(), r.Code)
 			}
 		})

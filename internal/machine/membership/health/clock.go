@@ -28,6 +28,14 @@ func (h *Monitor) compareClock(now core.Now, p *Peer, trip time.Duration, wall i
 	}
 }
 
+// forgetClocks drops all comparisons with the clocks of peers.
+func (h *Monitor) forgetClocks() {
+	for _, p := range h.peers {
+		p.clockKnown = false
+	}
+	h.compared = false
+}
+
 // HasOtherClock reports whether the peer's latest answer had another time than this node has.
 func (p *Peer) HasOtherClock(now core.Now) bool { return p.clockKnown && !p.hasSameClock(now) }
 

@@ -229,8 +229,7 @@ func (h *Monitor) noteStatusChange(n id.Node, from, to core.Status) {
 }
 
 // Stalled reports whether this node itself has stalled, because its round is so late. Then
-// this time does not count as silence of the peers, and their failed requests are dropped. So
-// are the comparisons of clocks: Mono may have advanced because the wall clock was set.
+// this time does not count as silence of the peers, and their failed requests are dropped.
 func (h *Monitor) Stalled(now core.Now, late time.Duration) bool {
 	if late <= h.detector.intervals(stallThreshold) {
 		return false
@@ -241,9 +240,13 @@ func (h *Monitor) Stalled(now core.Now, late time.Duration) bool {
 		p.signs.lastSeen += late
 		p.signs.gapStart += late
 		p.contact.answerDue = 0
-		p.signs.failures, p.clockKnown = 0, false
+		p.signs.failures = 0
 	}
-	h.compared, h.StatusDue = false, now.Mono
+	if late > core.NormalClockError {
+		// Mono may have advanced because the wall clock was set. After a shorter stall, the error would be harmless.
+		h.forgetClocks()
+	}
+	h.StatusDue = now.Mono
 	return true
 }
 

@@ -93,3 +93,21 @@ func TestWhenAPeerIsUnresponsive(t *testing.T) {
 		}
 	}
 }
+
+// Pauses of schedulers and disks do not become shorter when the gossip interval does.
+func TestOnlyALongStallVoidsTheComparisonOfClocks(t *testing.T) {
+	for late, want := range map[time.Duration]core.ClockState{900 * time.Millisecond: core.ClockRight, 1100 * time.Millisecond: core.ClockUnknown} {
+		cfg := health.Config{GossipInterval: 100 * time.Millisecond, SuspectPhi: 5, DeadPhi: 8, Breaker: breaker.Default()}
+		h := health.New(cfg, func() core.Format { return core.FormatNewest })
+		p := h.Load(&core.Member{ID: "b", Addr: "b:1"})
+		now := core.Now{Wall: time.Hour}
+		h.Begin(now)
+		h.RoundTrip(now, p, time.Millisecond, int64(now.Wall))
+
+		now = core.Now{Mono: late, Wall: now.Wall + late}
+		stalled := h.Stalled(now, late)
+		if h.JudgeClock(now); !stalled || h.Clock.State != want {
+			t.Errorf("%v late: stalled: %t, and the clock is %v; want a stall and %v", late, stalled, h.Clock.State, want)
+		}
+	}
+}
