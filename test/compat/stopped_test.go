@@ -17,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
@@ -175,15 +176,15 @@ func (s *openedStore) writeNewKinds() {
 		{http.MethodPost, "/v1/counters/new", `{"add":5}`, "/v1/counters/new", `"value":12`},
 	} {
 		writer, reader := s.nodes[i%len(s.nodes)], s.nodes[(i+1)%len(s.nodes)]
-		written, err := released.Do(s.t.Context(), writer.Addr(), c.method, c.write, []byte(c.body), nil)
+		written, err := testclient.At(writer.Addr()).Do(s.t.Context(), c.method, c.write, []byte(c.body), nil)
 		s.fatal(err)
 		if written.Status != http.StatusOK && written.Status != http.StatusNoContent {
 			s.errorf("%s %s through %s: status %d: %s", c.method, c.write, writer.ID(), written.Status, written.Body)
 			continue
 		}
-		read, err := released.Do(s.t.Context(), reader.Addr(), http.MethodGet, c.read, nil, nil)
+		read, err := testclient.At(reader.Addr()).Want(s.t.Context(), http.StatusOK, http.MethodGet, c.read, nil, nil)
 		s.fatal(err)
-		if read.Status != http.StatusOK || !strings.Contains(string(read.Body), c.want) {
+		if !strings.Contains(string(read.Body), c.want) {
 			s.errorf("GET %s through %s returns %s; want %s", c.read, reader.ID(), read.Body, c.want)
 		}
 	}

@@ -1,15 +1,11 @@
 package released
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
-	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
@@ -89,19 +85,6 @@ func AwaitStatus(ctx context.Context, nodes procs.Cluster, what string, ok func(
 		}
 	}
 	return nil
-}
-
-// Do sends a client's request, and repeats it while the node is not ready. A node that has stalled for a gossip interval
-// refuses requests that depend on a TTL until it has compared its clock again.
-func Do(ctx context.Context, addr, method, path string, body []byte, header map[string]string) (a nodehttp.Answer, err error) {
-	notReady := Await(ctx, addr+" to be ready", func() error {
-		a, err = testclient.At(addr).Do(ctx, method, path, body, header)
-		if err == nil && a.Status == http.StatusServiceUnavailable && a.Failure().Code == contract.CodeNotReady.String() {
-			return fmt.Errorf("%s %s: %s", method, path, a.Body)
-		}
-		return nil
-	})
-	return a, cmp.Or(err, notReady)
 }
 
 // Await repeats a step until it returns nil.

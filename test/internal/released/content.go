@@ -15,7 +15,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
 // The types of keys.
@@ -129,7 +131,7 @@ func quote(text []byte) string {
 
 // Read reads a key through the API for clients.
 func Read(ctx context.Context, addr, typ string, key Name) (c Content, err error) {
-	a, err := Do(ctx, addr, http.MethodGet, key.Path(typ, "timeout=1m"), nil, nil)
+	a, err := testclient.At(addr).Do(ctx, http.MethodGet, key.Path(typ, "timeout=1m"), nil, nil)
 	if err != nil {
 		return c, err
 	}
@@ -223,13 +225,11 @@ func send(ctx context.Context, addr string, status int, method, path string, bod
 		header["Dynamo-Context"] = token
 	}
 	for range attempts {
-		a, err = Do(ctx, addr, method, path, body, header)
-		if a.Status != http.StatusGatewayTimeout && a.Status != http.StatusServiceUnavailable {
+		a, err = testclient.At(addr).Want(ctx, status, method, path, body, header)
+		lacksQuorum := a.Status == http.StatusServiceUnavailable && a.Failure().Code == contract.CodeQuorum.String()
+		if a.Status != http.StatusGatewayTimeout && !lacksQuorum {
 			break
 		}
-	}
-	if err == nil && a.Status != status {
-		err = fmt.Errorf("%s %s at %s: status %d: %s", method, path, addr, a.Status, a.Body)
 	}
 	return a, err
 }

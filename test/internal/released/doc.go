@@ -2,7 +2,7 @@
 // program can be compared with it.
 //
 //	build.go     builds the program from the history of the repository
-//	cluster.go   starts nodes, and waits for their states and answers
+//	cluster.go   starts nodes, and waits for their states
 //	stores.go    packs data directories into small archives
 //	keys.go      describes keys with their copies on each node
 //	guarded.go   reads, writes and describes guarded keys
