@@ -4,6 +4,7 @@
 //   - sim runs the machines of whole clusters in virtual time, with faults.
 //   - audit checks what the clients of a cluster have seen, and usermodel says what they may read of counters, sets, maps and TTLs.
 //   - storagetest and transporttest are the contracts of storage engines and transports.
+//   - testnode starts the embedded nodes of all tests, in virtual time.
 //   - memconn is a network in memory, and faultfs has disks that fail.
 //   - tlstest makes certificates, and documents makes values that look like those of users.
 //   - coretest has a store in memory for tests of the machines, and runs their scenarios.

@@ -402,8 +402,8 @@ func reachableAddr(advertise, addr string, listener net.Addr) string {
 	if err != nil {
 		return listener.String() // not possible, since both addresses were checked
 	}
-	if tcp, ok := listener.(*net.TCPAddr); ok && port == "0" {
-		port = fmt.Sprint(tcp.Port)
+	if _, chosen, err := net.SplitHostPort(listener.String()); err == nil && port == "0" {
+		port = chosen
 	}
 	return net.JoinHostPort(host, port)
 }

@@ -51,7 +51,7 @@ func importers() map[string][]string {
 	return map[string][]string{
 		"internal/machine/node":         {"internal/host/runtime", "internal/host/wholenode", "internal/ops/salvage", "internal/testkit/sim"}, // so the simulator runs the same code
 		"internal/server/httpapi":       {"internal/host/wholenode"},                                                                          // what other protocols need too is in rules
-		"internal/host/testaccess":      {".", "dynamotest", "cmd/dynamo/internal/serve"},                                                     // and tests
+		"internal/host/testaccess":      {".", "dynamotest", "cmd/dynamo/internal/serve", "internal/testkit/testnode"},                        // and tests
 		"internal/model/box":            {"store", "internal/calls"},
 		"internal/request":              {"store", "internal/calls"},
 		"api/dynamo/v1":                 {"internal/server/grpcapi", "client", "internal/testkit", "test", "examples"},

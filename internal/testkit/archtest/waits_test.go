@@ -155,7 +155,7 @@ func namesInVirtualTime(files []*ast.File) map[string]bool {
 			}
 		}
 	}
-	starters := reachable(usedBy, []string{"synctest.Test", "clitest.Progress"})
+	starters := reachable(usedBy, []string{"synctest.Test", "testnode.Run", "clitest.Progress"})
 	return reachable(uses, slices.Collect(maps.Keys(starters)))
 }
 

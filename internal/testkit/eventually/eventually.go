@@ -28,14 +28,26 @@ const lastWords = 20 * time.Second
 // SucceedsWithin is Succeeds with another time limit, and another pause between two tries.
 func SucceedsWithin(t testing.TB, limit, pause time.Duration, what string, step func() error) {
 	t.Helper()
-	if test, ok := t.(*testing.T); ok {
-		if end, ok := test.Deadline(); ok { // fail before the flag -timeout ends all tests without a reason
-			limit = min(limit, time.Until(end)-lastWords)
-		}
+	if end, ok := deadlineOf(t); ok { // fail before the flag -timeout ends all tests without a reason
+		limit = min(limit, time.Until(end)-lastWords)
 	}
 	if err := Within(t.Context(), limit, pause, step); err != nil {
 		t.Fatalf("still waiting for %s: %v", what, err)
 	}
+}
+
+// deadlineOf returns when the flag -timeout ends a test. A test in virtual time has no deadline.
+func deadlineOf(t testing.TB) (end time.Time, ok bool) {
+	test, ok := t.(*testing.T)
+	if !ok {
+		return time.Time{}, false
+	}
+	defer func() {
+		if recover() != nil { // Deadline panics in a bubble of testing/synctest, and nothing else reveals one
+			ok = false
+		}
+	}()
+	return test.Deadline()
 }
 
 // Reaches reads a state until it is the right one. A test that fails prints the last state.

@@ -161,6 +161,9 @@ func (c *conn) SetDeadline(t time.Time) error {
 func (c *conn) SetReadDeadline(t time.Time) error {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
+	if c.dead {
+		return c.fail("set", net.ErrClosed)
+	}
 	c.readBy = t
 	c.in.changed.Broadcast()
 	return nil
@@ -170,6 +173,9 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 func (c *conn) SetWriteDeadline(t time.Time) error {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
+	if c.dead {
+		return c.fail("set", net.ErrClosed)
+	}
 	c.writeBy = t
 	c.out.changed.Broadcast()
 	return nil

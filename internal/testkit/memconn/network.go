@@ -20,8 +20,12 @@ const (
 	// window of TCP.
 	window = 64 << 10
 
-	// firstPort is the first port that replaces port 0.
+	// firstPort is the first local port of a connection.
 	firstPort = 40_000
+
+	// firstListeningPort is the first port that replaces port 0. Linux does not assign such ports, so a test that dials one
+	// through TCP by mistake reaches no other test's node.
+	firstListeningPort = 61_000
 )
 
 // Network connects machines. The host of an address is the name of a machine. It is safe
@@ -29,13 +33,13 @@ const (
 type Network struct {
 	latency time.Duration // the delay of all bytes
 
-	mu        sync.Mutex           // guards the fields below, and all listeners and connections
-	listeners map[string]*listener // by address
-	conns     []*conn              // one end of each connection
-	cuts      map[direction]bool   // directions that are cut
-	off       map[string]bool      // machines that are off
-	nextPort  int
-	changed   sync.Cond // signalled when a waiting dial or Accept may be able to continue
+	mu                          sync.Mutex           // guards the fields below, and all listeners and connections
+	listeners                   map[string]*listener // by address
+	conns                       []*conn              // one end of each connection
+	cuts                        map[direction]bool   // directions that are cut
+	off                         map[string]bool      // machines that are off
+	nextPort, nextListeningPort int
+	changed                     sync.Cond // signalled when a waiting dial or Accept may be able to continue
 }
 
 // direction is one direction between two machines.
@@ -47,7 +51,7 @@ func New() *Network { return WithLatency(usualLatency) }
 // WithLatency is New for another delay.
 func WithLatency(latency time.Duration) *Network {
 	n := &Network{
-		latency: latency, nextPort: firstPort,
+		latency: latency, nextPort: firstPort, nextListeningPort: firstListeningPort,
 		listeners: make(map[string]*listener), cuts: make(map[direction]bool), off: make(map[string]bool),
 	}
 	n.changed.L = &n.mu
@@ -125,8 +129,8 @@ func (n *Network) Listen(addr string) (net.Listener, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if port == "0" {
-		port = strconv.Itoa(n.nextPort)
-		n.nextPort++
+		port = strconv.Itoa(n.nextListeningPort)
+		n.nextListeningPort++
 	}
 	l.addr = net.JoinHostPort(host, port)
 	if n.listeners[l.addr] != nil {
