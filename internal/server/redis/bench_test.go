@@ -6,12 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // BenchmarkCommands measures common commands at a node in memory, over TCP. An operation is one round trip.
 func BenchmarkCommands(b *testing.B) {
-	n := startNode(b, func(c *dynamo.Config) { c.RequestTimeout = dynamo.DefaultConfig().RequestTimeout })
+	testnode.UseSockets(b, "it measures real time")
+	n := testnode.StartAlone(b, ordinaryKeys)
 	conn, err := (&net.Dialer{}).DialContext(b.Context(), "tcp", n.Addr())
 	if err != nil {
 		b.Fatal(err)

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // patience is the time that a reply may take on a slow machine.
@@ -25,17 +27,15 @@ type client struct {
 
 func connect(t *testing.T, addr string) *client {
 	t.Helper()
-	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return clientOn(t, conn)
+	return clientOn(t, testnode.Connect(t, addr))
 }
 
 func connectTLS(t *testing.T, addr string, c *tls.Config) *client {
 	t.Helper()
-	conn, err := (&tls.Dialer{Config: c}).DialContext(t.Context(), "tcp", addr)
-	if err != nil {
+	config := c.Clone()
+	config.ServerName, _, _ = strings.Cut(addr, ":")
+	conn := tls.Client(testnode.Connect(t, addr), config)
+	if err := conn.HandshakeContext(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return clientOn(t, conn)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // fillHash gives a hash some fields of nearly 1 MiB each.
@@ -19,21 +20,23 @@ func (c *client) fillHash(key string, fields int) {
 
 func TestLargeCollectionsInTransactions(t *testing.T) {
 	long.Only(t)
-	nodes := startCluster(t)
-	c, other := connectGuarded(t, nodes[0]), connectGuarded(t, nodes[1])
-	c.fillHash("a", 16)
-	c.fillHash("b", 5)
-	c.fillHash("c", 5)
-	other.play([]step{
-		{"HSET a more " + strings.Repeat("v", 2000), "-ERR a set, hash or sorted set can have at most 16 MiB…"},
-		{`EVAL "return redis.call('hincrby', KEYS[1], 'n', 1)" 1 a`, ":1"},
-		{`EVAL "redis.call('incr', 'n') return redis.call('hincrby', 'a', 'n', 1)" 0`, ":2"},
-		{"MULTI", "+OK"},
-		{"HINCRBY a n 1", "+QUEUED"},
-		{"INCR n", "+QUEUED"},
-		{"EXEC", "[:3 :2]"},
-		{"EVAL return 3 a b c", "-ERR the keys of a transaction or script can have at most 4 MiB together, apart from the two largest…"},
-		{"RENAME a b", "+OK"},
+	testnode.Run(t, func(t *testing.T) {
+		nodes := testnode.StartCluster(t, 3, testnode.Config(3, ordinaryKeys))
+		c, other := connectGuarded(t, nodes[0]), connectGuarded(t, nodes[1])
+		c.fillHash("a", 16)
+		c.fillHash("b", 5)
+		c.fillHash("c", 5)
+		other.play([]step{
+			{"HSET a more " + strings.Repeat("v", 2000), "-ERR a set, hash or sorted set can have at most 16 MiB…"},
+			{`EVAL "return redis.call('hincrby', KEYS[1], 'n', 1)" 1 a`, ":1"},
+			{`EVAL "redis.call('incr', 'n') return redis.call('hincrby', 'a', 'n', 1)" 0`, ":2"},
+			{"MULTI", "+OK"},
+			{"HINCRBY a n 1", "+QUEUED"},
+			{"INCR n", "+QUEUED"},
+			{"EXEC", "[:3 :2]"},
+			{"EVAL return 3 a b c", "-ERR the keys of a transaction or script can have at most 4 MiB together, apart from the two largest…"},
+			{"RENAME a b", "+OK"},
+		})
+		c.play([]step{{"HGET b n", `"3"`}, {"HLEN b", ":17"}, {"EXISTS a", ":0"}})
 	})
-	c.play([]step{{"HGET b n", `"3"`}, {"HLEN b", ":17"}, {"EXISTS a", ":0"}})
 }

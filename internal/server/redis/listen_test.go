@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
@@ -26,7 +27,7 @@ func (o *output) Write(b []byte) (int, error) {
 func startListening(t *testing.T, change func(*dynamo.Config)) (*dynamo.Node, string) {
 	t.Helper()
 	var log output
-	n := startNode(t, func(c *dynamo.Config) {
+	n := testnode.StartAlone(t, func(c *dynamo.Config) {
 		c.RedisAddr, c.Logger = "127.0.0.1:0", slog.New(slog.NewTextHandler(&log, nil))
 		if change != nil {
 			change(c)
@@ -37,56 +38,63 @@ func startListening(t *testing.T, change func(*dynamo.Config)) (*dynamo.Node, st
 
 // On an address of their own, clients may also send lines of text.
 func TestInlineCommands(t *testing.T) {
-	n, addr := startListening(t, nil)
-	c := connect(t, addr)
-	for _, s := range []step{
-		{"PING\r\n", "+PONG"},
-		{"\r\n\n  set k 'a b'\n", "+OK"},
-		{"GET k\n", `"a b"`},
-		{`SET k "\x41\n\"" ` + "\r\n", "+OK"},
-		{"GET 'k'\r\n", `"A\n\""`},
-		{encode("GET", "k"), `"A\n\""`},
-		{"GET 'k\r\n", "-ERR Protocol error: unbalanced quotes in request"},
-	} {
-		c.send(s.command)
-		if got := c.reply(); got != s.reply {
-			t.Errorf("%q: got %s, want %s", s.command, got, s.reply)
+	testnode.Run(t, func(t *testing.T) {
+		n, addr := startListening(t, nil)
+		c := connect(t, addr)
+		for _, s := range []step{
+			{"PING\r\n", "+PONG"},
+			{"\r\n\n  set k 'a b'\n", "+OK"},
+			{"GET k\n", `"a b"`},
+			{`SET k "\x41\n\"" ` + "\r\n", "+OK"},
+			{"GET 'k'\r\n", `"A\n\""`},
+			{encode("GET", "k"), `"A\n\""`},
+			{"GET 'k\r\n", "-ERR Protocol error: unbalanced quotes in request"},
+		} {
+			c.send(s.command)
+			if got := c.reply(); got != s.reply {
+				t.Errorf("%q: got %s, want %s", s.command, got, s.reply)
+			}
 		}
-	}
-	c.wantEnd()
-	connect(t, n.Addr()).want(`"A\n\""`, "GET", "k")
+		c.wantEnd()
+		connect(t, n.Addr()).want(`"A\n\""`, "GET", "k")
 
-	c = connect(t, addr)
-	c.send(strings.Repeat("x", 1<<16) + "\n")
-	if got := c.reply(); got != "-ERR Protocol error: too big inline request" {
-		t.Error(got)
-	}
+		c = connect(t, addr)
+		c.send(strings.Repeat("x", 1<<16) + "\n")
+		if got := c.reply(); got != "-ERR Protocol error: too big inline request" {
+			t.Error(got)
+		}
+	})
 }
 
 // A web page can make a browser send requests to addresses that only the browser reaches.
 func TestBrowsersAreRefused(t *testing.T) {
-	n, addr := startListening(t, nil)
-	c := connect(t, addr)
-	c.send("POST / HTTP/1.1\r\nHost: localhost\r\n\r\nSET k v\r\n")
-	if _, err := c.read(); err == nil {
-		t.Error("a request over HTTP is answered")
-	}
-	connect(t, n.Addr()).want("nil", "GET", "k")
+	testnode.Run(t, func(t *testing.T) {
+		n, addr := startListening(t, nil)
+		c := connect(t, addr)
+		c.send("POST / HTTP/1.1\r\nHost: localhost\r\n\r\nSET k v\r\n")
+		if _, err := c.read(); err == nil {
+			t.Error("a request over HTTP is answered")
+		}
+		connect(t, n.Addr()).want("nil", "GET", "k")
+	})
 }
 
 func TestListenWithTLS(t *testing.T) {
-	config := tlstest.Config(t)
-	_, addr := startListening(t, func(c *dynamo.Config) { c.TLS = config })
-	connectTLS(t, addr, config).want("+PONG", "PING")
-	c := connect(t, addr)
-	c.send("PING\r\n")
-	if text, err := c.read(); err != nil || !strings.HasPrefix(text, "-ERR this node requires TLS") {
-		t.Errorf("a client without TLS got %s, %v", text, err)
-	}
+	testnode.Run(t, func(t *testing.T) {
+		config := tlstest.Config(t)
+		_, addr := startListening(t, func(c *dynamo.Config) { c.TLS = config })
+		connectTLS(t, addr, config).want("+PONG", "PING")
+		c := connect(t, addr)
+		c.send("PING\r\n")
+		if text, err := c.read(); err != nil || !strings.HasPrefix(text, "-ERR this node requires TLS") {
+			t.Errorf("a client without TLS got %s, %v", text, err)
+		}
+	})
 }
 
 // A busy port is an error, and leaves nothing running.
 func TestListenOnABusyPort(t *testing.T) {
+	testnode.UseSockets(t, "it tests listening ports")
 	// The system may give the freed port to another listener first, so the test tries up to five ports.
 	var err error
 	for range 5 {
@@ -103,9 +111,9 @@ func TestListenOnABusyPort(t *testing.T) {
 func startAfterBusyPort(t *testing.T) error {
 	t.Helper()
 	first, addr := startListening(t, nil)
-	c := dynamo.DefaultConfig()
-	c.StorageEngine, c.RedisAddr = "memory", addr
-	n, err := dynamo.NewNode("n2", "127.0.0.1:0", c)
+	c := testnode.Config(1)
+	c.RedisAddr = addr
+	n, err := testnode.New(t, "n2", testnode.AnyPort, c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,11 +131,13 @@ func startAfterBusyPort(t *testing.T) error {
 
 // A stopping node answers what runs, and then ends the connections of idle clients.
 func TestStop(t *testing.T) {
-	n := startNode(t, nil)
-	c := connect(t, n.Addr())
-	c.want("+OK", "SET", "k", "v")
-	if err := n.Stop(); err != nil {
-		t.Fatal(err)
-	}
-	c.wantEnd()
+	testnode.Run(t, func(t *testing.T) {
+		n := testnode.StartAlone(t)
+		c := connect(t, n.Addr())
+		c.want("+OK", "SET", "k", "v")
+		if err := n.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		c.wantEnd()
+	})
 }

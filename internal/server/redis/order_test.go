@@ -7,11 +7,13 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 func TestOperatorSeesOrderWaits(t *testing.T) {
 	long.Only(t)
-	nodes := startCluster(t, func(c *dynamo.Config) { c.RedisUnordered = "2-15" })
+	testnode.UseSockets(t, "the poller reads only sockets")
+	nodes := testnode.StartCluster(t, 3, testnode.Config(3, func(c *dynamo.Config) { c.RedisUnordered = "2-15" }))
 	c := connectGuarded(t, nodes[1])
 	const keys = 5 // too few for a block
 	var pipeline strings.Builder

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // fillForReading writes keys of all types and states into the selected database, and returns their names.
@@ -54,38 +55,42 @@ func readingCommands(keys []string) (commands [][]string) {
 
 func TestReadsAreTheSameInAllDatabases(t *testing.T) {
 	long.Only(t)
-	n := startNode(t, nil)
-	ordinary, guarded := connect(t, n.Addr()), connectGuarded(t, n)
-	fillForReading(guarded)
-	commands := readingCommands(fillForReading(ordinary))
-	for _, protocol := range []string{"2", "3"} {
-		ordinary.do("HELLO", protocol)
-		guarded.do("HELLO", protocol)
-		for _, args := range commands {
-			a, b := ordinary.do(args...), guarded.do(args...)
-			if strings.HasSuffix(args[0], "ttl") && isPositive(a) && isPositive(b) {
-				continue // time passes between the two; EXPIRETIME compares the same keys exactly
-			}
-			if a != b {
-				t.Errorf("RESP%s %q: database 0 replies %s, and database 1 %s", protocol, args, a, b)
+	testnode.Run(t, func(t *testing.T) {
+		n := testnode.StartAlone(t, ordinaryKeys)
+		ordinary, guarded := connect(t, n.Addr()), connectGuarded(t, n)
+		fillForReading(guarded)
+		commands := readingCommands(fillForReading(ordinary))
+		for _, protocol := range []string{"2", "3"} {
+			ordinary.do("HELLO", protocol)
+			guarded.do("HELLO", protocol)
+			for _, args := range commands {
+				a, b := ordinary.do(args...), guarded.do(args...)
+				if strings.HasSuffix(args[0], "ttl") && isPositive(a) && isPositive(b) {
+					continue // time passes between the two; EXPIRETIME compares the same keys exactly
+				}
+				if a != b {
+					t.Errorf("RESP%s %q: database 0 replies %s, and database 1 %s", protocol, args, a, b)
+				}
 			}
 		}
-	}
+	})
 }
 
 func isPositive(reply string) bool { return reply[0] == ':' && reply[1] > '0' }
 
 // Redis 7.2 gives these replies to commands that have more than one fault.
 func TestReadsCheckInTheOrderOfRedis(t *testing.T) {
-	n := startNode(t, nil)
-	const wrongType = "-WRONGTYPE Operation against a key holding the wrong kind of value"
-	for _, c := range []*client{connect(t, n.Addr()), connectGuarded(t, n)} {
-		fillForReading(c)
-		c.want("nil", "GETEX", "missing", "EX", "0")
-		c.want(wrongType, "GETEX", "set", "EX", "0")
-		c.want("-ERR syntax error", "GETEX", "missing", "EX")
-		c.want("-ERR invalid cursor", "HSCAN", "string", "x")
-		c.want(wrongType, "SSCAN", "string", "0", "MATCH")
-		c.want("-ERR value is not an integer or out of range", "GETRANGE", "set", "0", "x")
-	}
+	testnode.Run(t, func(t *testing.T) {
+		n := testnode.StartAlone(t, ordinaryKeys)
+		const wrongType = "-WRONGTYPE Operation against a key holding the wrong kind of value"
+		for _, c := range []*client{connect(t, n.Addr()), connectGuarded(t, n)} {
+			fillForReading(c)
+			c.want("nil", "GETEX", "missing", "EX", "0")
+			c.want(wrongType, "GETEX", "set", "EX", "0")
+			c.want("-ERR syntax error", "GETEX", "missing", "EX")
+			c.want("-ERR invalid cursor", "HSCAN", "string", "x")
+			c.want(wrongType, "SSCAN", "string", "0", "MATCH")
+			c.want("-ERR value is not an integer or out of range", "GETRANGE", "set", "0", "x")
+		}
+	})
 }

@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 func TestIdleConnectionsHaveNoGoroutine(t *testing.T) {
+	testnode.UseSockets(t, "the poller reads only sockets")
 	const connections = 200
-	n := startNode(t, nil)
+	n := testnode.StartAlone(t)
 	before := runtime.NumGoroutine() + runtime.GOMAXPROCS(0)
 	for range connections {
 		connect(t, n.Addr()).want("nil", "GET", "k")

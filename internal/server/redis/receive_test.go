@@ -11,11 +11,13 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // Commands arrive in parts of any size, on many connections that share goroutines and buffers.
 func TestCommandsInParts(t *testing.T) {
-	n := startNode(t, nil)
+	testnode.UseSockets(t, "the poller reads only sockets")
+	n := testnode.StartAlone(t)
 	var all sync.WaitGroup
 	for i := range 24 {
 		c := connect(t, n.Addr())
@@ -44,7 +46,8 @@ func TestCommandsInParts(t *testing.T) {
 
 // A client that has sent half of a command, or whose commands wait for each other, delays no other one.
 func TestStalledClientsDelayNoOthers(t *testing.T) {
-	n := startNode(t, nil)
+	testnode.UseSockets(t, "the poller reads only sockets")
+	n := testnode.StartAlone(t)
 	other := connect(t, n.Addr())
 	other.want("+OK", "SET", "large", strings.Repeat("x", 1<<16))
 	var halves []*client
@@ -67,7 +70,8 @@ func TestStalledClientsDelayNoOthers(t *testing.T) {
 
 // The session of an idle connection ends when the node closes it for a new one.
 func TestIdleConnectionMakesRoom(t *testing.T) {
-	n := startNode(t, func(c *dynamo.Config) { c.MaxConnections = 2 })
+	testnode.UseSockets(t, "the poller reads only sockets")
+	n := testnode.StartAlone(t, func(c *dynamo.Config) { c.MaxConnections = 2 })
 	first := connect(t, n.Addr())
 	first.want("+OK", "CLIENT", "SETNAME", "first")
 	connect(t, n.Addr()).want("+PONG", "PING")

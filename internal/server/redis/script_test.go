@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/redis"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // step is a command in a file of testdata, with its reply. In the reply, … stands for any text.
@@ -63,17 +64,22 @@ func TestScripts(t *testing.T) {
 	for _, file := range scripts(t) {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			t.Parallel()
-			c := connect(t, startNode(t, func(c *dynamo.Config) {
-				c.MaxMemoryBytes = 1 << 30
-				if strings.HasPrefix(filepath.Base(file), "local_") {
-					localConditions(c)
+			testnode.Run(t, func(t *testing.T) {
+				c := connect(t, testnode.StartAlone(t, func(c *dynamo.Config) {
+					c.MaxMemoryBytes = 1 << 30
+					switch name := filepath.Base(file); {
+					case strings.HasPrefix(name, "local_"):
+						localConditions(c)
+					case !strings.HasPrefix(name, "guarded_") && name != "sorted_sets.txt", name == "guarded_differences.txt":
+						ordinaryKeys(c)
+					}
+				}).Addr())
+				for _, s := range readScript(t, file) {
+					if got := c.do(words(t, s.command)...); !matches(s.reply, got) {
+						t.Errorf("%s\ngot  %s\nwant %s", s.command, got, s.reply)
+					}
 				}
-			}).Addr())
-			for _, s := range readScript(t, file) {
-				if got := c.do(words(t, s.command)...); !matches(s.reply, got) {
-					t.Errorf("%s\ngot  %s\nwant %s", s.command, got, s.reply)
-				}
-			}
+			})
 		})
 	}
 }
@@ -97,22 +103,24 @@ func TestScriptsHaveAllCommands(t *testing.T) {
 
 // A refused command says why, and leaves the connection usable.
 func TestRefusals(t *testing.T) {
-	c := connect(t, startNode(t, nil).Addr())
-	for database := range 2 {
-		c.want("+OK", "SELECT", strconv.Itoa(database))
-		for name, refused := range redis.Commands(kvstore.Database(database)) {
-			if !refused {
-				continue
+	testnode.Run(t, func(t *testing.T) {
+		c := connect(t, testnode.StartAlone(t, ordinaryKeys).Addr())
+		for database := range 2 {
+			c.want("+OK", "SELECT", strconv.Itoa(database))
+			for name, refused := range redis.Commands(kvstore.Database(database)) {
+				if !refused {
+					continue
+				}
+				code := "-ERR "
+				if strings.HasPrefix(name, "flush") {
+					code = "-UNSUPPORTED "
+				}
+				prefix := code + strings.ToUpper(name) + " is not supported: "
+				if got := c.do(name); !strings.HasPrefix(got, prefix) || len(got) < len(prefix)+20 {
+					t.Errorf("%s: %s", name, got)
+				}
+				c.want("+PONG", "PING")
 			}
-			code := "-ERR "
-			if strings.HasPrefix(name, "flush") {
-				code = "-UNSUPPORTED "
-			}
-			prefix := code + strings.ToUpper(name) + " is not supported: "
-			if got := c.do(name); !strings.HasPrefix(got, prefix) || len(got) < len(prefix)+20 {
-				t.Errorf("%s: %s", name, got)
-			}
-			c.want("+PONG", "PING")
 		}
-	}
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
@@ -24,28 +25,28 @@ func (c *client) awaitMaster(name, addr string) {
 }
 
 func TestSentinelNamesThePortForRedis(t *testing.T) {
-	n, addr := startListening(t, nil)
-	connect(t, n.Addr()).awaitMaster("mymaster", addr)
+	testnode.Run(t, func(t *testing.T) {
+		n, addr := startListening(t, nil)
+		connect(t, n.Addr()).awaitMaster("mymaster", addr)
+	})
 }
 
 func TestSentinelOfNodeThatDoesNotServe(t *testing.T) {
-	silentSeed, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = silentSeed.Close() })
-	n := start(t, "n1", func(c *dynamo.Config) { c.Seeds = []string{silentSeed.Addr().String()} })
-	connect(t, n.Addr()).play([]step{
-		{"SENTINEL MASTERS", "[]"},
-		{"SENTINEL MASTER mymaster", "-IDONTKNOW …"},
-		{"SUBSCRIBE +switch-master news", "-LOADING …"},
-		{"SUBSCRIBE +switch-master", `["subscribe" "+switch-master" :1]`},
+	testnode.Run(t, func(t *testing.T) {
+		silentSeed := testnode.Listen(t)
+		n := testnode.Start(t, "n1", testnode.Config(1, func(c *dynamo.Config) { c.Seeds = []string{silentSeed.Addr().String()} }))
+		connect(t, n.Addr()).play([]step{
+			{"SENTINEL MASTERS", "[]"},
+			{"SENTINEL MASTER mymaster", "-IDONTKNOW …"},
+			{"SUBSCRIBE +switch-master news", "-LOADING …"},
+			{"SUBSCRIBE +switch-master", `["subscribe" "+switch-master" :1]`},
+		})
+		c := connect(t, n.Addr())
+		_, _ = io.WriteString(c.conn, "*3\r\n$8\r\nSENTINEL\r\n$23\r\nGET-MASTER-ADDR-BY-NAME\r\n$8\r\nmymaster\r\n") // the read fails too
+		if reply, err := io.ReadAll(c.conn); len(reply) > 0 || err != nil {
+			t.Errorf("got %q, %v; want a closed connection", reply, err)
+		}
 	})
-	c := connect(t, n.Addr())
-	_, _ = io.WriteString(c.conn, "*3\r\n$8\r\nSENTINEL\r\n$23\r\nGET-MASTER-ADDR-BY-NAME\r\n$8\r\nmymaster\r\n") // the read fails too
-	if reply, err := io.ReadAll(c.conn); len(reply) > 0 || err != nil {
-		t.Errorf("got %q, %v; want a closed connection", reply, err)
-	}
 }
 
 // startPair returns two nodes that announce the addresses one:1 and two:2.
@@ -55,11 +56,10 @@ func startPair(t *testing.T) (first, second *dynamo.Node) {
 		return func(c *dynamo.Config) {
 			c.RedisAdvertiseAddr = addr
 			c.Seeds = seeds
-			c.LayoutDelay = 0
 		}
 	}
-	first = startNode(t, configure("one:1"))
-	second = start(t, "n2", configure("two:2", first.Addr()))
+	first = testnode.StartAlone(t, configure("one:1"))
+	second = testnode.Start(t, "n2", testnode.Config(1, configure("two:2", first.Addr())))
 	if err := second.Ready(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -75,51 +75,55 @@ func (c *client) skipUntil(want string) {
 }
 
 func TestStoppingNodeAnnouncesTheSwitch(t *testing.T) {
-	first, second := startPair(t)
-	var subscribers []*client
-	for _, n := range []*dynamo.Node{first, second} {
-		c := connect(t, n.Addr())
-		c.awaitMaster("n1", "one:1")
-		c.awaitMaster("n2", "two:2")
-		c.play([]step{{"SENTINEL SENTINELS mymaster", `[["name" "n…" "flags" "sentinel" …]]`}})
-		subscribers = append(subscribers, c.subscribe("+switch-master"))
-	}
-	if err := first.Stop(); err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range subscribers {
-		c.skipUntil(`["message" "+switch-master" "n1 one 1 two 2"]`)
-	}
-	if switches := second.Status().SentinelSwitches; len(switches) == 0 || switches[0].From != "n1" || switches[0].To != "n2" {
-		t.Errorf("the status has the switches %+v", switches)
-	}
-	wantInPage(t, second, "/v1/status", `{"name":"n1","from":"n1","to":"n2","at":`)
-	wantInPage(t, second, "/metrics", fmt.Sprint("dynamo_redis_sentinel_switches_total ", len(second.Status().SentinelSwitches)))
+	testnode.Run(t, func(t *testing.T) {
+		first, second := startPair(t)
+		var subscribers []*client
+		for _, n := range []*dynamo.Node{first, second} {
+			c := connect(t, n.Addr())
+			c.awaitMaster("n1", "one:1")
+			c.awaitMaster("n2", "two:2")
+			c.play([]step{{"SENTINEL SENTINELS mymaster", `[["name" "n…" "flags" "sentinel" …]]`}})
+			subscribers = append(subscribers, c.subscribe("+switch-master"))
+		}
+		if err := first.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		for _, c := range subscribers {
+			c.skipUntil(`["message" "+switch-master" "n1 one 1 two 2"]`)
+		}
+		if switches := second.Status().SentinelSwitches; len(switches) == 0 || switches[0].From != "n1" || switches[0].To != "n2" {
+			t.Errorf("the status has the switches %+v", switches)
+		}
+		wantInPage(t, second, "/v1/status", `{"name":"n1","from":"n1","to":"n2","at":`)
+		wantInPage(t, second, "/metrics", fmt.Sprint("dynamo_redis_sentinel_switches_total ", len(second.Status().SentinelSwitches)))
+	})
 }
 
 func TestEventsNeedNoRights(t *testing.T) {
 	long.Only(t)
-	n := startNode(t, func(c *dynamo.Config) { c.Users = usersFile(t) })
-	c := connect(t, n.Addr())
-	c.play([]step{
-		{"SENTINEL MASTERS", "-NOAUTH …"},
-		{"SUBSCRIBE +switch-master", "-NOAUTH …"},
-		{"HELLO 3 AUTH ann " + secret, "{…}"},
-		{"PSUBSCRIBE *", "-NOPERM …"},
-		{"SUBSCRIBE +switch-master user/1", "-NOPERM …"},
-		{"CLIENT SETNAME sentinel", "+OK"},
-		{"PSUBSCRIBE *", `>["psubscribe" "*" :1]`},
-		{"CLIENT SETNAME other", "+OK"},
-		{"SUBSCRIBE +switch-master", `>["subscribe" "+switch-master" :2]`},
-		{"PSUBSCRIBE switch-master", `>["psubscribe" "switch-master" :3]`},
-		{"SUBSCRIBE +reboot", `>["subscribe" "+reboot" :4]`},
+	testnode.Run(t, func(t *testing.T) {
+		n := testnode.StartAlone(t, func(c *dynamo.Config) { c.Users = usersFile(t) })
+		c := connect(t, n.Addr())
+		c.play([]step{
+			{"SENTINEL MASTERS", "-NOAUTH …"},
+			{"SUBSCRIBE +switch-master", "-NOAUTH …"},
+			{"HELLO 3 AUTH ann " + secret, "{…}"},
+			{"PSUBSCRIBE *", "-NOPERM …"},
+			{"SUBSCRIBE +switch-master user/1", "-NOPERM …"},
+			{"CLIENT SETNAME sentinel", "+OK"},
+			{"PSUBSCRIBE *", `>["psubscribe" "*" :1]`},
+			{"CLIENT SETNAME other", "+OK"},
+			{"SUBSCRIBE +switch-master", `>["subscribe" "+switch-master" :2]`},
+			{"PSUBSCRIBE switch-master", `>["psubscribe" "switch-master" :3]`},
+			{"SUBSCRIBE +reboot", `>["subscribe" "+reboot" :4]`},
+		})
+		connect(t, n.Addr()).play([]step{
+			{"AUTH bob " + secret, "+OK"},
+			{"PUBLISH user/1 a", ":0"},
+			{"PUBLISH switch-master a", ":0"},
+		})
+		c.want("+PONG", "PING")
 	})
-	connect(t, n.Addr()).play([]step{
-		{"AUTH bob " + secret, "+OK"},
-		{"PUBLISH user/1 a", ":0"},
-		{"PUBLISH switch-master a", ":0"},
-	})
-	c.want("+PONG", "PING")
 }
 
 // find returns the first group of a pattern in the log.
@@ -135,46 +139,50 @@ func (o *output) find(t *testing.T, pattern string) string {
 }
 
 func TestSentinelPort(t *testing.T) {
-	var logs [2]output
-	configure := func(log *output, seeds ...string) func(*dynamo.Config) {
-		return func(c *dynamo.Config) {
-			c.SentinelAddr = "127.0.0.1:0"
-			c.SentinelAliases = []string{"cache"}
-			c.Seeds = seeds
-			c.Logger = slog.New(slog.NewTextHandler(log, nil))
+	testnode.Run(t, func(t *testing.T) {
+		var logs [2]output
+		configure := func(log *output, seeds ...string) func(*dynamo.Config) {
+			return func(c *dynamo.Config) {
+				c.SentinelAddr = "127.0.0.1:0"
+				c.SentinelAliases = []string{"cache"}
+				c.Seeds = seeds
+				c.Logger = slog.New(slog.NewTextHandler(log, nil))
+			}
 		}
-	}
-	const opened = `Sentinel port is open.*addr=127.0.0.1:(\d+)`
-	first := startNode(t, configure(&logs[0]))
-	c := connect(t, "127.0.0.1:"+logs[0].find(t, opened))
-	c.awaitMaster("cache", first.Addr())
-	c.play([]step{
-		{"ROLE", `["sentinel" ["cache" "mymaster" "n1"]]`},
-		{"INFO", `"…redis_mode:sentinel…master0:name=cache,status=ok,address=` + first.Addr() + `…"`},
-		{"INFO replication", `""`},
-		{"HELLO 2", `[… "mode" "sentinel" …]`},
-		{"SET k v", "-ERR unknown command…Sentinel port…"},
-	})
-	if refusals := first.Status().RedisRefusals; len(refusals) > 0 {
-		t.Errorf("the status reports %+v", refusals)
-	}
-	connect(t, first.Addr()).play([]step{{"ROLE", `["master" …]`}})
+		const opened = `Sentinel port is open.*addr=127.0.0.1:(\d+)`
+		first := testnode.StartAlone(t, configure(&logs[0]))
+		c := connect(t, "127.0.0.1:"+logs[0].find(t, opened))
+		c.awaitMaster("cache", first.Addr())
+		c.play([]step{
+			{"ROLE", `["sentinel" ["cache" "mymaster" "n1"]]`},
+			{"INFO", `"…redis_mode:sentinel…master0:name=cache,status=ok,address=` + first.Addr() + `…"`},
+			{"INFO replication", `""`},
+			{"HELLO 2", `[… "mode" "sentinel" …]`},
+			{"SET k v", "-ERR unknown command…Sentinel port…"},
+		})
+		if refusals := first.Status().RedisRefusals; len(refusals) > 0 {
+			t.Errorf("the status reports %+v", refusals)
+		}
+		connect(t, first.Addr()).play([]step{{"ROLE", `["master" …]`}})
 
-	start(t, "n2", configure(&logs[1], first.Addr()))
-	port := fmt.Sprintf(`"port" %q`, logs[1].find(t, opened))
-	ask := func() string { return c.do("SENTINEL", "SENTINELS", "cache") }
-	eventually.Reaches(t, "the Sentinel port of n2 is listed", ask, func(got string) bool { return strings.Contains(got, port) })
+		testnode.Start(t, "n2", testnode.Config(1, configure(&logs[1], first.Addr())))
+		port := fmt.Sprintf(`"port" %q`, logs[1].find(t, opened))
+		ask := func() string { return c.do("SENTINEL", "SENTINELS", "cache") }
+		eventually.Reaches(t, "the Sentinel port of n2 is listed", ask, func(got string) bool { return strings.Contains(got, port) })
+	})
 }
 
 func TestCertificateWithoutTheAnnouncedHost(t *testing.T) {
-	var log output
-	files := tlstest.NewAuthority(t).Node("n1", "127.0.0.1")
-	start(t, "n1", func(c *dynamo.Config) {
-		c.TLSCert, c.TLSKey, c.TLSCA = files.Cert, files.Key, files.CA
-		c.RedisAdvertiseAddr = "cache.example:6379"
-		c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	testnode.Run(t, func(t *testing.T) {
+		var log output
+		files := tlstest.NewAuthority(t).Node("n1", "127.0.0.1")
+		testnode.Start(t, "n1", testnode.Config(1, func(c *dynamo.Config) {
+			c.TLSCert, c.TLSKey, c.TLSCA = files.Cert, files.Key, files.CA
+			c.RedisAdvertiseAddr = "cache.example:6379"
+			c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		}))
+		if addr := log.find(t, `WARN.*lacks the host that Sentinel announces.* addr=(\S+)`); addr != "cache.example:6379" {
+			t.Errorf("the warning is about %s", addr)
+		}
 	})
-	if addr := log.find(t, `WARN.*lacks the host that Sentinel announces.* addr=(\S+)`); addr != "cache.example:6379" {
-		t.Errorf("the warning is about %s", addr)
-	}
 }

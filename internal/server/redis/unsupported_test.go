@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/redis/monitor"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // wantInPage waits until a page of a node has some texts, and returns it.
@@ -26,8 +27,7 @@ func wantInPage(t *testing.T, n *dynamo.Node, path string, texts ...string) (pag
 		if err != nil {
 			return err
 		}
-		request.Close = true
-		response, err := http.DefaultClient.Do(request)
+		response, err := testnode.HTTP(t).Do(request)
 		if err != nil {
 			return err
 		}
@@ -46,18 +46,20 @@ func wantInPage(t *testing.T, n *dynamo.Node, path string, texts ...string) (pag
 
 func TestOperatorSeesRefusals(t *testing.T) {
 	long.Only(t)
-	nodes := startCluster(t)
-	var c *client
-	for _, n := range nodes[1:] {
-		c = connectGuarded(t, n)
-		c.play([]step{{"FLUSHDB", "-UNSUPPORTED …"}, {"private", "-ERR …"}, {`EVAL "redis.pcall('keys', 'private') return 1" 1 k`, ":1"}})
-	}
-	pages := wantInPage(t, nodes[0], "/v1/status?all=true", `"command":"FLUSHDB","reason":"flush","helps":"database"`, `"count":2`) +
-		wantInPage(t, nodes[0], "/v1/overview", "the Redis command KEYS was refused 1 time", c.conn.LocalAddr().String()+" in database 1") +
-		wantInPage(t, nodes[2], "/metrics", `dynamo_redis_refused_total{command="KEYS",helps="nothing",reason="in_script"} 1`)
-	if strings.Contains(strings.ToLower(pages), "private") {
-		t.Error("a text of the client is shown")
-	}
+	testnode.Run(t, func(t *testing.T) {
+		nodes := testnode.StartCluster(t, 3, testnode.Config(3))
+		var c *client
+		for _, n := range nodes[1:] {
+			c = connectGuarded(t, n)
+			c.play([]step{{"FLUSHDB", "-UNSUPPORTED …"}, {"private", "-ERR …"}, {`EVAL "redis.pcall('keys', 'private') return 1" 1 k`, ":1"}})
+		}
+		pages := wantInPage(t, nodes[0], "/v1/status?all=true", `"command":"FLUSHDB","reason":"flush","helps":"database"`, `"count":2`) +
+			wantInPage(t, nodes[0], "/v1/overview", "the Redis command KEYS was refused 1 time", c.conn.LocalAddr().String()+" in database 1") +
+			wantInPage(t, nodes[2], "/metrics", `dynamo_redis_refused_total{command="KEYS",helps="nothing",reason="in_script"} 1`)
+		if strings.Contains(strings.ToLower(pages), "private") {
+			t.Error("a text of the client is shown")
+		}
+	})
 }
 
 // refusalCases has commands, and what is counted for them in database 0, with local conditions, in database 1 and in database 2. The last
@@ -175,58 +177,62 @@ func predict(commands string) map[kvstore.DatabaseNumber]string {
 
 func TestNodeAndCheckerCountTheSame(t *testing.T) {
 	long.Only(t)
-	asAdvised := func(c *dynamo.Config) { c.MaxValueBytes, c.RedisDatabase0 = 2*clientop.SmallGuardedBytes, 0 }
-	nodes := map[bool]*dynamo.Node{false: startNode(t, asAdvised), true: startNode(t, func(c *dynamo.Config) {
-		asAdvised(c)
-		localConditions(c)
-	})}
-	clients := map[bool]*client{false: connect(t, nodes[false].Addr()), true: connect(t, nodes[true].Addr())}
-	for commands, wanted := range refusalCases() {
-		predictions := predict(commands)
-		for i, at := range []redis.Target{{Database: 100}, {Database: 100, LocalConditions: true}, {Database: 1}, {Database: 0}} {
-			want := wanted[min(i, len(wanted)-1)]
-			sent, _, _ := strings.Cut(fmt.Sprint("SELECT ", at.Database, "; ", commands), "; lua ")
-			got := counted(nodes[at.LocalConditions], func() {
-				for command := range strings.SplitSeq(sent, "; ") {
-					clients[at.LocalConditions].do(strings.Fields(command)...)
+	testnode.Run(t, func(t *testing.T) {
+		asAdvised := func(c *dynamo.Config) { c.MaxValueBytes = 2 * clientop.SmallGuardedBytes }
+		nodes := map[bool]*dynamo.Node{false: testnode.StartAlone(t, asAdvised), true: testnode.StartAlone(t, func(c *dynamo.Config) {
+			asAdvised(c)
+			c.RedisConditions = dynamo.RedisConditionsLocal
+		})}
+		clients := map[bool]*client{false: connect(t, nodes[false].Addr()), true: connect(t, nodes[true].Addr())}
+		for commands, wanted := range refusalCases() {
+			predictions := predict(commands)
+			for i, at := range []redis.Target{{Database: 100}, {Database: 100, LocalConditions: true}, {Database: 1}, {Database: 0}} {
+				want := wanted[min(i, len(wanted)-1)]
+				sent, _, _ := strings.Cut(fmt.Sprint("SELECT ", at.Database, "; ", commands), "; lua ")
+				got := counted(nodes[at.LocalConditions], func() {
+					for command := range strings.SplitSeq(sent, "; ") {
+						clients[at.LocalConditions].do(strings.Fields(command)...)
+					}
+				})
+				if got != want {
+					t.Errorf("%.80s at target %d: the node counts %q; want %q", commands, i, got, want)
 				}
-			})
-			if got != want {
-				t.Errorf("%.80s at target %d: the node counts %q; want %q", commands, i, got, want)
-			}
-			if predicted := predictions[at.Database]; predicted != want && !at.LocalConditions {
-				t.Errorf("%.80s at target %d: the checker counts %q; want %q", commands, i, predicted, want)
+				if predicted := predictions[at.Database]; predicted != want && !at.LocalConditions {
+					t.Errorf("%.80s at target %d: the checker counts %q; want %q", commands, i, predicted, want)
+				}
 			}
 		}
-	}
+	})
 }
 
 // These refusals depend on the node's setting, or on what the key has.
 func TestTooLargeValuesAreCounted(t *testing.T) {
-	const limit = 128 << 10
-	n := startNode(t, func(c *dynamo.Config) { c.MaxValueBytes = limit })
-	c := connect(t, n.Addr())
-	largest := strings.Repeat("v", limit)
-	for commands, wanted := range map[string][2]string{ // in databases 0 and 1
-		"SET k " + largest:                        {},
-		"SET k v" + largest:                       {"SET too_large", "SET too_large"},
-		"v" + largest:                             {"other too_large", "other too_large"},
-		"HSET h f " + largest:                     {"HSET too_large"},
-		"MULTI; HSET h f " + largest + "; EXEC":   {"HSET too_large"},
-		"SADD s" + numbers(10_000) + "; SADD s x": {"SADD too_large"},
-		"SADD t" + numbers(100_001):               {"SADD too_large", "SADD too_large"},
-	} {
-		for i, database := range []string{"0", "1"} {
-			want := wanted[i]
-			c.want("+OK", "SELECT", database)
-			got := counted(n, func() {
-				for command := range strings.SplitSeq(commands, "; ") {
-					c.do(strings.Fields(command)...)
+	testnode.Run(t, func(t *testing.T) {
+		const limit = 128 << 10
+		n := testnode.StartAlone(t, ordinaryKeys, func(c *dynamo.Config) { c.MaxValueBytes = limit })
+		c := connect(t, n.Addr())
+		largest := strings.Repeat("v", limit)
+		for commands, wanted := range map[string][2]string{ // in databases 0 and 1
+			"SET k " + largest:                        {},
+			"SET k v" + largest:                       {"SET too_large", "SET too_large"},
+			"v" + largest:                             {"other too_large", "other too_large"},
+			"HSET h f " + largest:                     {"HSET too_large"},
+			"MULTI; HSET h f " + largest + "; EXEC":   {"HSET too_large"},
+			"SADD s" + numbers(10_000) + "; SADD s x": {"SADD too_large"},
+			"SADD t" + numbers(100_001):               {"SADD too_large", "SADD too_large"},
+		} {
+			for i, database := range []string{"0", "1"} {
+				want := wanted[i]
+				c.want("+OK", "SELECT", database)
+				got := counted(n, func() {
+					for command := range strings.SplitSeq(commands, "; ") {
+						c.do(strings.Fields(command)...)
+					}
+				})
+				if got != want {
+					t.Errorf("%.30s in database %s counts as %q; want %q", commands, database, got, want)
 				}
-			})
-			if got != want {
-				t.Errorf("%.30s in database %s counts as %q; want %q", commands, database, got, want)
 			}
 		}
-	}
+	})
 }
