@@ -89,7 +89,6 @@ func ExampleNode_Leave() {
 	config.StorageEngine = "memory"
 	config.Partitions = 64
 	config.LayoutDelay = 0
-	config.GossipInterval = 20 * time.Millisecond
 
 	var nodes []*dynamo.Node
 	for _, id := range []string{"n1", "n2", "n3"} {
@@ -141,7 +140,6 @@ func ExampleNode_Subscribe() {
 	config.N, config.R, config.W = 2, 1, 1
 	config.StorageEngine = "memory"
 	config.LayoutDelay = 0
-	config.GossipInterval = 20 * time.Millisecond
 
 	var nodes []*dynamo.Node
 	for _, id := range []string{"n1", "n2"} {

@@ -1,185 +1,161 @@
-package dynamo
+package dynamo_test
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
-// These are short forms of the integration scenarios of "Building Dynamo from scratch in Go". The nodes use TCP, the
-// real clock and the default engine on disk. contributing/series.md lists the long forms.
+// These are short forms of the integration scenarios of "Building Dynamo from scratch in Go". The nodes have the default
+// engine on disk. contributing/series.md lists the long forms.
 
 func TestThreeNodeCluster(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3)
-	c.put(0, "cart", "tea", nil)
-	for i := range c.nodes {
-		c.expectCart(i, "tea")
-	}
-	c.awaitReplicas("cart")
+	testnode.Run(t, func(t *testing.T) {
+		c := formCluster(t, 3)
+		c.put(0, "cart", "tea", nil)
+		for i := range c.nodes {
+			c.expectCart(i, "tea")
+		}
+		c.awaitReplicas("cart")
+	})
 }
 
 func TestNodeFailure(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3)
-	seen := c.put(2, "cart", "tea", nil)
-	c.fail(2)
-	c.expectCart(0, "tea")
-	c.put(0, "cart", "milk", seen)
-	c.expectCart(1, "milk")
+	testnode.Run(t, func(t *testing.T) {
+		c := formCluster(t, 3)
+		seen := c.put(2, "cart", "tea", nil)
+		c.fail(2)
+		c.expectCart(0, "tea")
+		c.put(0, "cart", "milk", seen)
+		c.expectCart(1, "milk")
+	})
 }
 
 func TestReadYourWrites(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3)
-	var seen *Context
-	for i := range 9 {
-		value := fmt.Sprint("version ", i)
-		seen = c.put(i%3, "cart", value, seen, Strict())
-		c.expectCart((i+1)%3, value, Strict())
-	}
+	testnode.Run(t, func(t *testing.T) {
+		c := formCluster(t, 3)
+		var seen *dynamo.Context
+		for i := range 9 {
+			value := fmt.Sprint("version ", i)
+			seen = c.put(i%3, "cart", value, seen, dynamo.Strict())
+			c.expectCart((i+1)%3, value, dynamo.Strict())
+		}
+	})
 }
 
 func TestFailureDetection(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3)
-	c.fail(2)
-	c.awaitStatus(2, "dead")
-	c.start(2)
-	c.awaitStatus(2, "alive")
+	testnode.Run(t, func(t *testing.T) {
+		c := formCluster(t, 3)
+		c.fail(2)
+		c.awaitStatus(2, "dead")
+		c.start(2)
+		c.awaitStatus(2, "alive")
+	})
 }
 
 // Anti-entropy is off and no client reads, so only hints can deliver the missed writes.
 func TestHintedHandoffDelivery(t *testing.T) {
 	t.Parallel()
-	const keys = 10
-	c := startCluster(t, 4)
-	c.fail(3)
-	for i := range keys {
-		c.put(i%3, fmt.Sprint("key-", i), "missed", nil, WithW(3)) // a fallback must vote for the failed owner
-	}
-	c.start(3)
-	var holders []string
-	for i := range keys {
-		holders = append(holders, c.awaitReplicas(fmt.Sprint("key-", i))...)
-	}
-	if !slices.Contains(holders, "n4") {
-		t.Error("n4 stores none of the writes that it missed")
-	}
+	testnode.Run(t, func(t *testing.T) {
+		const keys = 10
+		c := formCluster(t, 4)
+		c.fail(3)
+		for i := range keys {
+			c.put(i%3, fmt.Sprint("key-", i), "missed", nil, dynamo.WithW(3)) // a fallback must vote for the failed owner
+		}
+		c.start(3)
+		var holders []string
+		for i := range keys {
+			holders = append(holders, c.awaitReplicas(fmt.Sprint("key-", i))...)
+		}
+		if !slices.Contains(holders, "n4") {
+			t.Error("n4 stores none of the writes that it missed")
+		}
+	})
 }
 
 func TestMajorityPartition(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3)
-	c.network.isolate(c.nodes[2].Addr())
-	c.put(0, "cart", "tea", nil)
-	c.expectCart(1, "tea")
-	_, err := c.nodes[2].Put(t.Context(), "other", []byte("milk"), nil, WithTimeout(200*time.Millisecond))
-	if !errors.Is(err, ErrQuorum) && !errors.Is(err, ErrTimeout) {
-		t.Errorf("a put in the minority returned %v; want no quorum", err)
-	}
-	c.network.isolate("")
-	c.awaitReplicas("cart")
-}
-
-// testCluster is a cluster on the loopback interface. Its methods identify nodes by their index.
-type testCluster struct {
-	t       *testing.T
-	dir     string
-	seed    string // the address of the first node
-	nodes   []*Node
-	network testNetwork
-}
-
-func startCluster(t *testing.T, size int) *testCluster {
-	t.Helper()
-	c := &testCluster{t: t, dir: t.TempDir(), nodes: make([]*Node, size)}
-	c.network.conns = make(map[string][]net.Conn)
-	t.Cleanup(func() {
-		var stopping sync.WaitGroup
-		for i, n := range c.nodes {
-			if n != nil {
-				stopping.Go(func() { c.stop(i) })
-			}
+	testnode.Run(t, func(t *testing.T) {
+		c := formCluster(t, 3)
+		testnode.Network(t).Split([]string{machineOf(0), machineOf(1)}, []string{machineOf(2)})
+		c.put(0, "cart", "tea", nil)
+		c.expectCart(1, "tea")
+		_, err := c.nodes[2].Put(t.Context(), "other", []byte("milk"), nil, dynamo.WithTimeout(200*time.Millisecond))
+		if !errors.Is(err, dynamo.ErrQuorum) && !errors.Is(err, dynamo.ErrTimeout) {
+			t.Errorf("a put in the minority returned %v; want no quorum", err)
 		}
-		stopping.Wait()
+		testnode.Network(t).Heal()
+		c.awaitReplicas("cart")
 	})
+}
+
+// testCluster is a cluster with one machine for each node. Its methods identify nodes by their index.
+type testCluster struct {
+	t     *testing.T
+	dir   string
+	nodes []*dynamo.Node
+}
+
+func formCluster(t *testing.T, size int) *testCluster {
+	t.Helper()
+	c := &testCluster{t: t, dir: t.TempDir(), nodes: make([]*dynamo.Node, size)}
 	for i := range size {
 		c.start(i)
 	}
 	for i, n := range c.nodes {
-		eventually.Reaches(t, "the cluster to form", n.Status, func(s Status) bool { return s.Serving && s.Layout.Stable })
+		eventually.Reaches(t, "the cluster to form", n.Status, func(s dynamo.Status) bool { return s.Serving && s.Layout.Stable })
 		c.awaitStatus(i, "alive")
 	}
 	return c
 }
 
-// start starts or restarts a node on a free port.
+func machineOf(i int) string { return fmt.Sprint("127.0.0.", i+1) }
+
+func addrOf(i int) string { return machineOf(i) + ":7171" }
+
+// start starts or restarts a node.
 func (c *testCluster) start(i int) {
 	c.t.Helper()
 	name := fmt.Sprint("n", i+1)
-	config := DefaultConfig()
+	config := dynamo.DefaultConfig()
 	config.StoragePath = filepath.Join(c.dir, name)
 	config.Expect = len(c.nodes)
+	config.Seeds = []string{addrOf(0)}
 	config.Partitions = 16
 	config.Shards = 2
-	config.GossipInterval = 50 * time.Millisecond
-	config.LayoutDelay = 0
 	config.AntiEntropyInterval = 0
-	config.Room.Enabled = false         // the disk of this machine may be nearly full
-	config.RequestTimeout = time.Minute // and the machine may be busy
-	config.PeerTimeout = 10 * time.Second
-	listener, err := new(net.ListenConfig).Listen(c.t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	addr := listener.Addr().String()
-	c.seed = cmp.Or(c.seed, addr)
-	config.Seeds = []string{c.seed}
-	n, err := NewNode(name, addr, config)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	options := testaccess.Options(n)
-	options.Listen = func(string) (net.Listener, error) { return listener, nil }
-	options.Dial = func(ctx context.Context, to string) (net.Conn, error) { return c.network.dial(ctx, addr, to) }
-	if err := testaccess.Reconfigure(n, options); err != nil {
-		c.t.Fatal(err)
-	}
-	if err := n.Start(); err != nil {
-		c.t.Fatal(err)
-	}
-	c.nodes[i] = n
-	c.network.isolate("") // the node may have got its old port again
+	config.Room.Enabled = false // the disk of this machine may be nearly full
+	testnode.Network(c.t).PowerOn(machineOf(i))
+	c.nodes[i] = testnode.StartAt(c.t, name, addrOf(i), config)
 }
 
-func (c *testCluster) stop(i int) {
+// fail stops a node without letting it notify the others.
+func (c *testCluster) fail(i int) {
+	c.t.Helper()
+	testnode.Network(c.t).PowerOff(machineOf(i))
 	if err := c.nodes[i].Stop(); err != nil {
 		c.t.Error(err)
 	}
 	c.nodes[i] = nil
 }
 
-// fail stops a node without letting it notify the others.
-func (c *testCluster) fail(i int) {
-	c.network.isolate(c.nodes[i].Addr())
-	c.stop(i)
-}
-
-func (c *testCluster) put(i int, key, value string, seen *Context, options ...Option) *Context {
+func (c *testCluster) put(i int, key, value string, seen *dynamo.Context, options ...dynamo.Option) *dynamo.Context {
 	c.t.Helper()
 	seen, err := c.nodes[i].Put(c.t.Context(), key, []byte(value), seen, options...)
 	if err != nil {
@@ -188,7 +164,7 @@ func (c *testCluster) put(i int, key, value string, seen *Context, options ...Op
 	return seen
 }
 
-func (c *testCluster) expectCart(i int, want string, options ...Option) {
+func (c *testCluster) expectCart(i int, want string, options ...dynamo.Option) {
 	c.t.Helper()
 	got, err := c.nodes[i].Get(c.t.Context(), "cart", options...)
 	if err != nil || len(got.Values) != 1 || string(got.Values[0].Data) != want {
@@ -202,8 +178,8 @@ func (c *testCluster) awaitStatus(i int, status string) {
 	name := fmt.Sprint("n", i+1)
 	for _, n := range c.nodes {
 		if n != nil {
-			eventually.Reaches(c.t, name+" to be "+status, n.Status, func(s Status) bool {
-				return slices.ContainsFunc(s.Members, func(m Member) bool { return m.ID == name && m.Status == status })
+			eventually.Reaches(c.t, name+" to be "+status, n.Status, func(s dynamo.Status) bool {
+				return slices.ContainsFunc(s.Members, func(m dynamo.Member) bool { return m.ID == name && m.Status == status })
 			})
 		}
 	}
@@ -224,35 +200,4 @@ func (c *testCluster) awaitReplicas(key string) (names []string) {
 	}
 	eventually.Reaches(c.t, "three replicas of "+key, holders, func(names []string) bool { return len(names) == 3 })
 	return names
-}
-
-// testNetwork makes the TCP connections between nodes, and can partition one node from the others.
-type testNetwork struct {
-	mu       sync.Mutex
-	isolated string                // a node's address, or empty
-	conns    map[string][]net.Conn // by the addresses of both nodes
-}
-
-func (n *testNetwork) dial(ctx context.Context, from, to string) (net.Conn, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.isolated == from || n.isolated == to {
-		return nil, errors.New("the network is partitioned")
-	}
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", to)
-	if err == nil {
-		n.conns[from] = append(n.conns[from], conn)
-		n.conns[to] = append(n.conns[to], conn)
-	}
-	return conn, err
-}
-
-// isolate breaks the connections of the node at addr, and refuses new ones. An empty address heals the network.
-func (n *testNetwork) isolate(addr string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.isolated = addr
-	for _, conn := range n.conns[addr] {
-		_ = conn.Close() // the node may have closed it already
-	}
 }

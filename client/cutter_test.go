@@ -5,21 +5,25 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"testing"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // cutter dials connections and can close all of them.
 type cutter struct {
+	connect func(ctx context.Context, addr string) (net.Conn, error)
+
 	mu    sync.Mutex
 	conns []net.Conn
 	n     int // number of connections that cutAll has closed
 }
 
-func newCutter() *cutter { return new(cutter) }
+func newCutter(t *testing.T) *cutter { return &cutter{connect: testnode.Dialer(t)} }
 
 func (c *cutter) dial(ctx context.Context, addr string) (net.Conn, error) {
-	var d net.Dialer
-	conn, err := d.DialContext(ctx, "tcp", addr)
+	conn, err := c.connect(ctx, addr)
 	if err == nil {
 		c.mu.Lock()
 		c.conns = append(c.conns, conn)

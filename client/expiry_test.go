@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/client"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // TestExpiriesAreSent checks what a node gets for each option. Nodes that do not know the expiry of a value
@@ -64,30 +65,32 @@ func TestRefusedExpiries(t *testing.T) {
 // TestUpdatesExpire checks that each write of an update has its ttl, and that Settle keeps the expiry
 // of the newest sibling.
 func TestUpdatesExpire(t *testing.T) {
-	c := connect(t, nil, startCluster(t, 1, memoryConfig())...)
-	for _, test := range []struct {
-		options []client.Option
-		expires bool
-	}{
-		{[]client.Option{client.WithTTL(time.Hour), client.Settle(client.Union(","))}, true},
-		{[]client.Option{client.Settle(client.Union(","))}, true},
-		{[]client.Option{client.WithExpires(time.Time{})}, false},
-	} {
-		_, err := c.Update(t.Context(), "k", func([]client.Version) ([]byte, error) {
-			_, err := c.Put(t.Context(), "k", []byte("theirs"), nil) // a sibling, which Settle merges
-			return []byte("mine"), err
-		}, test.options...)
-		if err != nil {
-			t.Fatal(err)
-		}
-		r, err := c.Get(t.Context(), "k")
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, v := range r.Values {
-			if expires := !v.Expires.IsZero(); expires != test.expires || expires && (time.Until(v.Expires) > time.Hour || time.Until(v.Expires) < 50*time.Minute) {
-				t.Errorf("with %d options %q ends at %v", len(test.options), v.Data, v.Expires)
+	testnode.Run(t, func(t *testing.T) {
+		c := connect(t, nil, testnode.StartCluster(t, 1, testnode.Config(1))...)
+		for _, test := range []struct {
+			options []client.Option
+			expires bool
+		}{
+			{[]client.Option{client.WithTTL(time.Hour), client.Settle(client.Union(","))}, true},
+			{[]client.Option{client.Settle(client.Union(","))}, true},
+			{[]client.Option{client.WithExpires(time.Time{})}, false},
+		} {
+			_, err := c.Update(t.Context(), "k", func([]client.Version) ([]byte, error) {
+				_, err := c.Put(t.Context(), "k", []byte("theirs"), nil) // a sibling, which Settle merges
+				return []byte("mine"), err
+			}, test.options...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			r, err := c.Get(t.Context(), "k")
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, v := range r.Values {
+				if expires := !v.Expires.IsZero(); expires != test.expires || expires && (time.Until(v.Expires) > time.Hour || time.Until(v.Expires) < 50*time.Minute) {
+					t.Errorf("with %d options %q ends at %v", len(test.options), v.Data, v.Expires)
+				}
 			}
 		}
-	}
+	})
 }

@@ -4,15 +4,17 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/client"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
 // A client can name its certificates as files. TestRenewCertificates in test/cluster replaces them.
 func TestTLSFiles(t *testing.T) {
+	testnode.UseSockets(t, "it tests TLS as the client dials it")
 	a := tlstest.NewAuthority(t)
-	c, node := memoryConfig(), a.Node("n1")
+	c, node := testnode.Config(1), a.Node("n1")
 	c.TLSCert, c.TLSKey, c.TLSCA = node.Cert, node.Key, node.CA
-	nodes := startCluster(t, 1, c)
+	nodes := testnode.StartCluster(t, 1, c)
 	alice, cfg := a.Client("alice"), patient()
 	var err error
 	if cfg.Dial, err = (client.TLSFiles{CA: alice.CA, Cert: alice.Cert, Key: alice.Key}).Dialer(); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calls"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // lists answers requests for pages of the keys k0 to k5, two at a time. The cursor is the next number.
@@ -75,36 +76,38 @@ func TestKeys(t *testing.T) {
 func TestKeysOfNodes(t *testing.T) {
 	long.Only(t)
 	t.Parallel()
-	nodes := startCluster(t, 3, memoryConfig())
-	c := connect(t, nil, nodes...)
-	want := []string{"a\xff/", "a/"}
-	for i := range 100 {
-		want = append(want, fmt.Sprintf("a/%d", i))
-	}
-	for _, key := range append([]string{"b", "a/deleted", "a/ended"}, want...) {
-		var options []client.Option
-		if key == "a/ended" {
-			options = append(options, client.WithTTL(time.Millisecond))
+	testnode.Run(t, func(t *testing.T) {
+		nodes := testnode.StartCluster(t, 3, testnode.Config(3))
+		c := connect(t, nil, nodes...)
+		want := []string{"a\xff/", "a/"}
+		for i := range 100 {
+			want = append(want, fmt.Sprintf("a/%d", i))
 		}
-		if _, err := c.Put(t.Context(), key, nil, nil, options...); err != nil {
+		for _, key := range append([]string{"b", "a/deleted", "a/ended"}, want...) {
+			var options []client.Option
+			if key == "a/ended" {
+				options = append(options, client.WithTTL(time.Millisecond))
+			}
+			if _, err := c.Put(t.Context(), key, nil, nil, options...); err != nil {
+				t.Fatal(err)
+			}
+		}
+		eventually.True(t, "the key has expired", func() bool {
+			_, err := c.Get(t.Context(), "a/ended")
+			return errors.Is(err, client.ErrKeyNotFound)
+		})
+		if _, err := c.Delete(t.Context(), "a/deleted", nil, client.Overwrite()); err != nil {
 			t.Fatal(err)
 		}
-	}
-	eventually.True(t, "the key has expired", func() bool {
-		_, err := c.Get(t.Context(), "a/ended")
-		return errors.Is(err, client.ErrKeyNotFound)
-	})
-	if _, err := c.Delete(t.Context(), "a/deleted", nil, client.Overwrite()); err != nil {
-		t.Fatal(err)
-	}
-	slices.Sort(want)
-	for name, list := range map[string]iter.Seq2[string, error]{"client": c.Keys(t.Context(), "a"), "node": nodes[1].Keys(t.Context(), "a")} {
-		keys, err := collect(list)
-		slices.Sort(keys)
-		if err != nil || !slices.Equal(keys, want) {
-			t.Errorf("%s: the keys are %q, %v", name, keys, err)
+		slices.Sort(want)
+		for name, list := range map[string]iter.Seq2[string, error]{"client": c.Keys(t.Context(), "a"), "node": nodes[1].Keys(t.Context(), "a")} {
+			keys, err := collect(list)
+			slices.Sort(keys)
+			if err != nil || !slices.Equal(keys, want) {
+				t.Errorf("%s: the keys are %q, %v", name, keys, err)
+			}
 		}
-	}
+	})
 }
 
 // TestKeysContinue checks that a list continues after an error where it was.

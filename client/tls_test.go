@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
@@ -19,10 +20,11 @@ import (
 // with and without a dialer of its own.
 func TestTLS(t *testing.T) {
 	t.Parallel()
+	testnode.UseSockets(t, "it tests TLS as the client dials it")
 	secure := tlstest.Config(t)
-	c := memoryConfig()
+	c := testnode.Config(3)
 	c.TLS = secure
-	nodes := startCluster(t, 3, c)
+	nodes := testnode.StartCluster(t, 3, c)
 	var dialed atomic.Int64
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
 		dialed.Add(1)
@@ -51,9 +53,10 @@ func TestTLS(t *testing.T) {
 
 // TestTLSDialer checks that a dialer may encrypt the connection itself.
 func TestTLSDialer(t *testing.T) {
-	c := memoryConfig()
+	testnode.UseSockets(t, "it tests TLS as the client dials it")
+	c := testnode.Config(1)
 	c.TLS = tlstest.Config(t)
-	nodes := startCluster(t, 1, c)
+	nodes := testnode.StartCluster(t, 1, c)
 	cfg := patient()
 	cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 		own := c.TLS.Clone()
@@ -69,10 +72,11 @@ func TestTLSDialer(t *testing.T) {
 // TestTLSStrangers checks that client and node exchange nothing if one of them does not
 // trust the other.
 func TestTLSWithoutTrust(t *testing.T) {
+	testnode.UseSockets(t, "it tests TLS as the client dials it")
 	secure := tlstest.Config(t)
-	c := memoryConfig()
+	c := testnode.Config(1)
 	c.TLS = secure
-	nodes := startCluster(t, 1, c)
+	nodes := testnode.StartCluster(t, 1, c)
 	other := tlstest.Config(t)
 	for name, c := range map[string]struct {
 		cfg  *tls.Config
@@ -93,9 +97,10 @@ func TestTLSWithoutTrust(t *testing.T) {
 
 // TestTLSWithPlainNode checks that the error says that the node does not use TLS.
 func TestTLSWithPlainNode(t *testing.T) {
+	testnode.UseSockets(t, "it tests TLS as the client dials it")
 	own := patient()
 	own.TLS = &tls.Config{MinVersion: tls.VersionTLS13}
-	wantRefused(t, own, startCluster(t, 1, memoryConfig())[0], "the node does not use TLS and this client does")
+	wantRefused(t, own, testnode.StartCluster(t, 1, testnode.Config(1))[0], "the node does not use TLS and this client does")
 }
 
 // wantRefused fails if the client gets a topology from the node, or if the error of the

@@ -11,6 +11,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 func isUpdate(r *dynamov1.Request) bool { return r.GetUpdate() != nil }
@@ -93,55 +94,57 @@ func TestSilentNodesAreNotReplaced(t *testing.T) {
 // Changes through all nodes of a cluster merge.
 func TestTypes(t *testing.T) {
 	t.Parallel()
-	nodes := startCluster(t, 3, memoryConfig())
-	ctx := t.Context()
-	var clients sync.WaitGroup
-	for _, n := range nodes {
-		c := connect(t, nil, n)
-		clients.Go(func() {
-			for range 10 {
-				if _, err := c.Counter("visits").Add(ctx, 2); err != nil {
+	testnode.Run(t, func(t *testing.T) {
+		nodes := testnode.StartCluster(t, 3, testnode.Config(3))
+		ctx := t.Context()
+		var clients sync.WaitGroup
+		for _, n := range nodes {
+			c := connect(t, nil, n)
+			clients.Go(func() {
+				for range 10 {
+					if _, err := c.Counter("visits").Add(ctx, 2); err != nil {
+						t.Error(err)
+					}
+				}
+				if err := errors.Join(c.Set("nodes").Add(ctx, n.ID(), "gone\xff"), c.Map("addrs").Put(ctx, n.ID(), []byte(n.ID()))); err != nil {
 					t.Error(err)
 				}
-			}
-			if err := errors.Join(c.Set("nodes").Add(ctx, n.ID(), "gone\xff"), c.Map("addrs").Put(ctx, n.ID(), []byte(n.ID()))); err != nil {
-				t.Error(err)
-			}
-			if _, err := c.Map("addrs").Add(ctx, "changes", 1); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	clients.Wait()
-	c := connect(t, nil, nodes...)
-	var met client.QuorumMet
-	if got, err := c.Counter("visits", client.ReportQuorum(&met)).Value(ctx); got != 60 || err != nil || met.Replicas < 2 {
-		t.Errorf("the counter is %d, %v, by %+v", got, err, met)
-	}
-	if err := c.Set("nodes").Remove(ctx, "gone\xff", "never"); err != nil {
-		t.Error(err)
-	}
-	members, err := c.Set("nodes").Members(ctx)
-	if diff := cmp.Diff([]string{"n1", "n2", "n3"}, members); diff != "" || err != nil {
-		t.Errorf("the members (-want +got): %v\n%s", err, diff)
-	}
-	if has, err := c.Set("nodes").Contains(ctx, "n2"); !has || err != nil {
-		t.Errorf("n2 is missing: %v", err)
-	}
-	fields, err := c.Map("addrs").All(ctx)
-	want := map[string][]byte{"n1": []byte("n1"), "n2": []byte("n2"), "n3": []byte("n3"), "changes": []byte("3")}
-	if diff := cmp.Diff(want, fields); diff != "" || err != nil {
-		t.Errorf("the fields (-want +got): %v\n%s", err, diff)
-	}
-	_, missing := c.Map("addrs").Get(ctx, "n4")
-	_, wrong := c.Map("nodes").All(ctx)
-	_, number := c.Map("addrs").Add(ctx, "n1", 1)
-	if !errors.Is(missing, client.ErrKeyNotFound) || !errors.Is(wrong, client.ErrWrongType) || !errors.Is(number, client.ErrNotNumber) {
-		t.Errorf("a missing field: %v; another type: %v; no number: %v", missing, wrong, number)
-	}
-	for name, o := range map[string]client.Option{"a negative ttl": client.WithTTL(-time.Hour), "a blocking repair": client.BlockingRepair()} {
-		if err := c.Set("nodes", o).Add(ctx, "x"); !errors.Is(err, client.ErrInvalidRequest) {
-			t.Errorf("%s: %v", name, err)
+				if _, err := c.Map("addrs").Add(ctx, "changes", 1); err != nil {
+					t.Error(err)
+				}
+			})
 		}
-	}
+		clients.Wait()
+		c := connect(t, nil, nodes...)
+		var met client.QuorumMet
+		if got, err := c.Counter("visits", client.ReportQuorum(&met)).Value(ctx); got != 60 || err != nil || met.Replicas < 2 {
+			t.Errorf("the counter is %d, %v, by %+v", got, err, met)
+		}
+		if err := c.Set("nodes").Remove(ctx, "gone\xff", "never"); err != nil {
+			t.Error(err)
+		}
+		members, err := c.Set("nodes").Members(ctx)
+		if diff := cmp.Diff([]string{"n1", "n2", "n3"}, members); diff != "" || err != nil {
+			t.Errorf("the members (-want +got): %v\n%s", err, diff)
+		}
+		if has, err := c.Set("nodes").Contains(ctx, "n2"); !has || err != nil {
+			t.Errorf("n2 is missing: %v", err)
+		}
+		fields, err := c.Map("addrs").All(ctx)
+		want := map[string][]byte{"n1": []byte("n1"), "n2": []byte("n2"), "n3": []byte("n3"), "changes": []byte("3")}
+		if diff := cmp.Diff(want, fields); diff != "" || err != nil {
+			t.Errorf("the fields (-want +got): %v\n%s", err, diff)
+		}
+		_, missing := c.Map("addrs").Get(ctx, "n4")
+		_, wrong := c.Map("nodes").All(ctx)
+		_, number := c.Map("addrs").Add(ctx, "n1", 1)
+		if !errors.Is(missing, client.ErrKeyNotFound) || !errors.Is(wrong, client.ErrWrongType) || !errors.Is(number, client.ErrNotNumber) {
+			t.Errorf("a missing field: %v; another type: %v; no number: %v", missing, wrong, number)
+		}
+		for name, o := range map[string]client.Option{"a negative ttl": client.WithTTL(-time.Hour), "a blocking repair": client.BlockingRepair()} {
+			if err := c.Set("nodes", o).Add(ctx, "x"); !errors.Is(err, client.ErrInvalidRequest) {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	})
 }

@@ -12,6 +12,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // counts is a counter for several writers. Each writer increases only its own count.
@@ -51,60 +52,62 @@ func mergeCounts(siblings []client.Version) ([]byte, error) {
 // same keys at the same time and their connections break again and again.
 func TestCountersLoseNothing(t *testing.T) {
 	long.Only(t)
-	const clients, each = 4, 60
-	nodes := startCluster(t, 3, memoryConfig())
-	cut := newCutter()
-	cfg := soonQuiet() // a put may lose its connection several times, and waits after each
-	cfg.Dial = cut.dial
-	key := func(i int) string { return fmt.Sprint("counter-", i%3) }
-	var counting sync.WaitGroup
-	var done atomic.Int64
-	for i := range clients {
-		c := connect(t, cfg, nodes[i%len(nodes)])
-		counting.Go(func() {
-			who := fmt.Sprint("client-", i)
-			for j := range each {
-				_, err := c.Update(t.Context(), key(j), client.Modify(mergeCounts, func(value []byte) ([]byte, error) {
-					all, err := parseCounts(value)
+	testnode.Run(t, func(t *testing.T) {
+		const clients, each = 4, 60
+		nodes := testnode.StartCluster(t, 3, testnode.Config(3))
+		cut := newCutter(t)
+		cfg := soonQuiet() // a put may lose its connection several times, and waits after each
+		cfg.Dial = cut.dial
+		key := func(i int) string { return fmt.Sprint("counter-", i%3) }
+		var counting sync.WaitGroup
+		var done atomic.Int64
+		for i := range clients {
+			c := connect(t, cfg, nodes[i%len(nodes)])
+			counting.Go(func() {
+				who := fmt.Sprint("client-", i)
+				for j := range each {
+					_, err := c.Update(t.Context(), key(j), client.Modify(mergeCounts, func(value []byte) ([]byte, error) {
+						all, err := parseCounts(value)
+						if err != nil {
+							return nil, err
+						}
+						all[who]++
+						return json.Marshal(all)
+					}), client.Settle(mergeCounts))
 					if err != nil {
-						return nil, err
+						t.Errorf("%s: %v", who, err)
 					}
-					all[who]++
-					return json.Marshal(all)
-				}), client.Settle(mergeCounts))
-				if err != nil {
-					t.Errorf("%s: %v", who, err)
+					if done.Add(1)%10 == 0 { // while other updates are running
+						cut.all()
+					}
 				}
-				if done.Add(1)%10 == 0 { // while other updates are running
-					cut.all()
-				}
+			})
+		}
+		counting.Wait()
+		sum := 0
+		c := connect(t, nil, nodes...)
+		for i := range 3 {
+			r, err := c.Get(t.Context(), key(i))
+			if err != nil {
+				t.Fatal(err)
 			}
-		})
-	}
-	counting.Wait()
-	sum := 0
-	c := connect(t, nil, nodes...)
-	for i := range 3 {
-		r, err := c.Get(t.Context(), key(i))
-		if err != nil {
-			t.Fatal(err)
+			merged, err := mergeCounts(r.Values)
+			if err != nil {
+				t.Fatal(err)
+			}
+			all, err := parseCounts(merged)
+			if err != nil {
+				t.Fatal(err)
+			}
+			sum += all.sum()
 		}
-		merged, err := mergeCounts(r.Values)
-		if err != nil {
-			t.Fatal(err)
+		if sum != clients*each {
+			t.Errorf("the counters have %d; %d were added", sum, clients*each)
 		}
-		all, err := parseCounts(merged)
-		if err != nil {
-			t.Fatal(err)
+		if cut.count() == 0 {
+			t.Error("no connection was cut")
 		}
-		sum += all.sum()
-	}
-	if sum != clients*each {
-		t.Errorf("the counters have %d; %d were added", sum, clients*each)
-	}
-	if cut.count() == 0 {
-		t.Error("no connection was cut")
-	}
+	})
 }
 
 // TestUpdateRetries checks that an update is repeated if it was not written, and not if its

@@ -12,29 +12,28 @@ import (
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
 // With node certificates, users have only their rights, also those with a certificate of the same authority.
 func TestUsersWithNodeCertificates(t *testing.T) {
 	long.Only(t)
-	c := memoryConfig()
-	c.N, c.R, c.W = 3, 2, 2
+	testnode.UseSockets(t, "it tests TLS as the client dials it")
+	c := testnode.Config(3)
 	c.Users = usersFile(t, map[string]string{"ann": "read=cart/ write=cart/ admin=cart/", "bob": "read"})
 	a := tlstest.NewAuthority(t)
 	var nodes []*dynamo.Node
 	for i := range 3 {
-		own, id, seed := *c, fmt.Sprint("n", i+1), ""
+		own, id := *c, fmt.Sprint("n", i+1)
 		f := a.Node(id)
 		own.TLSCert, own.TLSKey, own.TLSCA, own.NodeCertificates = f.Cert, f.Key, f.CA, true
 		if i > 0 {
-			seed = nodes[0].Addr()
+			own.Seeds = []string{nodes[0].Addr()}
 		}
-		nodes = append(nodes, startNode(t, id, seed, &own))
+		nodes = append(nodes, testnode.Start(t, id, &own))
 	}
-	for _, n := range nodes {
-		waitReady(t, n)
-	}
+	testnode.AwaitReady(t, nodes...)
 
 	ann := tlstest.Open(t, a.Client("ann"))
 	cfg := patient()

@@ -22,6 +22,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/osutil/self"
 	"github.com/dynamo-kv/dynamo/internal/testkit/documents"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
@@ -91,132 +92,138 @@ func ask(t testing.TB, c *http.Client, url, name string) (int, string) {
 func TestUsers(t *testing.T) {
 	long.Only(t)
 	t.Parallel()
-	c := memoryConfig()
-	c.Users = usersFile(t, map[string]string{"ann": "read=cart/ write=cart/", "op": "read admin"})
-	c.SecretFile = secretFile(t)
-	nodes := startCluster(t, 3, c)
+	testnode.Run(t, func(t *testing.T) {
+		c := testnode.Config(3)
+		c.Users = usersFile(t, map[string]string{"ann": "read=cart/ write=cart/", "op": "read admin"})
+		c.SecretFile = secretFile(t)
+		nodes := testnode.StartCluster(t, 3, c)
 
-	ann := connect(t, as("ann", usersSecret), nodes...)
-	_, err := ann.Put(t.Context(), "cart/1", []byte("v"), nil)
-	wantKind(t, "a put", err, nil)
-	_, err = ann.Get(t.Context(), "cart/1")
-	wantKind(t, "a get", err, nil)
-	_, err = ann.Put(t.Context(), "user/1", []byte("v"), nil)
-	wantKind(t, "a put of another prefix", err, client.ErrForbidden)
-	if e, ok := errors.AsType[*client.Error](err); !ok || e.Outcome != client.NotWritten || !strings.Contains(e.Detail, "needs the right write for user/1") {
-		t.Errorf("the error of a put is %v", err)
-	}
-	for prefix, kind := range map[string]error{"cart/": nil, "": client.ErrForbidden} {
-		var keys []string
-		err = nil
-		for key, failed := range ann.Keys(t.Context(), prefix) {
-			if err = failed; err == nil {
-				keys = append(keys, key)
+		ann := connect(t, as("ann", usersSecret), nodes...)
+		_, err := ann.Put(t.Context(), "cart/1", []byte("v"), nil)
+		wantKind(t, "a put", err, nil)
+		_, err = ann.Get(t.Context(), "cart/1")
+		wantKind(t, "a get", err, nil)
+		_, err = ann.Put(t.Context(), "user/1", []byte("v"), nil)
+		wantKind(t, "a put of another prefix", err, client.ErrForbidden)
+		if e, ok := errors.AsType[*client.Error](err); !ok || e.Outcome != client.NotWritten || !strings.Contains(e.Detail, "needs the right write for user/1") {
+			t.Errorf("the error of a put is %v", err)
+		}
+		for prefix, kind := range map[string]error{"cart/": nil, "": client.ErrForbidden} {
+			var keys []string
+			err = nil
+			for key, failed := range ann.Keys(t.Context(), prefix) {
+				if err = failed; err == nil {
+					keys = append(keys, key)
+				}
+			}
+			wantKind(t, fmt.Sprintf("a list of %q", prefix), err, kind)
+			if want := 1; kind == nil && len(keys) != want {
+				t.Errorf("the list has %q", keys)
 			}
 		}
-		wantKind(t, fmt.Sprintf("a list of %q", prefix), err, kind)
-		if want := 1; kind == nil && len(keys) != want {
-			t.Errorf("the list has %q", keys)
+		for what, cfg := range map[string]*client.Config{"no name": patient(), "a wrong secret": as("ann", "another"), "nobody": as("joe", usersSecret)} {
+			cfg.Dial = testnode.Dialer(t)
+			_, err := client.New(t.Context(), []string{nodes[0].Addr(), nodes[1].Addr()}, cfg)
+			wantKind(t, what, err, client.ErrUnauthenticated)
 		}
-	}
-	for what, cfg := range map[string]*client.Config{"no name": patient(), "a wrong secret": as("ann", "another"), "nobody": as("joe", usersSecret)} {
-		_, err := client.New(t.Context(), []string{nodes[0].Addr(), nodes[1].Addr()}, cfg)
-		wantKind(t, what, err, client.ErrUnauthenticated)
-	}
 
-	// The node asks the others on behalf of the user, who has shown the right to this one only.
-	status, body := ask(t, http.DefaultClient, "http://"+nodes[0].Addr()+"/v1/explain/cart/1", "op")
-	if status != http.StatusOK || strings.Contains(body, `"error"`) || strings.Count(body, `"held"`) != 3 {
-		t.Errorf("the key is explained with %d: %s", status, body)
-	}
-	if status, body := ask(t, http.DefaultClient, "http://"+nodes[0].Addr()+"/v1/explain/cart/1", "ann"); status != http.StatusForbidden {
-		t.Errorf("a user without the right gets %d: %s", status, body)
-	}
+		// The node asks the others on behalf of the user, who has shown the right to this one only.
+		status, body := ask(t, testnode.HTTP(t), "http://"+nodes[0].Addr()+"/v1/explain/cart/1", "op")
+		if status != http.StatusOK || strings.Contains(body, `"error"`) || strings.Count(body, `"held"`) != 3 {
+			t.Errorf("the key is explained with %d: %s", status, body)
+		}
+		if status, body := ask(t, testnode.HTTP(t), "http://"+nodes[0].Addr()+"/v1/explain/cart/1", "ann"); status != http.StatusForbidden {
+			t.Errorf("a user without the right gets %d: %s", status, body)
+		}
+	})
 }
 
 // While the file changes, the users whose lines stay notice nothing.
 func TestUsersChangeUnderLoad(t *testing.T) {
 	long.Only(t)
-	c := memoryConfig()
-	c.Users = usersFile(t, map[string]string{"ann": "read write", "eve": "read write"})
-	c.SecretFile = secretFile(t)
-	nodes := startCluster(t, 3, c)
-	ann, eve := connect(t, as("ann", usersSecret), nodes...), connect(t, as("eve", usersSecret), nodes...)
-	var requests atomic.Int64
-	var enough atomic.Bool
-	defer enough.Store(true)
-	loads := make(chan error, 4)
-	for i := range cap(loads) {
-		go func() {
-			var err error
-			for !enough.Load() && err == nil {
-				if _, err = ann.Put(t.Context(), fmt.Sprint(i), []byte("v"), nil, client.Overwrite()); err == nil {
-					_, err = ann.Get(t.Context(), fmt.Sprint(i))
-				}
-				if i == 0 && err == nil {
-					if status, body := ask(t, http.DefaultClient, "http://"+nodes[0].Addr()+"/v1/kv/0", "ann"); status != http.StatusOK {
-						err = fmt.Errorf("status %d: %s", status, body)
+	testnode.Run(t, func(t *testing.T) {
+		c := testnode.Config(3)
+		c.Users = usersFile(t, map[string]string{"ann": "read write", "eve": "read write"})
+		c.SecretFile = secretFile(t)
+		nodes := testnode.StartCluster(t, 3, c)
+		ann, eve := connect(t, as("ann", usersSecret), nodes...), connect(t, as("eve", usersSecret), nodes...)
+		var requests atomic.Int64
+		var enough atomic.Bool
+		defer enough.Store(true)
+		loads := make(chan error, 4)
+		for i := range cap(loads) {
+			go func() {
+				var err error
+				for !enough.Load() && err == nil {
+					if _, err = ann.Put(t.Context(), fmt.Sprint(i), []byte("v"), nil, client.Overwrite()); err == nil {
+						_, err = ann.Get(t.Context(), fmt.Sprint(i))
 					}
+					if i == 0 && err == nil {
+						if status, body := ask(t, testnode.HTTP(t), "http://"+nodes[0].Addr()+"/v1/kv/0", "ann"); status != http.StatusOK {
+							err = fmt.Errorf("status %d: %s", status, body)
+						}
+					}
+					requests.Add(1)
 				}
-				requests.Add(1)
+				loads <- err
+			}()
+		}
+		edit := func(change func(*users.File)) {
+			t.Helper()
+			if err := users.Edit(c.Users, func(f *users.File) error {
+				change(f)
+				return nil
+			}); err != nil {
+				t.Fatal(err)
 			}
-			loads <- err
-		}()
-	}
-	edit := func(change func(*users.File)) {
-		t.Helper()
-		if err := users.Edit(c.Users, func(f *users.File) error {
-			change(f)
-			return nil
-		}); err != nil {
+		}
+		until := func(status int) {
+			t.Helper()
+			for _, n := range nodes { // each reads the file twice a second
+				for got := 0; got != status; {
+					got, _ = ask(t, testnode.HTTP(t), "http://"+n.Addr()+"/v1/kv/k", "eve")
+				}
+			}
+		}
+		line := users.User{Name: "eve"}
+		edit(func(f *users.File) {
+			line = *f.Find("eve")
+			f.Remove("eve")
+		})
+		until(http.StatusUnauthorized)
+		edit(func(f *users.File) { f.Set(&line) })
+		until(http.StatusNotFound)
+		if err := os.WriteFile(c.Users, []byte("no file of users"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-	}
-	until := func(status int) {
-		t.Helper()
-		for _, n := range nodes { // each reads the file twice a second
-			for got := 0; got != status; {
-				got, _ = ask(t, http.DefaultClient, "http://"+n.Addr()+"/v1/kv/k", "eve")
+		began := requests.Load()
+		for requests.Load() < began+1000 {
+			if _, err := eve.Get(t.Context(), "k"); !errors.Is(err, client.ErrKeyNotFound) {
+				t.Fatalf("with a wrong file: %v", err)
 			}
 		}
-	}
-	line := users.User{Name: "eve"}
-	edit(func(f *users.File) {
-		line = *f.Find("eve")
-		f.Remove("eve")
+		enough.Store(true)
+		for range cap(loads) {
+			if err := <-loads; err != nil {
+				t.Errorf("a request failed: %v", err)
+			}
+		}
 	})
-	until(http.StatusUnauthorized)
-	edit(func(f *users.File) { f.Set(&line) })
-	until(http.StatusNotFound)
-	if err := os.WriteFile(c.Users, []byte("no file of users"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	began := requests.Load()
-	for requests.Load() < began+1000 {
-		if _, err := eve.Get(t.Context(), "k"); !errors.Is(err, client.ErrKeyNotFound) {
-			t.Fatalf("with a wrong file: %v", err)
-		}
-	}
-	enough.Store(true)
-	for range cap(loads) {
-		if err := <-loads; err != nil {
-			t.Errorf("a request failed: %v", err)
-		}
-	}
 }
 
 // The name in a client certificate is that of a user, over each protocol. With users, clients need no certificate.
 func TestUsersWithCertificates(t *testing.T) {
 	t.Parallel()
+	testnode.UseSockets(t, "it tests TLS as the client dials it")
 	cert, err := tlstest.Certificate("ann")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := memoryConfig()
+	c := testnode.Config(1)
 	c.TLS = tlstest.Config(t)
 	c.TLS.ClientCAs.AddCert(cert.Leaf)
 	c.Users = usersFile(t, map[string]string{"ann": "read=cart/ write=cart/", "bob": "read"})
-	node := startCluster(t, 1, c)[0]
+	node := testnode.StartCluster(t, 1, c)[0]
 
 	plain := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: c.TLS.RootCAs}
 	withCert := plain.Clone()
@@ -248,7 +255,7 @@ func TestUsersWithCertificates(t *testing.T) {
 
 // Without node certificates, only this machine may reach a node with users.
 func TestUsersNeedNodeCertificates(t *testing.T) {
-	c := memoryConfig()
+	c := testnode.Config(3)
 	c.Users = usersFile(t, map[string]string{"ann": "read"})
 	if _, err := dynamo.NewNode("n1", "10.0.0.1:7171", c); !errors.Is(err, dynamo.ErrInvalidConfig) || !strings.Contains(err.Error(), "could act as another node") {
 		t.Errorf("a node that others reach: %v", err)
@@ -286,12 +293,13 @@ func TestForbiddenIsFinal(t *testing.T) {
 // BenchmarkSecurity measures puts and gets of 1 KiB documents with TLS, users, encrypted disks, and all of them. It has 64
 // callers and three nodes in this process, with N=3, R=W=2 and pebble.
 func BenchmarkSecurity(b *testing.B) {
+	testnode.UseSockets(b, "it measures real time")
 	for _, v := range []struct {
 		name               string
 		tls, users, sealed bool
 	}{{name: "plain"}, {"tls", true, false, false}, {"users", false, true, false}, {"encrypted disks", false, false, true}, {"all", true, true, true}} {
 		b.Run(v.name, func(b *testing.B) {
-			c, cfg := memoryConfig(), patient()
+			c, cfg := testnode.Config(3), patient()
 			c.StorageEngine, c.StoragePath = "pebble", b.TempDir()
 			if v.users {
 				c.Users, cfg = usersFile(b, map[string]string{"ann": "read=key- write=key-"}), as("ann", usersSecret)
@@ -311,7 +319,7 @@ func BenchmarkSecurity(b *testing.B) {
 
 func benchmarkSecurity(b *testing.B, c *dynamo.Config, cfg *client.Config) {
 	b.Helper()
-	nodes := startCluster(b, 3, c)
+	nodes := testnode.StartCluster(b, 3, c)
 	cl := connect(b, cfg, nodes...)
 	value := documents.New(1).Next()
 	put := func(key string) error {

@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // TestManualCommands checks that the program has the commands, arguments and flags that the manual
@@ -116,7 +116,8 @@ func TestManualKeys(t *testing.T) {
 		t.Fatalf("the commands need bash; install it: %v", err)
 	}
 	t.Parallel()
-	addr := startThree(t)
+	testnode.UseSockets(t, "the commands are processes")
+	addr := testnode.StartCluster(t, 3, testnode.Config(3))[0].Addr()
 	script := `set -e -o pipefail
 echo cat > cat.jpg
 context() { dynamo get cart --json | sed 's/.*"context":"\([^"]*\)".*/\1/'; }
@@ -148,29 +149,4 @@ context() { dynamo get cart --json | sed 's/.*"context":"\([^"]*\)".*/\1/'; }
 			t.Fatalf("run %d: %v\n%s", run, err, out)
 		}
 	}
-}
-
-// startThree starts a cluster of three nodes, and returns the address of one.
-func startThree(t *testing.T) (addr string) {
-	t.Helper()
-	cfg := dynamo.DefaultConfig()
-	cfg.StorageEngine, cfg.Partitions, cfg.LayoutDelay, cfg.StopDelay, cfg.GossipInterval = "memory", 16, 0, 0, 100*time.Millisecond
-	var nodes []*dynamo.Node
-	for _, id := range []string{"n1", "n2", "n3"} {
-		node, err := dynamo.NewNode(id, "127.0.0.1:0", cfg)
-		if err == nil {
-			err = node.Start()
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = node.Stop() })
-		nodes, cfg.Seeds = append(nodes, node), append(cfg.Seeds, node.Addr())
-	}
-	for _, node := range nodes {
-		if err := node.Ready(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return nodes[0].Addr()
 }

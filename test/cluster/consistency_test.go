@@ -11,15 +11,16 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // embedded starts a cluster of embedded nodes and waits until its layout is stable.
 func embedded(t testing.TB, nodes int, change func(*dynamo.Config)) []*dynamo.Node {
 	t.Helper()
+	testnode.UseSockets(t, "this package tests nodes on the real network; test/library has the same in virtual time")
 	var all []*dynamo.Node
 	for i := range nodes {
-		cfg := config()
-		cfg.GossipInterval = 100 * time.Millisecond
+		cfg := testnode.Config(3)
 		cfg.LayoutDelay = 200 * time.Millisecond
 		cfg.Partitions = 64
 		if change != nil {
@@ -40,14 +41,15 @@ func startEmbedded(t testing.TB, id, addr string, cfg *dynamo.Config) *dynamo.No
 	t.Helper()
 	var n *dynamo.Node
 	until(t, id+" to listen on "+addr, func() error {
-		n = newNode(t, id, addr, cfg)
-		err := n.Start()
+		var err error
+		if n, err = testnode.New(t, id, addr, cfg); err == nil {
+			err = n.Start()
+		}
 		if err != nil && !errors.Is(err, syscall.EADDRINUSE) {
 			t.Fatal(err)
 		}
 		return err
 	})
-	t.Cleanup(func() { _ = n.Stop() })
 	return n
 }
 

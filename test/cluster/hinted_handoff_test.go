@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // handoffCluster is a cluster of five nodes with durable data.
@@ -33,8 +33,7 @@ func newHandoffCluster(t *testing.T) *handoffCluster {
 // restart starts a stopped node with its old address and data.
 func (c *handoffCluster) restart(i int) {
 	c.t.Helper()
-	cfg := config()
-	cfg.GossipInterval = 100 * time.Millisecond
+	cfg := testnode.Config(3)
 	durable(cfg, filepath.Join(c.dir, fmt.Sprint("n", i+1)))
 	c.nodes[i] = startEmbedded(c.t, c.nodes[i].ID(), c.nodes[i].Addr(), cfg)
 }

@@ -8,9 +8,9 @@ import (
 	"os"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // TestReadsRepairAnOwnerThatLostWrites restarts a node with a copy of its disk from before some writes, without hints for
@@ -27,8 +27,8 @@ func TestReadsRepairAnOwnerThatLostWrites(t *testing.T) {
 		if err := errors.Join(nodes[2].Stop(), meanwhile()); err != nil {
 			t.Fatal(err)
 		}
-		cfg := config()
-		cfg.GossipInterval, cfg.AntiEntropyInterval = 100*time.Millisecond, 0
+		cfg := testnode.Config(3)
+		cfg.AntiEntropyInterval = 0
 		durable(cfg, dir)
 		nodes[2] = startEmbedded(t, nodes[2].ID(), nodes[2].Addr(), cfg)
 		awaitEmbedded(t, nodes)

@@ -23,6 +23,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/writeback"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
@@ -251,12 +252,12 @@ func (s *openedStore) examine(ids ...string) (reports []*doctor.Report) {
 // first one would wait for others.
 func (s *openedStore) open(ids ...string) {
 	s.t.Helper()
-	const anyPort = "127.0.0.1:0"
+	testnode.UseSockets(s.t, "the helpers for released programs dial TCP")
 	for _, id := range ids {
 		cfg := dynamo.DefaultConfig()
 		cfg.N, cfg.R, cfg.W, cfg.Partitions = 2, 2, 2, 16
 		cfg.StorageEngine, cfg.StoragePath, cfg.EncryptionKeyFile = s.store.Engine, filepath.Join(s.dir, id), s.keyFile()
-		cfg.GossipInterval, cfg.RequestTimeout = 100*time.Millisecond, time.Minute
+		cfg.RequestTimeout = time.Minute
 		cfg.AntiEntropyInterval = 0 // so that n3 gets only the hints
 
 		// A round would remove hidden lives while the test compares the owners, from one owner after another.
@@ -268,14 +269,13 @@ func (s *openedStore) open(ids ...string) {
 		for _, other := range s.nodes {
 			cfg.Seeds = append(cfg.Seeds, other.Addr())
 		}
-		n, err := dynamo.NewNode(id, anyPort, cfg)
+		n, err := testnode.New(s.t, id, testnode.AnyPort, cfg)
 		s.fatal(err)
 		if s.clockLag > 0 {
 			s.fatal(setClockBack(n, s.clockLag))
 		}
 		started := make(chan error, 1)
 		go func() { started <- n.Start() }()
-		s.t.Cleanup(func() { _ = n.Stop() })
 		s.await(id+" to listen", func() bool {
 			select {
 			case err := <-started:
@@ -284,7 +284,7 @@ func (s *openedStore) open(ids ...string) {
 				}
 			default:
 			}
-			return n.Addr() != anyPort
+			return n.Addr() != testnode.AnyPort
 		})
 		s.nodes = append(s.nodes, n)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 	"github.com/dynamo-kv/dynamo/test/internal/program"
 )
 
@@ -40,6 +41,7 @@ type cluster struct {
 // startClusters starts all clusters, while it builds the program.
 func startClusters(t *testing.T) map[string]*cluster {
 	t.Helper()
+	testnode.UseSockets(t, "the command line is a process")
 	var (
 		clusters = map[string]*cluster{}
 		starting sync.WaitGroup
@@ -70,18 +72,17 @@ func (c *cluster) start(t *testing.T, datacentres []string) error {
 	cfg := dynamo.DefaultConfig()
 	cfg.StorageEngine, cfg.Partitions = "memory", 16
 	cfg.RequestTimeout, cfg.PeerTimeout = time.Minute, 20*time.Second // a busy machine is no failure
-	cfg.GossipInterval, cfg.LayoutDelay, cfg.Admission.Enabled = 100*time.Millisecond, 0, false
+	cfg.LayoutDelay, cfg.Admission.Enabled = 0, false
 	cfg.Retry.InitialDelay = time.Millisecond // a request that needs a stopped node fails after its retries
 	if c.name == datacentreDown {
 		cfg.N, cfg.R, cfg.W, cfg.Quorum = 1, 1, 1, "each"
 	}
 	for i, datacentre := range datacentres {
 		cfg.Datacentre = datacentre
-		node, err := dynamo.NewNode(fmt.Sprint("n", i+1), "127.0.0.1:0", cfg)
+		node, err := testnode.New(t, fmt.Sprint("n", i+1), testnode.AnyPort, cfg)
 		if err != nil {
 			return err
 		}
-		t.Cleanup(func() { _ = node.Stop() }) // other tests are about stops
 		if err := node.Start(); err != nil {
 			return err
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 var agingRestarts = flag.Int("aging.restarts", 40, "rolling restarts of TestVirtualAging; a node is replaced after every ten")
@@ -93,7 +94,7 @@ func (a *aging) awaitRest() {
 	}
 	a.await("the cluster to rest", a.rests)
 	for _, h := range a.hosts {
-		waitReady(a.t, h.node)
+		testnode.AwaitReady(a.t, h.node)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/osutil/self"
 	"github.com/dynamo-kv/dynamo/internal/testkit/documents"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // benchCluster starts three nodes in this process, with real connections. So the CPU time of the
@@ -32,10 +33,8 @@ func tunedBenchCluster(b *testing.B, engine string, tune func(*dynamo.Config)) [
 		cfg := dynamo.DefaultConfig()
 		cfg.StorageEngine = engine
 		cfg.StoragePath = b.TempDir()
-		cfg.GossipInterval = 200 * time.Millisecond
-		cfg.LayoutDelay = 200 * time.Millisecond
 		tune(cfg)
-		n, err := dynamo.NewNode(fmt.Sprintf("n%d", i+1), "127.0.0.1:0", cfg)
+		n, err := testnode.New(b, fmt.Sprintf("n%d", i+1), testnode.AnyPort, cfg)
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -149,6 +148,7 @@ func benchmarkCluster(b *testing.B, op func(b *testing.B, n *dynamo.Node, i int6
 // BenchmarkFanout measures gets that ask R owners, all owners, and R owners with a probe for each
 // get.
 func BenchmarkFanout(b *testing.B) {
+	testnode.UseSockets(b, "it measures real time")
 	const keys = 10_000
 	for _, c := range []struct {
 		name string
@@ -181,6 +181,7 @@ func benchPut(b *testing.B, n *dynamo.Node, i int64) error {
 func BenchmarkPut(b *testing.B) { benchmarkCluster(b, benchPut) }
 
 func BenchmarkGet(b *testing.B) {
+	testnode.UseSockets(b, "it measures real time")
 	benchmarkCluster(b, func(b *testing.B, n *dynamo.Node, i int64) error {
 		_, err := n.Get(b.Context(), benchKey(i))
 		return err
@@ -189,6 +190,7 @@ func BenchmarkGet(b *testing.B) {
 
 // BenchmarkValues puts JSON documents and random values of 1 KiB, and reports the bytes that nodes send to each other.
 func BenchmarkValues(b *testing.B) {
+	testnode.UseSockets(b, "it measures real time")
 	d := documents.New(1)
 	values := map[string][][]byte{"documents": make([][]byte, 1000), "random": make([][]byte, 1000)}
 	for i := range 1000 {

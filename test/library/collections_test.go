@@ -12,9 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
@@ -22,6 +20,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
@@ -131,51 +130,52 @@ func TestVirtualTypesOfASession(t *testing.T) {
 // A list needs the right to read its prefix, and a delete the rights to read and to write.
 func TestRightsForCollections(t *testing.T) {
 	t.Parallel()
-	cfg := memoryConfig(1)
-	cfg.Users = filepath.Join(t.TempDir(), "users.txt")
-	if err := os.WriteFile(cfg.Users, []byte("ann "+must(users.Hash("the-right-secret"))(t)+" read=r/,rw/ write=w/,rw/\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	n, config := startNode(t, "n1", cfg), client.DefaultConfig()
-	config.User, config.Secret = "ann", "the-right-secret"
-	ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer ann:the-right-secret")
-	c := must(client.New(t.Context(), []string{n.Addr()}, config))(t)
-	t.Cleanup(c.Close)
-	conn := must(grpc.NewClient(n.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials())))(t)
-	t.Cleanup(func() { _ = conn.Close() })
-	service := dynamov1.NewCollectionsClient(conn)
-	send := func(method, path string) error {
-		answer, err := http.DefaultClient.Do(must(http.NewRequestWithContext(ctx, method, "http://ann:the-right-secret@"+n.Addr()+"/v1/collections"+path, http.NoBody))(t))
-		if err != nil {
-			return err
+	testnode.Run(t, func(t *testing.T) {
+		cfg := testnode.Config(1)
+		cfg.Users = filepath.Join(t.TempDir(), "users.txt")
+		if err := os.WriteFile(cfg.Users, []byte("ann "+must(users.Hash("the-right-secret"))(t)+" read=r/,rw/ write=w/,rw/\n"), 0o600); err != nil {
+			t.Fatal(err)
 		}
-		_ = answer.Body.Close()
-		if known, ok := map[int]error{http.StatusOK: nil, http.StatusForbidden: store.ErrForbidden}[answer.StatusCode]; ok {
-			return known
+		n, config := testnode.Start(t, "n1", cfg), clientConfig(t)
+		config.User, config.Secret = "ann", "the-right-secret"
+		ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer ann:the-right-secret")
+		c := must(client.New(t.Context(), []string{n.Addr()}, config))(t)
+		t.Cleanup(c.Close)
+		conn := channelTo(t, n.Addr())
+		service := dynamov1.NewCollectionsClient(conn)
+		send := func(method, path string) error {
+			answer, err := checkedHTTP(t).Do(must(http.NewRequestWithContext(ctx, method, "http://ann:the-right-secret@"+n.Addr()+"/v1/collections"+path, http.NoBody))(t))
+			if err != nil {
+				return err
+			}
+			_ = answer.Body.Close()
+			if known, ok := map[int]error{http.StatusOK: nil, http.StatusForbidden: store.ErrForbidden}[answer.StatusCode]; ok {
+				return known
+			}
+			return errors.New(answer.Status)
 		}
-		return errors.New(answer.Status)
-	}
-	for _, name := range []string{"r", "r/", "w/", "rw/"} {
-		want := func(allowed bool, results ...error) {
-			t.Helper()
-			for i, err := range results {
-				forbidden := errors.Is(err, store.ErrForbidden) || status.Code(err) == codes.PermissionDenied
-				if allowed && err != nil || !allowed && !forbidden {
-					t.Errorf("request %d for %s ends with %v", i, name, err)
+		for _, name := range []string{"r", "r/", "w/", "rw/"} {
+			want := func(allowed bool, results ...error) {
+				t.Helper()
+				for i, err := range results {
+					forbidden := errors.Is(err, store.ErrForbidden) || status.Code(err) == codes.PermissionDenied
+					if allowed && err != nil || !allowed && !forbidden {
+						t.Errorf("request %d for %s ends with %v", i, name, err)
+					}
 				}
 			}
+			putRows(t, n.Collection(name), "rw/1")
+			rows := &dynamov1.CollectionRequest{Collection: []byte(name), Prefix: []byte("rw/")}
+			want(name == "r/" || name == "rw/",
+				send(http.MethodGet, "?prefix="+name), send(http.MethodGet, "/"+name+"?prefix=rw/"),
+				errorOf(service.List(ctx, &dynamov1.CollectionsRequest{Prefix: []byte(name)})), errorOf(service.Count(ctx, rows)),
+				errorOf(keysOf(c.Collections(ctx, name))), errorOf(c.Collection(name).Count(ctx, store.Range{Prefix: "rw/"})))
+			want(name == "rw/", send(http.MethodDelete, "/"+name+"?prefix=rw/"), errorOf(service.Delete(ctx, rows)))
 		}
-		putRows(t, n.Collection(name), "rw/1")
-		rows := &dynamov1.CollectionRequest{Collection: []byte(name), Prefix: []byte("rw/")}
-		want(name == "r/" || name == "rw/",
-			send(http.MethodGet, "?prefix="+name), send(http.MethodGet, "/"+name+"?prefix=rw/"),
-			errorOf(service.List(ctx, &dynamov1.CollectionsRequest{Prefix: []byte(name)})), errorOf(service.Count(ctx, rows)),
-			errorOf(keysOf(c.Collections(ctx, name))), errorOf(c.Collection(name).Count(ctx, store.Range{Prefix: "rw/"})))
-		want(name == "rw/", send(http.MethodDelete, "/"+name+"?prefix=rw/"), errorOf(service.Delete(ctx, rows)))
-	}
-	if left := must(keysOf(n.Collections(ctx, "")))(t); len(left) != 3 || slices.Contains(left, "rw/") {
-		t.Errorf("the collections %q are left", left)
-	}
+		if left := must(keysOf(n.Collections(ctx, "")))(t); len(left) != 3 || slices.Contains(left, "rw/") {
+			t.Errorf("the collections %q are left", left)
+		}
+	})
 }
 
 const benchCollections = 200
@@ -183,6 +183,7 @@ const benchCollections = 200
 // BenchmarkCollections lists the collections of two nodes, one of which has ten times the rows in each. The nodes take turns, so
 // that other work on the machine slows both alike. It reports the medians.
 func BenchmarkCollections(b *testing.B) {
+	testnode.UseSockets(b, "it measures real time")
 	rows := [2]int{100, 1000}
 	nodes := [2]*dynamo.Node{nodeWithCollections(b, rows[0]), nodeWithCollections(b, rows[1])}
 	b.Run("list", func(b *testing.B) {
@@ -211,9 +212,9 @@ func nodeWithCollections(b *testing.B, rows int) *dynamo.Node {
 			b.Fatal(err)
 		}
 	}
-	cfg := memoryConfig(1)
+	cfg := testnode.Config(1)
 	cfg.StorageEngine = engineOr(dynamo.DefaultConfig().StorageEngine)
-	n, err := dynamo.NewNode("n1", "127.0.0.1:0", inDirectory(b, cfg))
+	n, err := testnode.New(b, "n1", testnode.AnyPort, cfg)
 	check(err)
 	check(n.Start())
 	b.Cleanup(func() { check(n.Stop()) })
@@ -232,32 +233,33 @@ func nodeWithCollections(b *testing.B, rows int) *dynamo.Node {
 // The variable with a selector may be empty by mistake.
 func TestEmptySelectorsDeleteNothing(t *testing.T) {
 	t.Parallel()
-	ctx, n := t.Context(), startNode(t, "n1", memoryConfig(1))
-	rows := n.Collection("c")
-	putRows(t, rows, "a")
-	for _, r := range []store.Range{{}, {Limit: 1, Reverse: true}} {
-		wantError(t, errorOf(rows.DeleteRange(ctx, r)), store.ErrInvalidRequest)
-	}
-	for _, query := range []string{"prefix=", "prefix", "from=", "to=", "from=a&to="} {
-		request := must(http.NewRequestWithContext(ctx, http.MethodDelete, "http://"+n.Addr()+"/v1/collections/c?"+query, http.NoBody))(t)
-		answer, err := http.DefaultClient.Do(request)
-		if err != nil {
-			t.Fatal(err)
+	testnode.Run(t, func(t *testing.T) {
+		ctx, n := t.Context(), testnode.StartAlone(t)
+		rows := n.Collection("c")
+		putRows(t, rows, "a")
+		for _, r := range []store.Range{{}, {Limit: 1, Reverse: true}} {
+			wantError(t, errorOf(rows.DeleteRange(ctx, r)), store.ErrInvalidRequest)
 		}
-		if _ = answer.Body.Close(); answer.StatusCode != http.StatusBadRequest {
-			t.Errorf("%s: status %d", query, answer.StatusCode)
+		for _, query := range []string{"prefix=", "prefix", "from=", "to=", "from=a&to="} {
+			request := must(http.NewRequestWithContext(ctx, http.MethodDelete, "http://"+n.Addr()+"/v1/collections/c?"+query, http.NoBody))(t)
+			answer, err := checkedHTTP(t).Do(request)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _ = answer.Body.Close(); answer.StatusCode != http.StatusBadRequest {
+				t.Errorf("%s: status %d", query, answer.StatusCode)
+			}
 		}
-	}
-	conn := must(grpc.NewClient(n.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials())))(t)
-	defer func() { _ = conn.Close() }()
-	service, empty := dynamov1.NewCollectionsClient(conn), []byte("")
-	for _, r := range []*dynamov1.CollectionRequest{{Prefix: empty}, {From: empty}, {From: []byte("a"), To: empty}} {
-		r.Collection = []byte("c")
-		if _, err := service.Delete(ctx, r); status.Code(err) != codes.InvalidArgument {
-			t.Errorf("%v: %v", r, err)
+		conn := channelTo(t, n.Addr())
+		service, empty := dynamov1.NewCollectionsClient(conn), []byte("")
+		for _, r := range []*dynamov1.CollectionRequest{{Prefix: empty}, {From: empty}, {From: []byte("a"), To: empty}} {
+			r.Collection = []byte("c")
+			if _, err := service.Delete(ctx, r); status.Code(err) != codes.InvalidArgument {
+				t.Errorf("%v: %v", r, err)
+			}
 		}
-	}
-	if all := must(service.Delete(ctx, &dynamov1.CollectionRequest{Collection: []byte("c")}))(t); all.Rows != 1 {
-		t.Errorf("%d rows were left for a delete without a selector", all.Rows)
-	}
+		if all := must(service.Delete(ctx, &dynamov1.CollectionRequest{Collection: []byte("c")}))(t); all.Rows != 1 {
+			t.Errorf("%d rows were left for a delete without a selector", all.Rows)
+		}
+	})
 }

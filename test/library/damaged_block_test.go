@@ -18,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // blockKeys is the number of keys in these tests. With their values, a block of pebble has about four.
@@ -38,7 +39,7 @@ func (l *lab) writeTwoTables() {
 	restart := func() {
 		l.stop(h.node, h.slow)
 		l.start(0) // it writes the log to a table
-		waitReady(l.t, h.node)
+		testnode.AwaitReady(l.t, h.node)
 		l.pass(time.Second)
 	}
 	for restart(); testaccess.Service(h.node).Parts().Engine.Stats().Level0 > 0; { // so that no compaction is due afterwards

@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // shownMetrics has the metrics of a node by name.
@@ -178,54 +179,56 @@ func TestRuleFaults(t *testing.T) {
 // Alerts use metrics that exist. The runbook has a section for each alert and no others.
 func TestAlerts(t *testing.T) {
 	t.Parallel()
-	raw, err := os.ReadFile("../../deploy/prometheus/alerts.yml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var file struct {
-		Groups []struct {
-			Rules []rule `yaml:"rules"`
-		} `yaml:"groups"`
-	}
-	if err := yaml.Unmarshal(raw, &file); err != nil {
-		t.Fatal(err)
-	}
-	c := memoryConfig(2)
-	c.CacheLimit = "2=1GiB" // otherwise there are no metrics of caches
-	shown := shownBy(gather(t, startCluster(t, 2, c)[0]))
-	var alerts []string
-	for _, g := range file.Groups {
-		for _, r := range g.Rules {
-			alerts = append(alerts, r.Alert)
-			if r.Alert == "DynamoRequestsFail" && !strings.Contains(r.Expr, failures) {
-				t.Errorf("%s does not count %s", r.Alert, failures)
-			}
-			for _, fault := range shown.faults(r.Expr) {
-				t.Errorf("%s: %s", r.Alert, fault)
-			}
-			for _, fault := range r.faults() {
-				t.Errorf("%s: %s", r.Alert, fault)
-			}
-			if severity := r.Labels["severity"]; severity != "critical" && severity != "warning" {
-				t.Errorf("%s has the severity %q", r.Alert, severity)
-			}
-			if r.Expr == "" || r.For == "" || r.Annotations["summary"] == "" ||
-				r.Annotations["runbook_url"] != "docs/runbook.md#"+strings.ToLower(r.Alert) {
-				t.Errorf("%s lacks a field, or has a wrong URL: %+v", r.Alert, r)
+	testnode.Run(t, func(t *testing.T) {
+		raw, err := os.ReadFile("../../deploy/prometheus/alerts.yml")
+		if err != nil {
+			t.Fatal(err)
+		}
+		var file struct {
+			Groups []struct {
+				Rules []rule `yaml:"rules"`
+			} `yaml:"groups"`
+		}
+		if err := yaml.Unmarshal(raw, &file); err != nil {
+			t.Fatal(err)
+		}
+		c := testnode.Config(2)
+		c.CacheLimit = "2=1GiB" // otherwise there are no metrics of caches
+		shown := shownBy(gather(t, testnode.StartCluster(t, 2, c)[0]))
+		var alerts []string
+		for _, g := range file.Groups {
+			for _, r := range g.Rules {
+				alerts = append(alerts, r.Alert)
+				if r.Alert == "DynamoRequestsFail" && !strings.Contains(r.Expr, failures) {
+					t.Errorf("%s does not count %s", r.Alert, failures)
+				}
+				for _, fault := range shown.faults(r.Expr) {
+					t.Errorf("%s: %s", r.Alert, fault)
+				}
+				for _, fault := range r.faults() {
+					t.Errorf("%s: %s", r.Alert, fault)
+				}
+				if severity := r.Labels["severity"]; severity != "critical" && severity != "warning" {
+					t.Errorf("%s has the severity %q", r.Alert, severity)
+				}
+				if r.Expr == "" || r.For == "" || r.Annotations["summary"] == "" ||
+					r.Annotations["runbook_url"] != "docs/runbook.md#"+strings.ToLower(r.Alert) {
+					t.Errorf("%s lacks a field, or has a wrong URL: %+v", r.Alert, r)
+				}
 			}
 		}
-	}
-	page, err := os.ReadFile("../../docs/runbook.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var sections []string
-	for _, m := range regexp.MustCompile(`(?m)^### (Dynamo\w+)\n\n.{30}`).FindAllSubmatch(page, -1) {
-		sections = append(sections, string(m[1]))
-	}
-	if diff := cmp.Diff(alerts, sections); len(alerts) == 0 || diff != "" {
-		t.Errorf("the alerts and the sections of the runbook differ (-alerts +runbook):\n%s", diff)
-	}
+		page, err := os.ReadFile("../../docs/runbook.md")
+		if err != nil {
+			t.Fatal(err)
+		}
+		var sections []string
+		for _, m := range regexp.MustCompile(`(?m)^### (Dynamo\w+)\n\n.{30}`).FindAllSubmatch(page, -1) {
+			sections = append(sections, string(m[1]))
+		}
+		if diff := cmp.Diff(alerts, sections); len(alerts) == 0 || diff != "" {
+			t.Errorf("the alerts and the sections of the runbook differ (-alerts +runbook):\n%s", diff)
+		}
+	})
 }
 
 // panel is a panel of a Grafana dashboard.
@@ -251,64 +254,66 @@ type panel struct {
 // Panels use metrics that exist, of the selected nodes and data source. Each metric has a panel.
 func TestDashboard(t *testing.T) {
 	t.Parallel()
-	raw, err := os.ReadFile("../../deploy/grafana/dynamo.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var board struct {
-		Panels     []panel `json:"panels"`
-		Templating struct {
-			List []struct {
-				Name string `json:"name"`
-			} `json:"list"`
-		} `json:"templating"`
-	}
-	if err := json.Unmarshal(raw, &board); err != nil {
-		t.Fatal(err)
-	}
-	if l := board.Templating.List; len(l) != 2 || l[0].Name != "datasource" || l[1].Name != "instance" {
-		t.Errorf("the variables are %+v", l)
-	}
-	shown := shownBy(gather(t, startCluster(t, 2, memoryConfig(2))[0]))
-	var rows []string
-	ids, all := map[int]bool{}, ""
-	for _, p := range board.Panels {
-		if ids[p.ID] || p.Title == "" {
-			t.Errorf("panel %d has no title, or another panel has its ID", p.ID)
+	testnode.Run(t, func(t *testing.T) {
+		raw, err := os.ReadFile("../../deploy/grafana/dynamo.json")
+		if err != nil {
+			t.Fatal(err)
 		}
-		ids[p.ID] = true
-		if p.Type == "row" {
-			rows = append(rows, p.Title)
-			continue
+		var board struct {
+			Panels     []panel `json:"panels"`
+			Templating struct {
+				List []struct {
+					Name string `json:"name"`
+				} `json:"list"`
+			} `json:"templating"`
 		}
-		if p.Datasource.UID != "${datasource}" || len(p.Targets) == 0 {
-			t.Errorf("%s: the source is %q, and there are %d expressions", p.Title, p.Datasource.UID, len(p.Targets))
+		if err := json.Unmarshal(raw, &board); err != nil {
+			t.Fatal(err)
 		}
-		if p.Type == "timeseries" && !p.Options.Legend.Show {
-			t.Errorf("%s has no legend", p.Title)
+		if l := board.Templating.List; len(l) != 2 || l[0].Name != "datasource" || l[1].Name != "instance" {
+			t.Errorf("the variables are %+v", l)
 		}
-		if p.Title == "Failed" && !strings.Contains(p.Targets[0].Expr, failures) {
-			t.Errorf("%s does not count %s", p.Title, failures)
-		}
-		for _, target := range p.Targets {
-			all += target.Expr + "\n"
-			if p.Type == "stat" && target.Legend != "" && p.Options.TextMode != "value_and_name" {
-				t.Errorf("%s does not show %s if there is only one series", p.Title, target.Legend)
+		shown := shownBy(gather(t, testnode.StartCluster(t, 2, testnode.Config(2))[0]))
+		var rows []string
+		ids, all := map[int]bool{}, ""
+		for _, p := range board.Panels {
+			if ids[p.ID] || p.Title == "" {
+				t.Errorf("panel %d has no title, or another panel has its ID", p.ID)
 			}
-			for _, fault := range shown.faults(target.Expr) {
-				t.Errorf("%s: %s", p.Title, fault)
+			ids[p.ID] = true
+			if p.Type == "row" {
+				rows = append(rows, p.Title)
+				continue
 			}
-			if strings.Count(target.Expr, "{") != strings.Count(target.Expr, `instance=~"$instance"`) {
-				t.Errorf("%s ignores the selected nodes: %s", p.Title, target.Expr)
+			if p.Datasource.UID != "${datasource}" || len(p.Targets) == 0 {
+				t.Errorf("%s: the source is %q, and there are %d expressions", p.Title, p.Datasource.UID, len(p.Targets))
+			}
+			if p.Type == "timeseries" && !p.Options.Legend.Show {
+				t.Errorf("%s has no legend", p.Title)
+			}
+			if p.Title == "Failed" && !strings.Contains(p.Targets[0].Expr, failures) {
+				t.Errorf("%s does not count %s", p.Title, failures)
+			}
+			for _, target := range p.Targets {
+				all += target.Expr + "\n"
+				if p.Type == "stat" && target.Legend != "" && p.Options.TextMode != "value_and_name" {
+					t.Errorf("%s does not show %s if there is only one series", p.Title, target.Legend)
+				}
+				for _, fault := range shown.faults(target.Expr) {
+					t.Errorf("%s: %s", p.Title, fault)
+				}
+				if strings.Count(target.Expr, "{") != strings.Count(target.Expr, `instance=~"$instance"`) {
+					t.Errorf("%s ignores the selected nodes: %s", p.Title, target.Expr)
+				}
 			}
 		}
-	}
-	if want := []string{"Overview", "Requests", "Quorum", "Repair", "Storage", "Membership", "Calls and background work", "Guarded keys", "Watches and lists", "Redis"}; !slices.Equal(rows, want) {
-		t.Errorf("the rows are %q; want %q", rows, want)
-	}
-	for name := range shown {
-		if name != replacedMetric && !regexp.MustCompile(name+`(_bucket)?\b`).MatchString(all) {
-			t.Errorf("%s has no panel", name)
+		if want := []string{"Overview", "Requests", "Quorum", "Repair", "Storage", "Membership", "Calls and background work", "Guarded keys", "Watches and lists", "Redis"}; !slices.Equal(rows, want) {
+			t.Errorf("the rows are %q; want %q", rows, want)
 		}
-	}
+		for name := range shown {
+			if name != replacedMetric && !regexp.MustCompile(name+`(_bucket)?\b`).MatchString(all) {
+				t.Errorf("%s has no panel", name)
+			}
+		}
+	})
 }

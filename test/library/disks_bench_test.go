@@ -15,12 +15,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/documents"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // BenchmarkDisks compares disks that are not compressed, plain ones and encrypted ones: puts and gets
 // of JSON documents by 64 callers on three nodes, for each engine. The nodes keep no records in
 // memory, so each get reads the engine.
 func BenchmarkDisks(b *testing.B) {
+	testnode.UseSockets(b, "it measures real time")
 	const keys = 20_000
 	values := make([][]byte, 500)
 	next := documents.New(1)

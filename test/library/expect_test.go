@@ -13,7 +13,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
-	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // Three nodes with the same configuration start at the same time and form one cluster, whenever one
@@ -21,13 +21,13 @@ import (
 func TestVirtualFirstStart(t *testing.T) {
 	for _, pause := range []time.Duration{time.Second, 5100 * time.Millisecond, 6 * time.Second} {
 		t.Run(pause.String(), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { firstStart(t, pause) })
+			testnode.Run(t, func(t *testing.T) { firstStart(t, pause) })
 		})
 	}
 }
 
 func firstStart(t *testing.T, pause time.Duration) {
-	l := &lab{t: t, net: memconn.New(), rng: rand.New(rand.NewPCG(8, 0)), log: audit.NewLog(3, 8)}
+	l := &lab{t: t, net: testnode.Network(t), rng: rand.New(rand.NewPCG(8, 0)), log: audit.NewLog(3, 8)}
 	for range 3 {
 		c := dynamo.DefaultConfig()
 		c.Partitions, c.Shards = 32, 4
@@ -37,7 +37,7 @@ func firstStart(t *testing.T, pause time.Duration) {
 	l.pass(pause)
 	l.restart(1)
 	for _, h := range l.hosts {
-		waitReady(t, h.node)
+		testnode.AwaitReady(t, h.node)
 	}
 	first := l.hosts[0].node.Status()
 	for _, h := range l.hosts {

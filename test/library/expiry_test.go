@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // A value expires on all nodes at once. Then the key reads as deleted, and what the value replaced does not
@@ -49,36 +50,38 @@ func TestVirtualValuesExpire(t *testing.T) {
 
 func TestExpiryOptions(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "n1", memoryConfig(1))
-	expires := time.Now().Add(time.Hour).UTC()
-	put(t, n, "k", "v", nil, dynamo.WithExpires(expires))
-	first := get(t, n, "k")
-	if at := first.Values[0].Expires; !at.Equal(expires) {
-		t.Errorf("the value ends at %v; want %v", at, expires)
-	}
-	put(t, n, "k", "w", first.Context, dynamo.WithExpires(first.Values[0].Expires)) // keeps the expiry
-	if at := get(t, n, "k").Values[0].Expires; !at.Equal(expires) {
-		t.Errorf("the next value ends at %v; want %v", at, expires)
-	}
-	put(t, n, "k", "x", nil, dynamo.Overwrite(), dynamo.WithExpires(time.Time{}))
-	if at := get(t, n, "k").Values[0].Expires; !at.IsZero() {
-		t.Errorf("a zero time means %v", at)
-	}
-	for name, options := range map[string][]dynamo.Option{
-		"no ttl": {dynamo.WithTTL(0)}, "a negative ttl": {dynamo.WithTTL(-1)}, "a past time": {dynamo.WithExpires(time.Now().Add(-time.Second))},
-		"1970": {dynamo.WithExpires(time.Unix(0, 0))}, "2999": {dynamo.WithExpires(time.Date(2999, 1, 1, 0, 0, 0, 0, time.UTC))}, "both": {dynamo.WithTTL(1), dynamo.WithExpires(expires)},
-	} {
-		_, err := n.Put(t.Context(), "k", nil, nil, options...)
-		if e, ok := errors.AsType[*dynamo.Error](err); !ok || !errors.Is(err, dynamo.ErrInvalidRequest) || e.Outcome != dynamo.NotWritten {
-			t.Errorf("%s: %v", name, err)
+	testnode.Run(t, func(t *testing.T) {
+		n := testnode.StartAlone(t)
+		expires := time.Now().Add(time.Hour).UTC()
+		put(t, n, "k", "v", nil, dynamo.WithExpires(expires))
+		first := get(t, n, "k")
+		if at := first.Values[0].Expires; !at.Equal(expires) {
+			t.Errorf("the value ends at %v; want %v", at, expires)
 		}
-	}
-	if _, err := n.Get(t.Context(), "k", dynamo.WithTTL(time.Hour)); !errors.Is(err, dynamo.ErrInvalidRequest) {
-		t.Errorf("a get with a ttl: %v", err)
-	}
-	if _, err := n.Delete(t.Context(), "k", nil, dynamo.Overwrite(), dynamo.WithTTL(time.Hour)); !errors.Is(err, dynamo.ErrInvalidRequest) {
-		t.Errorf("a delete with a ttl: %v", err)
-	}
+		put(t, n, "k", "w", first.Context, dynamo.WithExpires(first.Values[0].Expires)) // keeps the expiry
+		if at := get(t, n, "k").Values[0].Expires; !at.Equal(expires) {
+			t.Errorf("the next value ends at %v; want %v", at, expires)
+		}
+		put(t, n, "k", "x", nil, dynamo.Overwrite(), dynamo.WithExpires(time.Time{}))
+		if at := get(t, n, "k").Values[0].Expires; !at.IsZero() {
+			t.Errorf("a zero time means %v", at)
+		}
+		for name, options := range map[string][]dynamo.Option{
+			"no ttl": {dynamo.WithTTL(0)}, "a negative ttl": {dynamo.WithTTL(-1)}, "a past time": {dynamo.WithExpires(time.Now().Add(-time.Second))},
+			"1970": {dynamo.WithExpires(time.Unix(0, 0))}, "2999": {dynamo.WithExpires(time.Date(2999, 1, 1, 0, 0, 0, 0, time.UTC))}, "both": {dynamo.WithTTL(1), dynamo.WithExpires(expires)},
+		} {
+			_, err := n.Put(t.Context(), "k", nil, nil, options...)
+			if e, ok := errors.AsType[*dynamo.Error](err); !ok || !errors.Is(err, dynamo.ErrInvalidRequest) || e.Outcome != dynamo.NotWritten {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+		if _, err := n.Get(t.Context(), "k", dynamo.WithTTL(time.Hour)); !errors.Is(err, dynamo.ErrInvalidRequest) {
+			t.Errorf("a get with a ttl: %v", err)
+		}
+		if _, err := n.Delete(t.Context(), "k", nil, dynamo.Overwrite(), dynamo.WithTTL(time.Hour)); !errors.Is(err, dynamo.ErrInvalidRequest) {
+			t.Errorf("a delete with a ttl: %v", err)
+		}
+	})
 }
 
 // A change with a TTL sets the expiry of the whole key, also of what other nodes have added, and one without keeps it.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // The disk of one node of three is nearly full. Only writes that need all three nodes fail. The full
@@ -78,44 +79,46 @@ func TestVirtualFullDisk(t *testing.T) {
 // memory.
 func TestMemoryLimit(t *testing.T) {
 	t.Parallel()
-	c := memoryConfig(1)
-	c.StorageEngine, c.MaxMemoryBytes = "memory", 4<<20 // also if the environment sets another engine
-	n := startNode(t, "n1", c)
-	waitReady(t, n)
-	value := bytes.Repeat([]byte("v"), 10_000)
-	contexts := map[string]*dynamo.Context{}
-	var err error
-	deadline := time.Now().Add(patience)
-	// If a measurement of the space is late, the node refuses writes until the next one.
-	for len(contexts) < 1000 && (err == nil || n.Status().Room.State == "plenty") && time.Now().Before(deadline) {
-		key := fmt.Sprint("key-", len(contexts))
-		var context *dynamo.Context
-		if context, err = n.Put(t.Context(), key, value, nil); err == nil {
-			contexts[key] = context
+	testnode.Run(t, func(t *testing.T) {
+		c := testnode.Config(1)
+		c.StorageEngine, c.MaxMemoryBytes = "memory", 4<<20 // also if the environment sets another engine
+		n := testnode.Start(t, "n1", c)
+		testnode.AwaitReady(t, n)
+		value := bytes.Repeat([]byte("v"), 10_000)
+		contexts := map[string]*dynamo.Context{}
+		var err error
+		deadline := time.Now().Add(patience)
+		// If a measurement of the space is late, the node refuses writes until the next one.
+		for len(contexts) < 1000 && (err == nil || n.Status().Room.State == "plenty") && time.Now().Before(deadline) {
+			key := fmt.Sprint("key-", len(contexts))
+			var context *dynamo.Context
+			if context, err = n.Put(t.Context(), key, value, nil); err == nil {
+				contexts[key] = context
+			}
 		}
-	}
-	var e *dynamo.Error
-	if !errors.Is(err, dynamo.ErrStorageFull) || !errors.As(err, &e) || e.Outcome != dynamo.NotWritten {
-		t.Fatalf("after %d values of 10 kB the error is %v", len(contexts), err)
-	}
-	if least := int(c.MaxMemoryBytes) / len(value) / 2; len(contexts) < least {
-		t.Errorf("only %d values were accepted, want at least %d", len(contexts), least)
-	}
-	for key, context := range contexts {
-		wantValues(t, get(t, n, key), string(value))
-		if _, err := n.Delete(t.Context(), key, context); err != nil {
-			t.Fatalf("a delete on the full node: %v", err)
+		var e *dynamo.Error
+		if !errors.Is(err, dynamo.ErrStorageFull) || !errors.As(err, &e) || e.Outcome != dynamo.NotWritten {
+			t.Fatalf("after %d values of 10 kB the error is %v", len(contexts), err)
 		}
-	}
-	deadline = time.Now().Add(patience)
-	for {
-		if _, err = n.Put(t.Context(), "again", value, nil); err == nil || time.Now().After(deadline) {
-			break
+		if least := int(c.MaxMemoryBytes) / len(value) / 2; len(contexts) < least {
+			t.Errorf("only %d values were accepted, want at least %d", len(contexts), least)
 		}
-	}
-	if err != nil || n.Err() != nil {
-		t.Errorf("a put after the deletes: %v, and the node's failure is %v", err, n.Err())
-	}
+		for key, context := range contexts {
+			wantValues(t, get(t, n, key), string(value))
+			if _, err := n.Delete(t.Context(), key, context); err != nil {
+				t.Fatalf("a delete on the full node: %v", err)
+			}
+		}
+		deadline = time.Now().Add(patience)
+		for {
+			if _, err = n.Put(t.Context(), "again", value, nil); err == nil || time.Now().After(deadline) {
+				break
+			}
+		}
+		if err != nil || n.Err() != nil {
+			t.Errorf("a put after the deletes: %v, and the node's failure is %v", err, n.Err())
+		}
+	})
 }
 
 // The limits in RoomConfig decide the state of a disk of 1 GiB with 400 MiB of free space.

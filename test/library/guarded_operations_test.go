@@ -14,38 +14,41 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // The backup finds the lock released. The old cluster then changes its owners, and issues another token.
 func TestTokensGrowAfterRestore(t *testing.T) {
 	t.Parallel()
-	ctx, from, to := t.Context(), startNode(t, "n1", memoryConfig(1)), startNode(t, "n9", memoryConfig(1))
-	token := func(n *dynamo.Node) uint64 {
-		t.Helper()
-		version := must(n.Guarded("lock").Put(ctx, nil, dynamo.IfMissing()))(t)
-		must(n.Guarded("lock").Delete(ctx, dynamo.IfVersion(version)))(t)
-		return version
-	}
-	first, path := token(from), filepath.Join(t.TempDir(), "full.bak")
-	nodes, st := nodesOf(t, from)
-	must(backup.Take(ctx, &backup.TakeOptions{Nodes: nodes, Status: st, Path: path, Progress: func(backup.Progress) {}}))(t)
-	joins := memoryConfig(1)
-	joins.Seeds = []string{from.Addr()}
-	startNode(t, "n2", joins)
-	until(t, from, "second owner", func(s dynamo.Status) bool { return memberOf(s, "n2").State == "active" && s.Layout.Stable })
-	last := token(from)
+	testnode.Run(t, func(t *testing.T) {
+		ctx, from, to := t.Context(), testnode.StartAlone(t), testnode.Start(t, "n9", testnode.Config(1))
+		token := func(n *dynamo.Node) uint64 {
+			t.Helper()
+			version := must(n.Guarded("lock").Put(ctx, nil, dynamo.IfMissing()))(t)
+			must(n.Guarded("lock").Delete(ctx, dynamo.IfVersion(version)))(t)
+			return version
+		}
+		first, path := token(from), filepath.Join(t.TempDir(), "full.bak")
+		nodes, st := nodesOf(t, from)
+		must(backup.Take(ctx, &backup.TakeOptions{Nodes: nodes, Status: st, Path: path, Progress: func(backup.Progress) {}}))(t)
+		joins := testnode.Config(1)
+		joins.Seeds = []string{from.Addr()}
+		testnode.Start(t, "n2", joins)
+		until(t, from, "second owner", func(s dynamo.Status) bool { return memberOf(s, "n2").State == "active" && s.Layout.Stable })
+		last := token(from)
 
-	nodes, _ = nodesOf(t, to)
-	restore := func() uint64 { // returns the next token
-		t.Helper()
-		must(backup.Restore(ctx, &backup.RestoreOptions{Nodes: nodes, Paths: []string{path}, Progress: func(uint64, int64, int64) {}}))(t)
-		return token(to)
-	}
-	next := restore()
-	wantGrowing(t, first, last, next)
-	if again := restore(); core.Ballot(again).Guard() != core.Ballot(next).Guard() {
-		t.Errorf("a second restore has skipped from %d to %d", next, again)
-	}
+		nodes, _ = nodesOf(t, to)
+		restore := func() uint64 { // returns the next token
+			t.Helper()
+			must(backup.Restore(ctx, &backup.RestoreOptions{Nodes: nodes, Paths: []string{path}, Progress: func(uint64, int64, int64) {}}))(t)
+			return token(to)
+		}
+		next := restore()
+		wantGrowing(t, first, last, next)
+		if again := restore(); core.Ballot(again).Guard() != core.Ballot(next).Guard() {
+			t.Errorf("a second restore has skipped from %d to %d", next, again)
+		}
+	})
 }
 
 // A node with guarded keys gets two more nodes, which copy slowly. When the wait has ended, it may be lost.

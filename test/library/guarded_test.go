@@ -22,6 +22,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
@@ -29,12 +30,16 @@ import (
 func onBothGuarded(t *testing.T, test func(t *testing.T, s store.GuardedStore, n *dynamo.Node)) {
 	t.Helper()
 	t.Run("node", func(t *testing.T) {
-		n := startNode(t, "n1", memoryConfig(1))
-		test(t, n, n)
+		testnode.Run(t, func(t *testing.T) {
+			n := testnode.StartAlone(t)
+			test(t, n, n)
+		})
 	})
 	t.Run("client", func(t *testing.T) {
-		n := startNode(t, "n1", memoryConfig(1))
-		test(t, connect(t, n), n)
+		testnode.Run(t, func(t *testing.T) {
+			n := testnode.StartAlone(t)
+			test(t, connect(t, n), n)
+		})
 	})
 }
 
@@ -107,7 +112,6 @@ func wantGrowing(t *testing.T, versions ...uint64) {
 func TestGuardedDatabases(t *testing.T) {
 	t.Parallel()
 	onBothGuarded(t, func(t *testing.T, s store.GuardedStore, n *dynamo.Node) {
-		defer http.DefaultClient.CloseIdleConnections() // or the node waits for them when it stops
 		ctx, second := t.Context(), store.WithDatabase(2)
 		must(s.Put(ctx, "a/1", []byte("ordinary"), nil))(t)
 		for _, key := range []string{"a/1", "a/2", "a/gone", "b/1"} {
@@ -166,30 +170,32 @@ func TestGuardedSetIsNoValue(t *testing.T) {
 // Of many callers at all nodes and through a client, one takes a lock, and each change counts once.
 func TestOneGuardedWriteWins(t *testing.T) {
 	t.Parallel()
-	const callers, changes = 32, 3
-	nodes := startCluster(t, 4, memoryConfig(3))
-	stores := []store.GuardedStore{nodes[0], nodes[1], nodes[2], nodes[3], connect(t, nodes[0])}
-	var winners atomic.Int32
-	var running sync.WaitGroup
-	for i := range callers {
-		s := stores[i%len(stores)]
-		running.Go(func() {
-			if _, err := s.Guarded("lock").Put(t.Context(), fmt.Append(nil, i), store.IfMissing()); err == nil {
-				winners.Add(1)
-			} else if !errors.Is(err, store.ErrConditionFailed) {
-				t.Error(err)
-			}
-			for range changes {
-				if _, err := s.Guarded("count").Change(t.Context(), increment); err != nil {
+	testnode.Run(t, func(t *testing.T) {
+		const callers, changes = 32, 3
+		nodes := testnode.StartCluster(t, 4, testnode.Config(3))
+		stores := []store.GuardedStore{nodes[0], nodes[1], nodes[2], nodes[3], connect(t, nodes[0])}
+		var winners atomic.Int32
+		var running sync.WaitGroup
+		for i := range callers {
+			s := stores[i%len(stores)]
+			running.Go(func() {
+				if _, err := s.Guarded("lock").Put(t.Context(), fmt.Append(nil, i), store.IfMissing()); err == nil {
+					winners.Add(1)
+				} else if !errors.Is(err, store.ErrConditionFailed) {
 					t.Error(err)
 				}
-			}
-		})
-	}
-	running.Wait()
-	if count := must(stores[0].Guarded("count").Get(t.Context()))(t); winners.Load() != 1 || string(count.Data) != strconv.Itoa(callers*changes) {
-		t.Errorf("%d callers have the lock, and %s of %d changes count", winners.Load(), count.Data, callers*changes)
-	}
+				for range changes {
+					if _, err := s.Guarded("count").Change(t.Context(), increment); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		running.Wait()
+		if count := must(stores[0].Guarded("count").Get(t.Context()))(t); winners.Load() != 1 || string(count.Data) != strconv.Itoa(callers*changes) {
+			t.Errorf("%d callers have the lock, and %s of %d changes count", winners.Load(), count.Data, callers*changes)
+		}
+	})
 }
 
 // Each engine keeps values and versions over a restart, also with encryption. The value is long enough to be compressed.
@@ -203,24 +209,26 @@ func TestGuardedKeysOnEachEngine(t *testing.T) {
 			}
 			t.Run(driver.Name+" "+filepath.Base(keyFile), func(t *testing.T) {
 				t.Parallel()
-				ctx, c := t.Context(), memoryConfig(1)
-				c.StorageEngine, c.StoragePath, c.EncryptionKeyFile = driver.Name, t.TempDir(), keyFile
-				n := startNode(t, "n1", c)
-				kept := must(n.Guarded("secret-key").Put(ctx, []byte(value)))(t)
-				must(n.Guarded("gone").Put(ctx, nil))(t)
-				deleted := must(n.Guarded("gone").Delete(ctx))(t)
-				stop(t, n)
-				if keyFile != "" {
-					if found := showing(t, c.StoragePath, "secret-"); len(found) > 0 {
-						t.Errorf("the key or the value is readable in %q", found)
+				testnode.Run(t, func(t *testing.T) {
+					ctx, c := t.Context(), testnode.Config(1)
+					c.StorageEngine, c.StoragePath, c.EncryptionKeyFile = driver.Name, t.TempDir(), keyFile
+					n := testnode.Start(t, "n1", c)
+					kept := must(n.Guarded("secret-key").Put(ctx, []byte(value)))(t)
+					must(n.Guarded("gone").Put(ctx, nil))(t)
+					deleted := must(n.Guarded("gone").Delete(ctx))(t)
+					stop(t, n)
+					if keyFile != "" {
+						if found := showing(t, c.StoragePath, "secret-"); len(found) > 0 {
+							t.Errorf("the key or the value is readable in %q", found)
+						}
 					}
-				}
-				n = startNode(t, "n1", c)
-				wantGuarded(t, n.Guarded("secret-key"), value, kept)
-				if keys := must(keysOf(n.GuardedKeys(ctx, "")))(t); !slices.Equal(keys, []string{"secret-key"}) {
-					t.Errorf("the keys are %q", keys)
-				}
-				wantGrowing(t, deleted, must(n.Guarded("gone").Put(ctx, nil, store.IfMissing()))(t))
+					n = testnode.Start(t, "n1", c)
+					wantGuarded(t, n.Guarded("secret-key"), value, kept)
+					if keys := must(keysOf(n.GuardedKeys(ctx, "")))(t); !slices.Equal(keys, []string{"secret-key"}) {
+						t.Errorf("the keys are %q", keys)
+					}
+					wantGrowing(t, deleted, must(n.Guarded("gone").Put(ctx, nil, store.IfMissing()))(t))
+				})
 			})
 		}
 	}
@@ -229,34 +237,36 @@ func TestGuardedKeysOnEachEngine(t *testing.T) {
 // If-Match and If-None-Match have lists of tags, and a proxy may have changed a tag.
 func TestListsOfETags(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "n1", memoryConfig(1))
-	for _, c := range []struct {
-		method, header, tags string // $ stands for the present version
-		status               int
-	}{
-		{"GET", "If-None-Match", `"1", W/"$" ,, "a,b"`, 304},
-		{"GET", "If-None-Match", `"$-gzip"`, 200},
-		{"GET", "If-Match", `"1","$"`, 200},
-		{"GET", "If-Match", `"1","2"`, 412},
-		{"PUT", "If-Match", `"1", "$"`, 204},
-		{"PUT", "If-Match", `$, "x", 1`, 204},
-		{"DELETE", "If-Match", `"$", "0"`, 204},
-		{"PUT", "If-Match", `"$-gzip"`, 412},
-		{"DELETE", "If-Match", `"1", "2"`, 412},
-	} {
-		key := n.Guarded("k")
-		before := must(key.Put(t.Context(), []byte("old")))(t)
-		r := must(http.NewRequestWithContext(t.Context(), c.method, "http://"+n.Addr()+"/v1/guarded/k", nil))(t)
-		r.Header.Set(c.header, strings.ReplaceAll(c.tags, "$", strconv.FormatUint(before, 10)))
-		r.Close = true
-		answer, err := http.DefaultClient.Do(r)
-		if err != nil {
-			t.Fatal(err)
+	testnode.Run(t, func(t *testing.T) {
+		n := testnode.StartAlone(t)
+		for _, c := range []struct {
+			method, header, tags string // $ stands for the present version
+			status               int
+		}{
+			{"GET", "If-None-Match", `"1", W/"$" ,, "a,b"`, 304},
+			{"GET", "If-None-Match", `"$-gzip"`, 200},
+			{"GET", "If-Match", `"1","$"`, 200},
+			{"GET", "If-Match", `"1","2"`, 412},
+			{"PUT", "If-Match", `"1", "$"`, 204},
+			{"PUT", "If-Match", `$, "x", 1`, 204},
+			{"DELETE", "If-Match", `"$", "0"`, 204},
+			{"PUT", "If-Match", `"$-gzip"`, 412},
+			{"DELETE", "If-Match", `"1", "2"`, 412},
+		} {
+			key := n.Guarded("k")
+			before := must(key.Put(t.Context(), []byte("old")))(t)
+			r := must(http.NewRequestWithContext(t.Context(), c.method, "http://"+n.Addr()+"/v1/guarded/k", nil))(t)
+			r.Header.Set(c.header, strings.ReplaceAll(c.tags, "$", strconv.FormatUint(before, 10)))
+			r.Close = true
+			answer, err := checkedHTTP(t).Do(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = answer.Body.Close()
+			_, err = key.Put(t.Context(), nil, store.IfVersion(before))
+			if written := err != nil; answer.StatusCode != c.status || written != (c.status == http.StatusNoContent) {
+				t.Errorf("%s with %s: %s gets %d, want %d; the next write gets %v", c.method, c.header, c.tags, answer.StatusCode, c.status, err)
+			}
 		}
-		_ = answer.Body.Close()
-		_, err = key.Put(t.Context(), nil, store.IfVersion(before))
-		if written := err != nil; answer.StatusCode != c.status || written != (c.status == http.StatusNoContent) {
-			t.Errorf("%s with %s: %s gets %d, want %d; the next write gets %v", c.method, c.header, c.tags, answer.StatusCode, c.status, err)
-		}
-	}
+	})
 }

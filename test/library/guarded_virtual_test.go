@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // guardedKeys is enough for most partitions of a lab to have a key.
@@ -121,7 +122,7 @@ func TestVirtualGuardedKeysMove(t *testing.T) {
 		incrementAll(t, n, 1, versions)
 
 		l.add(clone(l.hosts[1].config))
-		waitReady(t, l.hosts[4].node)
+		testnode.AwaitReady(t, l.hosts[4].node)
 		incrementAll(t, l.hosts[4].node, 2, versions)
 		l.await("five members", stable(5))
 

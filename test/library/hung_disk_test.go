@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // hangSyncs blocks all syncs on machine i until the returned function is called.
@@ -84,7 +85,7 @@ func TestVirtualStopWithHungDisk(t *testing.T) {
 				}
 				l.pass(limit)
 				l.start(2)
-				waitReady(t, l.hosts[2].node)
+				testnode.AwaitReady(t, l.hosts[2].node)
 			})
 		})
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // listPage asks a node for a page of keys over HTTP.
@@ -56,53 +57,55 @@ func listPage(ctx context.Context, client *http.Client, addr string, query url.V
 func TestKeysAreListedOnceWhileOthersChange(t *testing.T) {
 	long.Only(t)
 	t.Parallel()
-	const lasting = 500
-	nodes := startCluster(t, 4, memoryConfig(3))
-	want := make([]string, lasting)
-	for i := range want {
-		want[i] = fmt.Sprintf("lasting-%03d", i)
-		put(t, nodes[i%4], want[i], "v", nil)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	var changing sync.WaitGroup
-	defer changing.Wait()
-	defer cancel()
-	for i, n := range nodes {
-		changing.Go(func() {
-			for j := 0; ctx.Err() == nil; j++ {
-				key := fmt.Sprint("passing-", i, "-", j%100)
-				if j%200 < 100 {
-					_, _ = n.Put(ctx, key, []byte("v"), nil) // the last one is cancelled
-				} else {
-					_, _ = n.Delete(ctx, key, nil, dynamo.Overwrite())
-				}
-			}
-		})
-	}
-	rng := rand.New(rand.NewPCG(1, 2))
-	for range 5 {
-		var got []string
-		for query := (url.Values{}); ; {
-			query.Set("limit", fmt.Sprint(1+rng.IntN(200)))
-			keys, cursor, err := listPage(t.Context(), http.DefaultClient, nodes[rng.IntN(4)].Addr(), query)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, key := range keys {
-				if key[0] == 'l' {
-					got = append(got, key)
-				}
-			}
-			if cursor == "" {
-				break
-			}
-			query.Set("cursor", cursor)
+	testnode.Run(t, func(t *testing.T) {
+		const lasting = 500
+		nodes := testnode.StartCluster(t, 4, testnode.Config(3))
+		want := make([]string, lasting)
+		for i := range want {
+			want[i] = fmt.Sprintf("lasting-%03d", i)
+			put(t, nodes[i%4], want[i], "v", nil)
 		}
-		slices.Sort(got)
-		if !slices.Equal(got, want) {
-			t.Fatalf("%d keys are listed; want each of %d once", len(got), len(want))
+		ctx, cancel := context.WithCancel(t.Context())
+		var changing sync.WaitGroup
+		defer changing.Wait()
+		defer cancel()
+		for i, n := range nodes {
+			changing.Go(func() {
+				for j := 0; ctx.Err() == nil; j++ {
+					key := fmt.Sprint("passing-", i, "-", j%100)
+					if j%200 < 100 {
+						_, _ = n.Put(ctx, key, []byte("v"), nil) // the last one is cancelled
+					} else {
+						_, _ = n.Delete(ctx, key, nil, dynamo.Overwrite())
+					}
+				}
+			})
 		}
-	}
+		rng := rand.New(rand.NewPCG(1, 2))
+		for range 5 {
+			var got []string
+			for query := (url.Values{}); ; {
+				query.Set("limit", fmt.Sprint(1+rng.IntN(200)))
+				keys, cursor, err := listPage(t.Context(), checkedHTTP(t), nodes[rng.IntN(4)].Addr(), query)
+				if err != nil {
+					t.Fatal(err)
+				}
+				for _, key := range keys {
+					if key[0] == 'l' {
+						got = append(got, key)
+					}
+				}
+				if cursor == "" {
+					break
+				}
+				query.Set("cursor", cursor)
+			}
+			slices.Sort(got)
+			if !slices.Equal(got, want) {
+				t.Fatalf("%d keys are listed; want each of %d once", len(got), len(want))
+			}
+		}
+	})
 }
 
 // While the layout changes, each key is listed at least once.

@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // BenchmarkMany compares GetMany and PutMany of a node with a loop of single calls, on three nodes over loopback with
 // N=3 and R=W=2. An operation is one key.
 func BenchmarkMany(b *testing.B) {
+	testnode.UseSockets(b, "it measures real time")
 	for _, engine := range []string{"memory", "pebble"} {
 		nodes := benchCluster(b, engine)
 		n := nodes[0]

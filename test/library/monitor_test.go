@@ -18,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
@@ -79,87 +80,90 @@ func probe(t *testing.T, c *http.Client, method, url string) (status int, body s
 // The address for monitoring needs no TLS when the others do, and serves nothing else.
 func TestMonitor(t *testing.T) {
 	t.Parallel()
-	cfg, log := monitored(memoryConfig(1))
-	cfg.TLS = tlstest.Config(t)
-	n := startNode(t, "n1", cfg)
-	waitReady(t, n)
-	plain, secure := "http://"+monitorAddr(t, log), "https://"+n.Addr()
-	for _, c := range []struct {
-		method, url string
-		status      int
-		body        string
-	}{
-		{http.MethodGet, plain + "/live", http.StatusOK, `{"status":"working","node":"n1"}`},
-		{http.MethodGet, secure + "/live", http.StatusOK, `{"status":"working","node":"n1"}`},
-		{http.MethodGet, plain + "/health", http.StatusOK, `{"status":"serving","node":"n1"}`},
-		{http.MethodGet, plain + "/health?peers=1", http.StatusServiceUnavailable, `"reachable":0`},
-		{http.MethodGet, plain + "/metrics", http.StatusOK, "\ndynamo_serving 1\n"},
-		{http.MethodHead, plain + "/live", http.StatusOK, ""},
-		{http.MethodPost, plain + "/live", http.StatusMethodNotAllowed, "use GET, HEAD"},
-		{http.MethodPost, plain + "/health", http.StatusMethodNotAllowed, "use GET, HEAD"},
-		{http.MethodGet, plain + "/", http.StatusNotFound, "this address has only /health, /live, /metrics"},
-		{http.MethodGet, plain + "/v1/status", http.StatusNotFound, `"code":"no_such_path"`},
-		{http.MethodPut, plain + "/v1/kv/k", http.StatusNotFound, `"code":"no_such_path"`},
-		{http.MethodGet, plain + "/rpc/hello", 0, ""},
-	} {
-		if c.status == 0 { // the connection of another node
-			if got, err := fetch(t, httpsClient(nil), c.url); err == nil {
-				t.Errorf("%s: %s", c.url, got)
+	testnode.Run(t, func(t *testing.T) {
+		cfg, log := monitored(testnode.Config(1))
+		cfg.TLS = tlstest.Config(t)
+		n := testnode.Start(t, "n1", cfg)
+		testnode.AwaitReady(t, n)
+		plain, secure := "http://"+monitorAddr(t, log), "https://"+n.Addr()
+		for _, c := range []struct {
+			method, url string
+			status      int
+			body        string
+		}{
+			{http.MethodGet, plain + "/live", http.StatusOK, `{"status":"working","node":"n1"}`},
+			{http.MethodGet, secure + "/live", http.StatusOK, `{"status":"working","node":"n1"}`},
+			{http.MethodGet, plain + "/health", http.StatusOK, `{"status":"serving","node":"n1"}`},
+			{http.MethodGet, plain + "/health?peers=1", http.StatusServiceUnavailable, `"reachable":0`},
+			{http.MethodGet, plain + "/metrics", http.StatusOK, "\ndynamo_serving 1\n"},
+			{http.MethodHead, plain + "/live", http.StatusOK, ""},
+			{http.MethodPost, plain + "/live", http.StatusMethodNotAllowed, "use GET, HEAD"},
+			{http.MethodPost, plain + "/health", http.StatusMethodNotAllowed, "use GET, HEAD"},
+			{http.MethodGet, plain + "/", http.StatusNotFound, "this address has only /health, /live, /metrics"},
+			{http.MethodGet, plain + "/v1/status", http.StatusNotFound, `"code":"no_such_path"`},
+			{http.MethodPut, plain + "/v1/kv/k", http.StatusNotFound, `"code":"no_such_path"`},
+			{http.MethodGet, plain + "/rpc/hello", 0, ""},
+		} {
+			if c.status == 0 { // the connection of another node
+				if got, err := fetch(t, httpsClient(t, nil), c.url); err == nil {
+					t.Errorf("%s: %s", c.url, got)
+				}
+				continue
 			}
-			continue
+			status, body := probe(t, httpsClient(t, cfg.TLS.Clone()), c.method, c.url)
+			if status != c.status || !strings.Contains(body, c.body) {
+				t.Errorf("%s %s: %d %s", c.method, c.url, status, body)
+			}
+			if strings.HasPrefix(body, "{") && !json.Valid([]byte(body)) {
+				t.Errorf("%s %s: %q is not JSON", c.method, c.url, body)
+			}
 		}
-		status, body := probe(t, httpsClient(cfg.TLS.Clone()), c.method, c.url)
-		if status != c.status || !strings.Contains(body, c.body) {
-			t.Errorf("%s %s: %d %s", c.method, c.url, status, body)
-		}
-		if strings.HasPrefix(body, "{") && !json.Valid([]byte(body)) {
-			t.Errorf("%s %s: %q is not JSON", c.method, c.url, body)
-		}
-	}
+	})
 }
 
 // Without metrics there is no such path.
 func TestMonitorWithoutMetrics(t *testing.T) {
 	t.Parallel()
-	cfg, log := monitored(memoryConfig(1))
-	cfg.Metrics.Enabled = false
-	startNode(t, "n1", cfg)
-	if status, body := probe(t, http.DefaultClient, http.MethodGet, "http://"+monitorAddr(t, log)+"/metrics"); status != http.StatusNotFound {
-		t.Errorf("/metrics: %d %s", status, body)
-	}
+	testnode.Run(t, func(t *testing.T) {
+		cfg, log := monitored(testnode.Config(1))
+		cfg.Metrics.Enabled = false
+		testnode.Start(t, "n1", cfg)
+		if status, body := probe(t, checkedHTTP(t), http.MethodGet, "http://"+monitorAddr(t, log)+"/metrics"); status != http.StatusNotFound {
+			t.Errorf("/metrics: %d %s", status, body)
+		}
+	})
 }
 
 // A node that waits for its cluster works, and does not serve.
 func TestMonitorOfAWaitingNode(t *testing.T) {
 	t.Parallel()
-	silent, err := net.Listen("tcp", "127.0.0.1:0") //nolint:noctx // it does not block
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = silent.Close() }()
-	cfg, log := monitored(memoryConfig(1))
-	cfg.Seeds = []string{silent.Addr().String()}
-	startNode(t, "n1", cfg)
-	at := "http://" + monitorAddr(t, log)
-	if status, body := probe(t, http.DefaultClient, http.MethodGet, at+"/live"); status != http.StatusOK {
-		t.Errorf("/live: %d %s", status, body)
-	}
-	status, body := probe(t, http.DefaultClient, http.MethodGet, at+"/health")
-	if status != http.StatusServiceUnavailable || !strings.Contains(body, `"status":"waiting","node":"n1","waits_for":"`) {
-		t.Errorf("/health: %d %s", status, body)
-	}
+	testnode.Run(t, func(t *testing.T) {
+		silent := testnode.Listen(t)
+		cfg, log := monitored(testnode.Config(1))
+		cfg.Seeds = []string{silent.Addr().String()}
+		testnode.Start(t, "n1", cfg)
+		at := "http://" + monitorAddr(t, log)
+		if status, body := probe(t, checkedHTTP(t), http.MethodGet, at+"/live"); status != http.StatusOK {
+			t.Errorf("/live: %d %s", status, body)
+		}
+		status, body := probe(t, checkedHTTP(t), http.MethodGet, at+"/health")
+		if status != http.StatusServiceUnavailable || !strings.Contains(body, `"status":"waiting","node":"n1","waits_for":"`) {
+			t.Errorf("/health: %d %s", status, body)
+		}
+	})
 }
 
 // A busy port is an error, and leaves nothing running.
 func TestMonitorOnABusyPort(t *testing.T) {
 	t.Parallel()
-	cfg, log := monitored(memoryConfig(1))
-	first := startNode(t, "n1", cfg)
+	testnode.UseSockets(t, "it tests listening ports")
+	cfg, log := monitored(testnode.Config(1))
+	first := testnode.Start(t, "n1", cfg)
 	busy := monitorAddr(t, log)
-	third := startNode(t, "n3", memoryConfig(1)) // while busy is in use, so that it gets another port
-	other := memoryConfig(1)
+	third := testnode.Start(t, "n3", testnode.Config(1)) // while busy is in use, so that it gets another port
+	other := testnode.Config(1)
 	other.MonitorAddr = busy
-	second, err := dynamo.NewNode("n2", "127.0.0.1:0", inDirectory(t, other))
+	second, err := testnode.New(t, "n2", testnode.AnyPort, other)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +176,7 @@ func TestMonitorOnABusyPort(t *testing.T) {
 	}
 	stop(t, second)
 	// A node that fails to start must free the port.
-	fourth, err := dynamo.NewNode("n4", third.Addr(), inDirectory(t, other))
+	fourth, err := testnode.New(t, "n4", third.Addr(), other)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -189,20 +193,22 @@ func TestMonitorOnABusyPort(t *testing.T) {
 // If a node restarts itself, its address for monitoring stays, and /live answers all the time.
 func TestMonitorSurvivesARestart(t *testing.T) {
 	t.Parallel()
-	cfg, log := monitored(memoryConfig(1))
-	n := startNode(t, "n1", cfg)
-	waitReady(t, n)
-	at, before := "http://"+monitorAddr(t, log), testaccess.Service(n).Parts()
-	before.Fail(core.ErrReverted)
-	for testaccess.Service(n).Parts() == before {
-		if status, body := probe(t, http.DefaultClient, http.MethodGet, at+"/live"); status != http.StatusOK {
-			t.Fatalf("/live: %d %s", status, body)
+	testnode.Run(t, func(t *testing.T) {
+		cfg, log := monitored(testnode.Config(1))
+		n := testnode.Start(t, "n1", cfg)
+		testnode.AwaitReady(t, n)
+		at, before := "http://"+monitorAddr(t, log), testaccess.Service(n).Parts()
+		before.Fail(core.ErrReverted)
+		for testaccess.Service(n).Parts() == before {
+			if status, body := probe(t, checkedHTTP(t), http.MethodGet, at+"/live"); status != http.StatusOK {
+				t.Fatalf("/live: %d %s", status, body)
+			}
 		}
-	}
-	waitReady(t, n)
-	if status, body := probe(t, http.DefaultClient, http.MethodGet, at+"/health"); status != http.StatusOK {
-		t.Errorf("/health after the restart: %d %s", status, body)
-	}
+		testnode.AwaitReady(t, n)
+		if status, body := probe(t, checkedHTTP(t), http.MethodGet, at+"/health"); status != http.StatusOK {
+			t.Errorf("/health after the restart: %d %s", status, body)
+		}
+	})
 }
 
 // While a node stops, its address for monitoring says so.

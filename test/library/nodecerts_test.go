@@ -39,6 +39,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/debugapi"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
@@ -53,7 +54,7 @@ func withCertificate(c *dynamo.Config, f certs.Files) *dynamo.Config {
 func startCertified(t *testing.T, a *tlstest.Authority, c *dynamo.Config, ids ...string) (nodes []*dynamo.Node) {
 	t.Helper()
 	for i, name := range ids {
-		n := startNode(t, name, withCertificate(c, a.Node(name)))
+		n := testnode.Start(t, name, withCertificate(c, a.Node(name)))
 		if i > 0 {
 			if err := n.Join([]string{nodes[0].Addr()}); err != nil {
 				t.Fatal(err)
@@ -62,7 +63,7 @@ func startCertified(t *testing.T, a *tlstest.Authority, c *dynamo.Config, ids ..
 		nodes = append(nodes, n)
 	}
 	for _, n := range nodes {
-		waitReady(t, n)
+		testnode.AwaitReady(t, n)
 	}
 	return nodes
 }
@@ -170,11 +171,12 @@ const forged = `{"key":"k","value":{"data":"dg==","vector_clock":{},"timestamp":
 // A client's certificate is good for clients only.
 func TestClientsAreNoNodes(t *testing.T) {
 	t.Parallel()
+	testnode.UseSockets(t, "it tests TLS as certificate stores dial it")
 	a := tlstest.NewAuthority(t)
-	nodes := startCertified(t, a, memoryConfig(2), "n1", "n2")
+	nodes := startCertified(t, a, testnode.Config(2), "n1", "n2")
 	put(t, nodes[0], "k", "v", nil, dynamo.Strict())
 	alice := intruder{t, tlstest.Open(t, a.Client("alice")), nodes[0].Addr()}
-	if got, err := fetch(t, httpsClient(alice.cert.Config()), "https://"+nodes[1].Addr()+"/v1/kv/k"); err != nil || got != "v" {
+	if got, err := fetch(t, httpsClient(t, alice.cert.Config()), "https://"+nodes[1].Addr()+"/v1/kv/k"); err != nil || got != "v" {
 		t.Errorf("a client gets %q, %v", got, err)
 	}
 
@@ -201,8 +203,9 @@ func TestClientsAreNoNodes(t *testing.T) {
 // A node can only speak for itself.
 func TestNodesHaveOneName(t *testing.T) {
 	t.Parallel()
+	testnode.UseSockets(t, "it tests TLS as certificate stores dial it")
 	a := tlstest.NewAuthority(t)
-	nodes := startCertified(t, a, memoryConfig(2), "n1", "n2")
+	nodes := startCertified(t, a, testnode.Config(2), "n1", "n2")
 	other := intruder{t, tlstest.Open(t, a.Node("n9")), nodes[0].Addr()}
 	if err := other.frames("n9"); err != nil {
 		t.Errorf("a node cannot send frames: %v", err)
@@ -229,7 +232,7 @@ func TestNodesHaveOneName(t *testing.T) {
 	if code, fault := other.post(debugapi.PutPath, forged); code != http.StatusOK {
 		t.Errorf("a node stores a version: %d %s", code, fault)
 	}
-	if _, err := dynamo.NewNode("n1", "127.0.0.1:0", withCertificate(memoryConfig(1), a.Node("n9"))); !errors.Is(err, dynamo.ErrInvalidConfig) || !strings.Contains(err.Error(), "n9") {
+	if _, err := testnode.New(t, "n1", testnode.AnyPort, withCertificate(testnode.Config(1), a.Node("n9"))); !errors.Is(err, dynamo.ErrInvalidConfig) || !strings.Contains(err.Error(), "n9") {
 		t.Errorf("n1 starts with the certificate of n9: %v", err)
 	}
 }
@@ -260,24 +263,26 @@ func TestAnotherNodeAtAnAddress(t *testing.T) {
 	t.Parallel()
 	for _, transport := range []string{dynamo.TransportTCP, dynamo.TransportGRPC, dynamo.TransportHTTP} {
 		t.Run(transport, func(t *testing.T) {
-			a, log := tlstest.NewAuthority(t), new(lines)
-			c := memoryConfig(2)
-			setTransport(c, transport)
-			c.Logger = slog.New(slog.NewTextHandler(log, nil))
-			nodes := startCertified(t, a, c, "n1", "n2")
-			addr := nodes[1].Addr()
-			if err := nodes[1].Stop(); err != nil {
-				t.Fatal(err)
-			}
-			stranger, err := dynamo.NewNode("n3", addr, inDirectory(t, withCertificate(memoryConfig(1), a.Node("n3"))))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := stranger.Start(); err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = stranger.Stop() }()
-			log.await(t, "does not name the node")
+			testnode.Run(t, func(t *testing.T) {
+				a, log := tlstest.NewAuthority(t), new(lines)
+				c := testnode.Config(2)
+				c.Transport = transport
+				c.Logger = slog.New(slog.NewTextHandler(log, nil))
+				nodes := startCertified(t, a, c, "n1", "n2")
+				addr := nodes[1].Addr()
+				if err := nodes[1].Stop(); err != nil {
+					t.Fatal(err)
+				}
+				stranger, err := testnode.New(t, "n3", addr, withCertificate(testnode.Config(1), a.Node("n3")))
+				if err != nil {
+					t.Fatal(err)
+				}
+				if err := stranger.Start(); err != nil {
+					t.Fatal(err)
+				}
+				defer func() { _ = stranger.Stop() }()
+				log.await(t, "does not name the node")
+			})
 		})
 	}
 }
@@ -286,19 +291,20 @@ func TestAnotherNodeAtAnAddress(t *testing.T) {
 // node connects again until the name is right.
 func TestAddressLeadsElsewhere(t *testing.T) {
 	t.Parallel()
+	testnode.UseSockets(t, "it tests TLS as certificate stores dial it")
 	for _, by := range []string{dynamo.TransportTCP, dynamo.TransportGRPC, dynamo.TransportHTTP} {
 		t.Run(by, func(t *testing.T) {
-			a, c, log := tlstest.NewAuthority(t), memoryConfig(3), new(lines)
+			a, c, log := tlstest.NewAuthority(t), testnode.Config(3), new(lines)
 			c.W = 3
-			setTransport(c, by)
-			nodes := []*dynamo.Node{startNode(t, "n2", withCertificate(c, a.Node("n2"))), startNode(t, "n3", withCertificate(c, a.Node("n3")))}
+			c.Transport = by
+			nodes := []*dynamo.Node{testnode.Start(t, "n2", withCertificate(c, a.Node("n2"))), testnode.Start(t, "n3", withCertificate(c, a.Node("n3")))}
 			if err := nodes[1].Join([]string{nodes[0].Addr()}); err != nil {
 				t.Fatal(err)
 			}
 			var right atomic.Bool
 			c = withCertificate(c, a.Node("n1"))
 			c.Seeds, c.Logger = []string{nodes[1].Addr()}, slog.New(slog.NewTextHandler(log, nil))
-			n, err := dynamo.NewNode("n1", "127.0.0.1:0", inDirectory(t, c))
+			n, err := testnode.New(t, "n1", testnode.AnyPort, c)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -318,7 +324,7 @@ func TestAddressLeadsElsewhere(t *testing.T) {
 			defer func() { _ = n.Stop() }()
 			log.await(t, "does not name the node")
 			right.Store(true)
-			waitReady(t, n)
+			testnode.AwaitReady(t, n)
 			put(t, n, "k", "v", nil, dynamo.Strict())
 		})
 	}
@@ -327,10 +333,11 @@ func TestAddressLeadsElsewhere(t *testing.T) {
 // A node notes the certificate of its client, and not those of its peers. Other nodes learn of it when they are asked.
 func TestExpiringClientCertificate(t *testing.T) {
 	t.Parallel()
+	testnode.UseSockets(t, "it tests TLS as certificate stores dial it")
 	a := tlstest.NewAuthority(t)
-	nodes := startCertified(t, a, memoryConfig(2), "n1", "n2")
-	billing := httpsClient(tlstest.Open(t, a.OldClient("billing")).Config().Clone())
-	admin := httpsClient(tlstest.Open(t, a.Client("admin")).Config().Clone())
+	nodes := startCertified(t, a, testnode.Config(2), "n1", "n2")
+	billing := httpsClient(t, tlstest.Open(t, a.OldClient("billing")).Config().Clone())
+	admin := httpsClient(t, tlstest.Open(t, a.Client("admin")).Config().Clone())
 	probe(t, billing, http.MethodGet, "https://"+nodes[0].Addr()+"/health")
 	noted := nodes[0].Status().ClientCertificates
 	if len(noted) != 1 || noted[0].Name != "billing" {
@@ -351,8 +358,9 @@ func TestExpiringClientCertificate(t *testing.T) {
 // learn of both.
 func TestRenewedCertificates(t *testing.T) {
 	t.Parallel()
+	testnode.UseSockets(t, "it tests TLS as certificate stores dial it")
 	a := tlstest.NewAuthority(t)
-	nodes := startCertified(t, a, memoryConfig(1), "n1")
+	nodes := startCertified(t, a, testnode.Config(1), "n1")
 	n, client := nodes[0], tlstest.Open(t, a.Client("alice"))
 	serial := func() string {
 		t.Helper()
@@ -382,7 +390,7 @@ func TestRenewedCertificates(t *testing.T) {
 	if serial() == first {
 		t.Error("the first certificate is in use again")
 	}
-	body, err := fetch(t, httpsClient(client.Config()), "https://"+n.Addr()+"/v1/status")
+	body, err := fetch(t, httpsClient(t, client.Config()), "https://"+n.Addr()+"/v1/status")
 	if err != nil || !strings.Contains(body, `"tls":{"certificate_until":"`) || !strings.Contains(body, `"fault":"`) {
 		t.Errorf("the status is %s, %v", body, err)
 	}
@@ -392,31 +400,32 @@ func TestRenewedCertificates(t *testing.T) {
 func TestOptionalTLS(t *testing.T) {
 	long.Only(t)
 	t.Parallel()
+	testnode.UseSockets(t, "it tests TLS as certificate stores dial it")
 	for _, transport := range []string{dynamo.TransportTCP, dynamo.TransportGRPC, dynamo.TransportHTTP} {
 		t.Run(transport, func(t *testing.T) {
-			a, c := tlstest.NewAuthority(t), memoryConfig(3)
+			a, c := tlstest.NewAuthority(t), testnode.Config(3)
 			c.W = 3
-			setTransport(c, transport)
+			c.Transport = transport
 			moving := func(name string) *dynamo.Config {
 				c := withCertificate(c, a.Node(name))
 				c.TLSOptional = true
 				return c
 			}
-			nodes := []*dynamo.Node{startNode(t, "n1", c), startNode(t, "n2", moving("n2")), startNode(t, "n3", moving("n3"))}
+			nodes := []*dynamo.Node{testnode.Start(t, "n1", c), testnode.Start(t, "n2", moving("n2")), testnode.Start(t, "n3", moving("n3"))}
 			for _, n := range nodes[1:] {
 				if err := n.Join([]string{nodes[0].Addr()}); err != nil {
 					t.Fatal(err)
 				}
 			}
 			for i, n := range nodes {
-				waitReady(t, n)
+				testnode.AwaitReady(t, n)
 				put(t, n, fmt.Sprint("k", i), "v", nil, dynamo.Strict())
 			}
 			client := tlstest.Open(t, a.Client("alice"))
 			for name, get := range map[string]func() (string, error){
-				"plain": func() (string, error) { return fetch(t, httpsClient(nil), "http://"+nodes[1].Addr()+"/v1/kv/k0") },
+				"plain": func() (string, error) { return fetch(t, httpsClient(t, nil), "http://"+nodes[1].Addr()+"/v1/kv/k0") },
 				"TLS": func() (string, error) {
-					return fetch(t, httpsClient(client.Config()), "https://"+nodes[1].Addr()+"/v1/kv/k0")
+					return fetch(t, httpsClient(t, client.Config()), "https://"+nodes[1].Addr()+"/v1/kv/k0")
 				},
 			} {
 				if got, err := get(); got != "v" || err != nil {
@@ -441,17 +450,19 @@ func TestOptionalTLS(t *testing.T) {
 func TestSeedWithOtherTLS(t *testing.T) {
 	long.Only(t)
 	t.Parallel()
-	ours, theirs, plain := tlstest.NewAuthority(t), tlstest.NewAuthority(t), memoryConfig(1)
-	secureSeed, plainSeed := startNode(t, "n1", withCertificate(plain, ours.Node("n1"))), startNode(t, "n1", plain)
-	joining := func(c *dynamo.Config, seed *dynamo.Node) *dynamo.Node {
-		c.Seeds = []string{"127.0.0.1:1", seed.Addr()}
-		return startNode(t, "n2", c)
-	}
-	for want, n := range map[string]*dynamo.Node{
-		"uses TLS, and this node does not":         joining(clone(plain), secureSeed),
-		"this node uses TLS, and the seed":         joining(withCertificate(plain, ours.Node("n2")), plainSeed),
-		"do not accept each other's certificates;": joining(withCertificate(plain, theirs.Node("n2")), secureSeed),
-	} {
-		eventually.Reaches(t, want, n.Status, func(s dynamo.Status) bool { return strings.Contains(s.NotJoined, want) })
-	}
+	testnode.Run(t, func(t *testing.T) {
+		ours, theirs, plain := tlstest.NewAuthority(t), tlstest.NewAuthority(t), testnode.Config(1)
+		secureSeed, plainSeed := testnode.Start(t, "n1", withCertificate(plain, ours.Node("n1"))), testnode.Start(t, "n1", plain)
+		joining := func(c *dynamo.Config, seed *dynamo.Node) *dynamo.Node {
+			c.Seeds = []string{"127.0.0.1:1", seed.Addr()}
+			return testnode.Start(t, "n2", c)
+		}
+		for want, n := range map[string]*dynamo.Node{
+			"uses TLS, and this node does not":         joining(clone(plain), secureSeed),
+			"this node uses TLS, and the seed":         joining(withCertificate(plain, ours.Node("n2")), plainSeed),
+			"do not accept each other's certificates;": joining(withCertificate(plain, theirs.Node("n2")), secureSeed),
+		} {
+			eventually.Reaches(t, want, n.Status, func(s dynamo.Status) bool { return strings.Contains(s.NotJoined, want) })
+		}
+	})
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
@@ -127,28 +128,30 @@ func TestRowsOfAllTypes(t *testing.T) {
 func TestRangeOverTombstones(t *testing.T) {
 	long.Only(t)
 	t.Parallel()
-	n, all := startNode(t, "n1", memoryConfig(1)), numberedRows(10_300)
-	c := n.Collection("queue")
-	putRows(t, c, all...)
-	must(c.DeleteRange(t.Context(), store.Range{To: all[len(all)-1]}))(t)
-	get := func(path string) []byte {
-		answer, err := http.DefaultClient.Do(must(http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Addr()+path, http.NoBody))(t))
-		if err != nil {
-			t.Fatal(err)
+	testnode.Run(t, func(t *testing.T) {
+		n, all := testnode.StartAlone(t), numberedRows(10_300)
+		c := n.Collection("queue")
+		putRows(t, c, all...)
+		must(c.DeleteRange(t.Context(), store.Range{To: all[len(all)-1]}))(t)
+		get := func(path string) []byte {
+			answer, err := checkedHTTP(t).Do(must(http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Addr()+path, http.NoBody))(t))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = answer.Body.Close() }()
+			return must(io.ReadAll(answer.Body))(t)
 		}
-		defer func() { _ = answer.Body.Close() }()
-		return must(io.ReadAll(answer.Body))(t)
-	}
-	var page struct {
-		Rows    []any
-		Cursor  string
-		Skipped int
-	}
-	if err := json.Unmarshal(get("/v1/rows/queue?limit=1"), &page); err != nil || len(page.Rows) > 0 || page.Cursor == "" || page.Skipped == 0 {
-		t.Errorf("the first page is %+v, %v", page, err)
-	}
-	awaitMetrics(t, n, fmt.Sprintln("dynamo_range_skipped_rows_total", page.Skipped), fmt.Sprintln("dynamo_partition_keys_max", len(all)))
-	wantRange(t, c, store.Range{Limit: 1}, all[len(all)-1:], store.WithCursor(&page.Cursor))
+		var page struct {
+			Rows    []any
+			Cursor  string
+			Skipped int
+		}
+		if err := json.Unmarshal(get("/v1/rows/queue?limit=1"), &page); err != nil || len(page.Rows) > 0 || page.Cursor == "" || page.Skipped == 0 {
+			t.Errorf("the first page is %+v, %v", page, err)
+		}
+		awaitMetrics(t, n, fmt.Sprintln("dynamo_range_skipped_rows_total", page.Skipped), fmt.Sprintln("dynamo_partition_keys_max", len(all)))
+		wantRange(t, c, store.Range{Limit: 1}, all[len(all)-1:], store.WithCursor(&page.Cursor))
+	})
 }
 
 func TestRowsOfASession(t *testing.T) {
@@ -234,85 +237,91 @@ func TestWaitForAKey(t *testing.T) {
 // A row has another position in a cluster with another number of partitions.
 func TestBackupOfRows(t *testing.T) {
 	t.Parallel()
-	other := memoryConfig(1)
-	other.Partitions = 2
-	from, to, ctx := startNode(t, "n1", memoryConfig(1)), startNode(t, "n2", other), t.Context()
-	all := append(numberedRows(3000), "\xff")
-	putRows(t, from.Collection("inbox"), all...)
-	must(from.Put(ctx, "inbox", []byte("a key"), nil))(t)
-	var cursor string
-	eventsOf(t, to.Collection("inbox").Watch(ctx, "\xff", store.WithCursor(&cursor)))("reset")
+	testnode.Run(t, func(t *testing.T) {
+		other := testnode.Config(1)
+		other.Partitions = 2
+		from, to, ctx := testnode.StartAlone(t), testnode.Start(t, "n2", other), t.Context()
+		all := append(numberedRows(3000), "\xff")
+		putRows(t, from.Collection("inbox"), all...)
+		must(from.Put(ctx, "inbox", []byte("a key"), nil))(t)
+		var cursor string
+		eventsOf(t, to.Collection("inbox").Watch(ctx, "\xff", store.WithCursor(&cursor)))("reset")
 
-	path := filepath.Join(t.TempDir(), "full.bak")
-	nodes, st := nodesOf(t, from)
-	must(backup.Take(ctx, &backup.TakeOptions{Nodes: nodes, Status: st, Path: path, Progress: func(backup.Progress) {}}))(t)
-	nodes, _ = nodesOf(t, to)
-	if done := must(backup.Restore(ctx, &backup.RestoreOptions{Nodes: nodes, Paths: []string{path}, Progress: func(uint64, int64, int64) {}}))(t); done.Written != 3002 {
-		t.Errorf("the restore has written %d keys", done.Written)
-	}
-	wantRange(t, to.Collection("inbox"), store.Range{}, all)
-	for e, err := range to.Collection("inbox").Watch(ctx, "\xff", store.WithCursor(&cursor)) {
-		if err != nil || e.Kind == store.EventCurrent {
-			t.Fatalf("the watch lacks the restored row: %v", err)
+		path := filepath.Join(t.TempDir(), "full.bak")
+		nodes, st := nodesOf(t, from)
+		must(backup.Take(ctx, &backup.TakeOptions{Nodes: nodes, Status: st, Path: path, Progress: func(backup.Progress) {}}))(t)
+		nodes, _ = nodesOf(t, to)
+		if done := must(backup.Restore(ctx, &backup.RestoreOptions{Nodes: nodes, Paths: []string{path}, Progress: func(uint64, int64, int64) {}}))(t); done.Written != 3002 {
+			t.Errorf("the restore has written %d keys", done.Written)
 		}
-		if e.Kind == store.EventRow {
-			break
+		wantRange(t, to.Collection("inbox"), store.Range{}, all)
+		for e, err := range to.Collection("inbox").Watch(ctx, "\xff", store.WithCursor(&cursor)) {
+			if err != nil || e.Kind == store.EventCurrent {
+				t.Fatalf("the watch lacks the restored row: %v", err)
+			}
+			if e.Kind == store.EventRow {
+				break
+			}
 		}
-	}
+	})
 }
 
 // A stream cannot change the version in its head when it meets the first row.
 func TestStreamedBackupOfRows(t *testing.T) {
 	t.Parallel()
-	from, to, ctx := startNode(t, "n1", memoryConfig(1)), startNode(t, "n2", memoryConfig(1)), t.Context()
-	putRows(t, from.Collection("inbox"), "a", "b")
-	var stream bytes.Buffer
-	nodes, st := nodesOf(t, from)
-	must(backup.Take(ctx, &backup.TakeOptions{Nodes: nodes, Status: st, Out: &stream, Progress: func(backup.Progress) {}}))(t)
-	nodes, _ = nodesOf(t, to)
-	must(backup.Restore(ctx, &backup.RestoreOptions{Nodes: nodes, In: &stream, Progress: func(uint64, int64, int64) {}}))(t)
-	wantRange(t, to.Collection("inbox"), store.Range{}, []string{"a", "b"})
+	testnode.Run(t, func(t *testing.T) {
+		from, to, ctx := testnode.StartAlone(t), testnode.Start(t, "n2", testnode.Config(1)), t.Context()
+		putRows(t, from.Collection("inbox"), "a", "b")
+		var stream bytes.Buffer
+		nodes, st := nodesOf(t, from)
+		must(backup.Take(ctx, &backup.TakeOptions{Nodes: nodes, Status: st, Out: &stream, Progress: func(backup.Progress) {}}))(t)
+		nodes, _ = nodesOf(t, to)
+		must(backup.Restore(ctx, &backup.RestoreOptions{Nodes: nodes, In: &stream, Progress: func(uint64, int64, int64) {}}))(t)
+		wantRange(t, to.Collection("inbox"), store.Range{}, []string{"a", "b"})
+	})
 }
 
 // Rights apply to the name of a collection, and not to sort keys. A watch ends when its user loses the right.
 func TestRightsForRows(t *testing.T) {
 	t.Parallel()
-	cfg := memoryConfig(1)
-	cfg.Users = filepath.Join(t.TempDir(), "users.txt")
-	hash := must(users.Hash("the right secret"))(t)
-	allow := func(prefix string) {
-		t.Helper()
-		if err := os.WriteFile(cfg.Users+".new", []byte("ann "+hash+" read="+prefix+" write="+prefix+"\n"), 0o600); err != nil {
-			t.Fatal(err)
+	testnode.Run(t, func(t *testing.T) {
+		cfg := testnode.Config(1)
+		cfg.Users = filepath.Join(t.TempDir(), "users.txt")
+		hash := must(users.Hash("the right secret"))(t)
+		allow := func(prefix string) {
+			t.Helper()
+			if err := os.WriteFile(cfg.Users+".new", []byte("ann "+hash+" read="+prefix+" write="+prefix+"\n"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.Rename(cfg.Users+".new", cfg.Users); err != nil {
+				t.Fatal(err)
+			}
 		}
-		if err := os.Rename(cfg.Users+".new", cfg.Users); err != nil {
-			t.Fatal(err)
+		allow("ann/")
+		n, config, ctx := testnode.Start(t, "n1", cfg), clientConfig(t), t.Context()
+		config.User, config.Secret = "ann", "the right secret"
+		c := must(client.New(ctx, []string{n.Addr()}, config))(t)
+		t.Cleanup(c.Close)
+		putRows(t, c.Collection("ann/inbox"), "1")
+		bob := c.Collection("bob/inbox")
+		wantError(t, errorOf(bob.Put(ctx, "ann/1", nil, nil)), store.ErrForbidden)
+		wantError(t, errorOf(bob.Get(ctx, "ann/1")), store.ErrForbidden)
+		wantError(t, errorOf(sortKeysOf(bob.Range(ctx, store.Range{Prefix: "ann/"}))), store.ErrForbidden)
+		for _, path := range []string{"rows/bob?prefix=ann/", "range/bob?prefix=ann/", "rows/bob?row=ann/1", "sets/bob?row=ann/1", "watch/bob?prefix=ann/"} {
+			r := must(http.NewRequestWithContext(ctx, http.MethodGet, "http://ann:the%20right%20secret@"+n.Addr()+"/v1/"+path, http.NoBody))(t)
+			answer, err := checkedHTTP(t).Do(r)
+			if err != nil || answer.Body.Close() != nil || answer.StatusCode != http.StatusForbidden {
+				t.Errorf("%s: %v, %v", path, answer, err)
+			}
 		}
-	}
-	allow("ann/")
-	n, config, ctx := startNode(t, "n1", cfg), client.DefaultConfig(), t.Context()
-	config.User, config.Secret = "ann", "the right secret"
-	c := must(client.New(ctx, []string{n.Addr()}, config))(t)
-	t.Cleanup(c.Close)
-	putRows(t, c.Collection("ann/inbox"), "1")
-	bob := c.Collection("bob/inbox")
-	wantError(t, errorOf(bob.Put(ctx, "ann/1", nil, nil)), store.ErrForbidden)
-	wantError(t, errorOf(bob.Get(ctx, "ann/1")), store.ErrForbidden)
-	wantError(t, errorOf(sortKeysOf(bob.Range(ctx, store.Range{Prefix: "ann/"}))), store.ErrForbidden)
-	for _, path := range []string{"rows/bob?prefix=ann/", "range/bob?prefix=ann/", "rows/bob?row=ann/1", "sets/bob?row=ann/1", "watch/bob?prefix=ann/"} {
-		r := must(http.NewRequestWithContext(ctx, http.MethodGet, "http://ann:the%20right%20secret@"+n.Addr()+"/v1/"+path, http.NoBody))(t)
-		answer, err := http.DefaultClient.Do(r)
-		if err != nil || answer.Body.Close() != nil || answer.StatusCode != http.StatusForbidden {
-			t.Errorf("%s: %v, %v", path, answer, err)
+		var ended error
+		for e, err := range c.Collection("ann/inbox").Watch(ctx, "") {
+			if ended = err; e.Kind == store.EventReset {
+				allow("other/")
+			} else if e.Kind == store.EventCurrent {
+				putRows(t, n.Collection("ann/inbox"), "1") // so that the next request follows at once
+			}
 		}
-	}
-	var ended error
-	for e, err := range c.Collection("ann/inbox").Watch(ctx, "") {
-		if ended = err; e.Kind == store.EventReset {
-			allow("other/")
-		} else if e.Kind == store.EventCurrent {
-			putRows(t, n.Collection("ann/inbox"), "1") // so that the next request follows at once
-		}
-	}
-	wantError(t, ended, store.ErrForbidden)
+		wantError(t, ended, store.ErrForbidden)
+	})
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/race"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // salvageFirst salvages the first node, which is stopped, and starts it again.
@@ -161,7 +162,7 @@ func TestScrubbingFindsLostRecords(t *testing.T) {
 			l.stop(h.node, h.slow)
 			l.start(0)
 			h.slow.Store(false)
-			if waitReady(t, h.node); cached {
+			if testnode.AwaitReady(t, h.node); cached {
 				own(t, h.node, "k")
 			}
 			parts := testaccess.Service(h.node).Parts()

@@ -40,6 +40,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/transport/tcpframes"
 	"github.com/dynamo-kv/dynamo/internal/ops/bench/resp"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // The ports of a node in inSecretLab.
@@ -479,45 +480,49 @@ func TestSecretWithUsers(t *testing.T) {
 // A local program cannot bypass the users of a node on loopback by acting as a peer.
 func TestUsersOnLoopbackAcceptNoPeers(t *testing.T) {
 	t.Parallel()
-	c := memoryConfig(1)
-	c.Users = usersFileOf(t, "from the file")
-	n, open := startNode(t, "n1", c), startNode(t, "n2", memoryConfig(1))
-	put(t, n, "k", "private", nil)
-	a, err := testclient.At(n.Addr()).Do(t.Context(), http.MethodPost, "/rpc/get", []byte(`{"key":"k"}`), nil)
-	if err != nil || a.Status != http.StatusForbidden || !strings.Contains(string(a.Body), "secret-file") {
-		t.Errorf("/rpc/get answers %d %s, %v", a.Status, a.Body, err)
-	}
-	conn := must(new(net.Dialer).DialContext(t.Context(), "tcp", n.Addr()))(t)
-	defer func() { _ = conn.Close() }()
-	must(io.WriteString(conn, tcpframes.Preface))(t)
-	if _, err := conn.Read(make([]byte, 1)); err == nil {
-		t.Error("a local program is greeted as a peer")
-	}
-	if err := n.Join([]string{open.Addr()}); !errors.Is(err, dynamo.ErrJoinRefused) {
-		t.Errorf("Join: %v", err)
-	}
+	testnode.Run(t, func(t *testing.T) {
+		c := testnode.Config(1)
+		c.Users = usersFileOf(t, "from the file")
+		n, open := testnode.Start(t, "n1", c), testnode.Start(t, "n2", testnode.Config(1))
+		put(t, n, "k", "private", nil)
+		a, err := (testclient.Client{Addr: n.Addr(), HTTP: testnode.HTTP(t)}).Do(t.Context(), http.MethodPost, "/rpc/get", []byte(`{"key":"k"}`), nil)
+		if err != nil || a.Status != http.StatusForbidden || !strings.Contains(string(a.Body), "secret-file") {
+			t.Errorf("/rpc/get answers %d %s, %v", a.Status, a.Body, err)
+		}
+		conn := must(testnode.Dialer(t)(t.Context(), n.Addr()))(t)
+		defer func() { _ = conn.Close() }()
+		must(io.WriteString(conn, tcpframes.Preface))(t)
+		if _, err := conn.Read(make([]byte, 1)); err == nil {
+			t.Error("a local program is greeted as a peer")
+		}
+		if err := n.Join([]string{open.Addr()}); !errors.Is(err, dynamo.ErrJoinRefused) {
+			t.Errorf("Join: %v", err)
+		}
+	})
 }
 
 // The first node of a cluster has no seeds, so only its data shows that it needs peers.
 func TestMemberWithUsersNeedsSecret(t *testing.T) {
 	t.Parallel()
-	c := memoryConfig(2)
-	c.StorageEngine, c.StoragePath = "pebble", t.TempDir()
-	first, second := must(dynamo.NewNode("n1", "127.0.0.1:0", c))(t), startNode(t, "n2", memoryConfig(2))
-	if err := cmp.Or(first.Start(), second.Join([]string{first.Addr()})); err != nil {
-		t.Fatal(err)
-	}
-	waitReady(t, first)
-	if err := first.Stop(); err != nil {
-		t.Fatal(err)
-	}
-	c.Users = usersFileOf(t, "from the file")
-	if err := must(dynamo.NewNode("n1", "127.0.0.1:0", c))(t).Start(); !errors.Is(err, dynamo.ErrInvalidConfig) || !strings.Contains(err.Error(), "SecretFile") {
-		t.Fatalf("Start: %v", err)
-	}
-	c.Insecure = true
-	again := must(dynamo.NewNode("n1", "127.0.0.1:0", c))(t)
-	if err := cmp.Or(again.Start(), again.Stop()); err != nil {
-		t.Errorf("with Insecure: %v", err)
-	}
+	testnode.Run(t, func(t *testing.T) {
+		c := testnode.Config(2)
+		c.StorageEngine, c.StoragePath = "pebble", t.TempDir()
+		first, second := must(testnode.New(t, "n1", testnode.AnyPort, c))(t), testnode.Start(t, "n2", testnode.Config(2))
+		if err := cmp.Or(first.Start(), second.Join([]string{first.Addr()})); err != nil {
+			t.Fatal(err)
+		}
+		testnode.AwaitReady(t, first)
+		if err := first.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		c.Users = usersFileOf(t, "from the file")
+		if err := must(testnode.New(t, "n1", testnode.AnyPort, c))(t).Start(); !errors.Is(err, dynamo.ErrInvalidConfig) || !strings.Contains(err.Error(), "SecretFile") {
+			t.Fatalf("Start: %v", err)
+		}
+		c.Insecure = true
+		again := must(testnode.New(t, "n1", testnode.AnyPort, c))(t)
+		if err := cmp.Or(again.Start(), again.Stop()); err != nil {
+			t.Errorf("with Insecure: %v", err)
+		}
+	})
 }

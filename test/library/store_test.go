@@ -14,22 +14,25 @@ import (
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
 // onBoth runs a test with an embedded node, and with a client of another one.
 func onBoth(t *testing.T, test func(t *testing.T, s store.Store)) {
 	t.Helper()
-	t.Run("node", func(t *testing.T) { test(t, startNode(t, "n1", memoryConfig(1))) })
-	t.Run("client", func(t *testing.T) { test(t, connect(t, startNode(t, "n1", memoryConfig(1)))) })
+	t.Run("node", func(t *testing.T) {
+		testnode.Run(t, func(t *testing.T) { test(t, testnode.StartAlone(t)) })
+	})
+	t.Run("client", func(t *testing.T) {
+		testnode.Run(t, func(t *testing.T) { test(t, connect(t, testnode.StartAlone(t))) })
+	})
 }
 
 // connect returns a client of a node's cluster. It is closed at the end of the test.
 func connect(t *testing.T, n *dynamo.Node) *client.Client {
 	t.Helper()
-	cfg := client.DefaultConfig()
-	cfg.Timeout = time.Minute // so that a slow machine does not matter
-	c, err := client.New(t.Context(), []string{n.Addr()}, cfg)
+	c, err := client.New(t.Context(), []string{n.Addr()}, clientConfig(t))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,11 +3,9 @@
 package library
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -17,8 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/dynamo-kv/dynamo"
@@ -36,6 +32,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/ops/bench/resp"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // These tests give whole nodes a reason to be slow, beside the usual clients. The true cause must stand first in its table. Most
@@ -253,74 +250,71 @@ func TestTopNamesSilentNode(t *testing.T) {
 // Each interface counts once, for its user. Only a user who may read a key sees its name.
 func TestTopWithUsers(t *testing.T) {
 	t.Parallel()
-	const secret = "the-right-secret"
-	hash := must(users.Hash(secret))(t)
-	cfg := memoryConfig(1)
-	cfg.Users = filepath.Join(t.TempDir(), "users.txt")
-	if err := os.WriteFile(cfg.Users, []byte("ann "+hash+" read write\nbob "+hash+" read=cart/ write admin\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	n := startNode(t, "n1", cfg)
-	ctx := t.Context()
-	web := nodehttp.New(nodehttp.Options{})
-	defer web.Close()
-	getAs := func(user, path string) []byte {
-		r := &nodehttp.Request{Addr: n.Addr(), Path: path, Header: map[string]string{"Authorization": "Bearer " + user + ":" + secret}}
-		return must(web.Do(ctx, r, top.MaxReportBytes))(t).Body
-	}
-	const key = "session/private"
-	must(n.Put(ctx, key, []byte("the value"), nil))(t)
-	must(n.Collection("cart/1").Put(ctx, "private", nil, nil))(t)
-	getAs("ann", "/v1/kv/"+key)
-
-	config := client.DefaultConfig()
-	config.User = "ann"
-	config.Secret = secret
-	config.Timeout = time.Minute
-	config.AttemptTimeout = time.Minute // a retry would count too
-	c := must(client.New(ctx, []string{n.Addr()}, config))(t)
-	defer c.Close()
-	must(c.Get(ctx, key))(t)
-
-	conn := must(grpc.NewClient(n.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials())))(t)
-	defer func() { _ = conn.Close() }()
-	asAnn := metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer ann:"+secret)
-	must(dynamov1.NewKVClient(conn).Get(asAnn, &dynamov1.GetRequest{Key: []byte(key)}))(t)
-
-	dial := func(ctx context.Context, addr string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "tcp", addr)
-	}
-	redis := resp.New([]string{n.Addr()}, 100, 1, dial, credentials.Credentials{Name: "ann", Secret: secret})
-	defer redis.Close()
-	must(redis.Command(ctx, "GETDEL", key))(t)
-
-	var r top.Report
-	body := getAs("ann", "/v1/top")
-	if err := json.Unmarshal(body, &r); err != nil {
-		t.Fatal(err)
-	}
-	if got := r.KeysByRequests[0]; got.Text != key || got.Requests != 5 || strings.Contains(string(body), "the value") {
-		t.Errorf("ann sees %s", body)
-	}
-	for _, via := range []string{top.HTTP, top.Frames, top.GRPC, top.Redis} {
-		if !slices.ContainsFunc(r.ClientsByRequests, func(c top.BusyClient) bool { return c.Interface == via && c.User == "ann" }) {
-			t.Errorf("ann is no client of %s: %+v", via, r.ClientsByRequests)
+	testnode.Run(t, func(t *testing.T) {
+		const secret = "the-right-secret"
+		hash := must(users.Hash(secret))(t)
+		cfg := testnode.Config(1)
+		cfg.Users = filepath.Join(t.TempDir(), "users.txt")
+		if err := os.WriteFile(cfg.Users, []byte("ann "+hash+" read write\nbob "+hash+" read=cart/ write admin\n"), 0o600); err != nil {
+			t.Fatal(err)
 		}
-	}
-	seen := string(getAs("bob", "/v1/top"))
-	if strings.Contains(seen, "private") || !strings.Contains(seen, `"hidden":true`) || !strings.Contains(seen, `"kind":"collection","key":"cart/1"`) {
-		t.Errorf("bob sees %s", seen)
-	}
-	if !strings.Contains(seen, `"user":"ann"`) {
-		t.Errorf("an admin does not see the other users in %s", seen)
-	}
-	getAs("bob", "/v1/kv/cart/2")
-	if seen := string(getAs("ann", "/v1/top")); strings.Contains(seen, "bob") || !strings.Contains(seen, `"name":"(hidden)"`) {
-		t.Errorf("ann, who is no admin, sees %s", seen)
-	}
-	if strings.Contains(string(getAs("ann", "/metrics")), "private") {
-		t.Error("the metrics have the name of a key")
-	}
+		n := testnode.Start(t, "n1", cfg)
+		ctx := t.Context()
+		web := nodehttp.New(nodehttp.Options{Dial: testnode.Dialer(t)})
+		defer web.Close()
+		getAs := func(user, path string) []byte {
+			r := &nodehttp.Request{Addr: n.Addr(), Path: path, Header: map[string]string{"Authorization": "Bearer " + user + ":" + secret}}
+			return must(web.Do(ctx, r, top.MaxReportBytes))(t).Body
+		}
+		const key = "session/private"
+		must(n.Put(ctx, key, []byte("the value"), nil))(t)
+		must(n.Collection("cart/1").Put(ctx, "private", nil, nil))(t)
+		getAs("ann", "/v1/kv/"+key)
+
+		config := clientConfig(t)
+		config.User = "ann"
+		config.Secret = secret
+		c := must(client.New(ctx, []string{n.Addr()}, config))(t)
+		defer c.Close()
+		must(c.Get(ctx, key))(t)
+
+		conn := channelTo(t, n.Addr())
+		asAnn := metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer ann:"+secret)
+		must(dynamov1.NewKVClient(conn).Get(asAnn, &dynamov1.GetRequest{Key: []byte(key)}))(t)
+
+		dial := testnode.Dialer(t)
+		redis := resp.New([]string{n.Addr()}, 100, 1, dial, credentials.Credentials{Name: "ann", Secret: secret})
+		defer redis.Close()
+		must(redis.Command(ctx, "GETDEL", key))(t)
+
+		var r top.Report
+		body := getAs("ann", "/v1/top")
+		if err := json.Unmarshal(body, &r); err != nil {
+			t.Fatal(err)
+		}
+		if got := r.KeysByRequests[0]; got.Text != key || got.Requests != 5 || strings.Contains(string(body), "the value") {
+			t.Errorf("ann sees %s", body)
+		}
+		for _, via := range []string{top.HTTP, top.Frames, top.GRPC, top.Redis} {
+			if !slices.ContainsFunc(r.ClientsByRequests, func(c top.BusyClient) bool { return c.Interface == via && c.User == "ann" }) {
+				t.Errorf("ann is no client of %s: %+v", via, r.ClientsByRequests)
+			}
+		}
+		seen := string(getAs("bob", "/v1/top"))
+		if strings.Contains(seen, "private") || !strings.Contains(seen, `"hidden":true`) || !strings.Contains(seen, `"kind":"collection","key":"cart/1"`) {
+			t.Errorf("bob sees %s", seen)
+		}
+		if !strings.Contains(seen, `"user":"ann"`) {
+			t.Errorf("an admin does not see the other users in %s", seen)
+		}
+		getAs("bob", "/v1/kv/cart/2")
+		if seen := string(getAs("ann", "/v1/top")); strings.Contains(seen, "bob") || !strings.Contains(seen, `"name":"(hidden)"`) {
+			t.Errorf("ann, who is no admin, sees %s", seen)
+		}
+		if strings.Contains(string(getAs("ann", "/metrics")), "private") {
+			t.Error("the metrics have the name of a key")
+		}
+	})
 }
 
 // Commands for different guarded keys wait for two peers that have just become silent. No key is held.

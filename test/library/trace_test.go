@@ -27,6 +27,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // otlpCollector stores the spans that it receives.
@@ -103,6 +104,7 @@ const (
 // request, the coordinator, the call to each peer, the work of each peer, and all three engines.
 func TestOnePutIsOneTrace(t *testing.T) {
 	t.Parallel()
+	testnode.UseSockets(t, "the exporter of spans dials TCP")
 	for name, put := range map[string]func(t *testing.T, n *dynamo.Node){
 		"http": putOverHTTP, "a single call": putOverGRPC, "the Go client": putThroughClient,
 	} {
@@ -120,11 +122,10 @@ func putOverHTTP(t *testing.T, n *dynamo.Node) {
 	}
 	r.Header.Set("Traceparent", callersTraceparent)
 	r.Header.Set("Dynamo-Request-Id", "callers")
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := checkedHTTP(t).Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	http.DefaultClient.CloseIdleConnections()
 	if err := resp.Body.Close(); err != nil || resp.StatusCode != http.StatusNoContent {
 		t.Fatalf("status %d, %v", resp.StatusCode, err)
 	}
@@ -165,10 +166,10 @@ func putThroughClient(t *testing.T, n *dynamo.Node) {
 
 func onePutIsOneTrace(t *testing.T, send func(t *testing.T, n *dynamo.Node)) {
 	collected, url := startCollector(t)
-	cfg := memoryConfig(3)
+	cfg := testnode.Config(3)
 	cfg.W = 3
 	cfg.Tracing = dynamo.TracingConfig{Endpoint: url} // traces only requests that the caller has sampled
-	nodes := startCluster(t, 3, cfg)
+	nodes := testnode.StartCluster(t, 3, cfg)
 	put(t, nodes[0], "unsampled", "v", nil)
 	send(t, nodes[0])
 	collected.await(t, 9) // all spans of the put
@@ -230,10 +231,11 @@ func wantRequestID(t *testing.T, s *otlp.Span, want string) {
 // write continues at the owner.
 func TestForwardIsOneTrace(t *testing.T) {
 	t.Parallel()
+	testnode.UseSockets(t, "the exporter of spans dials TCP")
 	collected, url := startCollector(t)
-	cfg := memoryConfig(1)
+	cfg := testnode.Config(1)
 	cfg.Tracing = dynamo.TracingConfig{Endpoint: url, SampleRatio: 1}
-	nodes := startCluster(t, 2, cfg)
+	nodes := testnode.StartCluster(t, 2, cfg)
 	waitLayout(t, nodes[0], 2)
 	waitLayout(t, nodes[1], 2)
 	for c := 'a'; c <= 'z'; c++ { // the other node owns some of these keys
@@ -282,6 +284,7 @@ func waitLayout(t *testing.T, n *dynamo.Node, version uint64) {
 // BenchmarkTracing measures puts of 100 bytes on one node with data in memory, without tracing and
 // with different sample ratios.
 func BenchmarkTracing(b *testing.B) {
+	testnode.UseSockets(b, "it measures real time")
 	_, url := startCollector(b)
 	for name, c := range map[string]dynamo.TracingConfig{
 		"off":        {},
@@ -289,9 +292,9 @@ func BenchmarkTracing(b *testing.B) {
 		"ratio=0.01": {Endpoint: url, SampleRatio: 0.01},
 		"ratio=1":    {Endpoint: url, SampleRatio: 1},
 	} {
-		cfg := memoryConfig(1)
+		cfg := testnode.Config(1)
 		cfg.Tracing = c
-		n, err := dynamo.NewNode("n1", "127.0.0.1:0", inDirectory(b, cfg))
+		n, err := testnode.New(b, "n1", testnode.AnyPort, cfg)
 		if err != nil {
 			b.Fatal(err)
 		}

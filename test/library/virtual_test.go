@@ -3,7 +3,7 @@
 package library
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -11,7 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
@@ -27,6 +26,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // These are the tests of tier 2 (contributing/testing.md). Whole nodes, as users embed them, run in virtual
@@ -77,8 +77,8 @@ type host struct {
 // inLab runs a test with a cluster on machines in memory, in virtual time. change may be nil.
 func inLab(t *testing.T, machines int, seed uint64, change func(*dynamo.Config), test func(t *testing.T, l *lab)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		l := &lab{t: t, net: memconn.New(), rng: rand.New(rand.NewPCG(seed, 0)), log: audit.NewLog(3, seed)}
+	testnode.Run(t, func(t *testing.T) {
+		l := &lab{t: t, net: testnode.Network(t), rng: rand.New(rand.NewPCG(seed, 0)), log: audit.NewLog(3, seed)}
 		for i := range machines {
 			c := dynamo.DefaultConfig()
 			c.Partitions = 32
@@ -93,7 +93,7 @@ func inLab(t *testing.T, machines int, seed uint64, change func(*dynamo.Config),
 			l.add(c)
 		}
 		for _, h := range l.hosts {
-			waitReady(t, h.node)
+			testnode.AwaitReady(t, h.node)
 		}
 		l.await("all to be members", func() bool {
 			for _, h := range l.hosts {
@@ -125,13 +125,14 @@ func (l *lab) start(i int) {
 	l.t.Helper()
 	h := l.hosts[i]
 	slow, config := new(atomic.Bool), *h.config
-	config.Insecure = config.Insecure || config.SecretFile == "" // the hosts of the network in memory are not loopback
-	n, err := dynamo.NewNode(h.name, h.name+":7171", &config)
+	config.Insecure = config.Insecure || config.SecretFile == ""           // the hosts of the network in memory are not loopback
+	config.StoragePath = cmp.Or(config.StoragePath, "dynamo-data/"+h.name) // on the disk in memory
+	n, err := testnode.New(l.t, h.name, h.name+":7171", &config)
 	if err != nil {
 		l.t.Fatal(err)
 	}
 	o := testaccess.Options(n)
-	o.Listen, o.Dial, o.Storage.FS = l.net.Listen, l.net.Dialer(h.name), limitedFS{h.slowed(h.disk.FS(), slow), &h.left}
+	o.Storage.FS = limitedFS{h.slowed(h.disk.FS(), slow), &h.left}
 	if err := testaccess.Reconfigure(n, o); err != nil {
 		l.t.Fatal(err)
 	}
@@ -502,12 +503,3 @@ func (l *lab) problems() []audit.Problem {
 // patience limits all waiting in tests. It is much longer than necessary, because a machine can be
 // slow or suspended.
 const patience = 2 * time.Minute
-
-func waitReady(t *testing.T, n *dynamo.Node) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	if err := n.Ready(ctx); err != nil {
-		t.Fatal(err)
-	}
-}

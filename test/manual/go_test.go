@@ -10,10 +10,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // examples returns the functions of examples_test.go by their names.
@@ -52,7 +52,7 @@ func TestGoExamples(t *testing.T) {
 			}
 			running.Go(func() { // all at once, because they mostly wait
 				t.Run(name, func(t *testing.T) {
-					m := &machine{t: t, dir: t.TempDir()}
+					m := newMachine(t)
 					for m.round = 1; m.round <= 2; m.round++ {
 						if err := run(m); err != nil {
 							t.Fatalf("%s:%d: run %d: %v", p.path, b.line, m.round, err)
@@ -93,6 +93,12 @@ type machine struct {
 	cacheLimit string // of the nodes that cluster starts
 }
 
+func newMachine(t *testing.T) *machine {
+	t.Helper()
+	testnode.UseSockets(t, "the manual's examples start nodes and clients as users do")
+	return &machine{t: t, dir: t.TempDir()}
+}
+
 // here returns what this machine has in place of a path or an address of the manual.
 func (m *machine) here(text string) string {
 	switch {
@@ -108,24 +114,15 @@ func (m *machine) here(text string) string {
 
 // quickConfig returns the settings of a node in memory, in a cluster with this number of copies.
 func quickConfig(copies int) *dynamo.Config {
-	cfg := dynamo.DefaultConfig()
-	cfg.N, cfg.R, cfg.W = copies, copies/2+1, copies/2+1
-	cfg.StorageEngine, cfg.Partitions, cfg.Datacentre = "memory", 16, "eu"
-	cfg.LayoutDelay, cfg.StopDelay, cfg.GossipInterval = 0, 0, 20*time.Millisecond
+	cfg := testnode.Config(copies)
+	cfg.Datacentre, cfg.LayoutDelay = "eu", 0
 	return cfg
 }
 
 // add starts a node, which joins the others.
 func (m *machine) add(id string, cfg *dynamo.Config) *dynamo.Node {
 	m.t.Helper()
-	node, err := dynamo.NewNode(id, "127.0.0.1:0", cfg)
-	if err == nil {
-		err = node.Start()
-	}
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	m.t.Cleanup(func() { m.stop(node) })
+	node := testnode.Start(m.t, id, cfg)
 	if len(m.nodes) > 0 {
 		if err := node.Join([]string{m.nodes[0].Addr()}); err != nil {
 			m.t.Fatal(err)

@@ -15,7 +15,9 @@ import (
 // docs/metrics.md has each metric of a node with its labels and its help, and describes each limit.
 func TestDocumentedMetrics(t *testing.T) {
 	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister((&machine{t: t, cacheLimit: "2=1GiB"}).cluster(2)[0].Metrics()) // some series need a peer or a cache
+	m := newMachine(t)
+	m.cacheLimit = "2=1GiB"
+	registry.MustRegister(m.cluster(2)[0].Metrics()) // some series need a peer or a cache
 	families, err := registry.Gather()
 	if err != nil {
 		t.Fatal(err)

@@ -8,41 +8,43 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/testkit/conform"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // TestRoutes checks that a node serves each route that the manual names, and that the manual
 // and the OpenAPI description name each route that a node lists.
 func TestRoutes(t *testing.T) {
 	long.Only(t)
-	node := startNode(t)
-	message := node.ask(t, http.MethodGet, "/unknown")
-	if !strings.Contains(message, unknownPath) {
-		t.Fatalf("a node answers an unknown path with %s", message)
-	}
-	route := regexp.MustCompile("`(GET|PUT|POST|DELETE|HEAD) (/[a-z0-9/{}._-]+)")
-	named := map[string]bool{}
-	for _, p := range pages(t) {
-		_, prose := p.split()
-		for i, line := range prose {
-			for _, m := range route.FindAllStringSubmatch(line, -1) {
-				named[m[2]] = true
-				if answer := node.ask(t, m[1], m[2]); strings.Contains(answer, unknownPath) {
-					t.Errorf("%s:%d: a node does not know %s %s: %s", p.path, i+1, m[1], m[2], answer)
+	testnode.Run(t, func(t *testing.T) {
+		node := server(testnode.Start(t, "n1", testnode.Config(3)).Addr())
+		message := node.ask(t, http.MethodGet, "/unknown")
+		if !strings.Contains(message, unknownPath) {
+			t.Fatalf("a node answers an unknown path with %s", message)
+		}
+		route := regexp.MustCompile("`(GET|PUT|POST|DELETE|HEAD) (/[a-z0-9/{}._-]+)")
+		named := map[string]bool{}
+		for _, p := range pages(t) {
+			_, prose := p.split()
+			for i, line := range prose {
+				for _, m := range route.FindAllStringSubmatch(line, -1) {
+					named[m[2]] = true
+					if answer := node.ask(t, m[1], m[2]); strings.Contains(answer, unknownPath) {
+						t.Errorf("%s:%d: a node does not know %s %s: %s", p.path, i+1, m[1], m[2], answer)
+					}
 				}
 			}
 		}
-	}
-	for _, path := range regexp.MustCompile(`/[a-z0-9/.-]+(\{[a-z]+\})?`).FindAllString(message, -1) {
-		if !named[path] {
-			t.Errorf("no page names the route %s", path)
+		for _, path := range regexp.MustCompile(`/[a-z0-9/.-]+(\{[a-z]+\})?`).FindAllString(message, -1) {
+			if !named[path] {
+				t.Errorf("no page names the route %s", path)
+			}
+			if conform.Operations()[path] == nil && !strings.HasPrefix(path, "/rpc/") {
+				t.Errorf("the OpenAPI description lacks the route %s", path)
+			}
 		}
-		if conform.Operations()[path] == nil && !strings.HasPrefix(path, "/rpc/") {
-			t.Errorf("the OpenAPI description lacks the route %s", path)
-		}
-	}
+	})
 }
 
 // unknownPath is in the answer to a request with an unknown path, which lists the routes.
@@ -51,25 +53,6 @@ const unknownPath = `"code":"no_such_path"`
 // server is the address of a node.
 type server string
 
-func startNode(t *testing.T) server {
-	t.Helper()
-	cfg := dynamo.DefaultConfig()
-	cfg.StorageEngine = "memory"
-	node, err := dynamo.NewNode("n1", "127.0.0.1:0", cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := node.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := node.Stop(); err != nil {
-			t.Error(err)
-		}
-	})
-	return server(node.Addr())
-}
-
 // ask sends a request without a body, and returns the answer if it is an error.
 func (s server) ask(t *testing.T, method, path string) string {
 	t.Helper()
@@ -77,7 +60,7 @@ func (s server) ask(t *testing.T, method, path string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, err := http.DefaultClient.Do(request)
+	answer, err := testnode.HTTP(t).Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -105,7 +105,7 @@ func TestScripts(t *testing.T) {
 // startThree starts a cluster with three replicas of each key, and returns the addresses of its nodes.
 func startThree(t *testing.T) (addrs []string) {
 	t.Helper()
-	m := &machine{t: t}
+	m := newMachine(t)
 	for _, id := range []string{"n1", "n2", "n3"} {
 		addrs = append(addrs, m.add(id, quickConfig(3)).Addr())
 	}

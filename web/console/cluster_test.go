@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // cluster has embedded nodes with the memory engine. They stop with the test.
@@ -24,6 +25,7 @@ type cluster struct {
 // startCluster starts the nodes n1, n2 and so on, and waits until all have their partitions.
 func startCluster(t *testing.T, size int, adjust func(int, *dynamo.Config)) *cluster {
 	t.Helper()
+	testnode.UseSockets(t, "the browser is a process")
 	c := &cluster{t: t, adjust: adjust}
 	for range size {
 		c.add()
@@ -46,7 +48,7 @@ func (c *cluster) start(i int) *dynamo.Node {
 	c.t.Helper()
 	config := dynamo.DefaultConfig()
 	config.StorageEngine, config.MaxMemoryBytes, config.Partitions = "memory", 1<<30, 64
-	config.GossipInterval, config.LayoutDelay = 200*time.Millisecond, 200*time.Millisecond
+	config.LayoutDelay = 200 * time.Millisecond
 	config.Admission.LatencyThreshold = time.Minute // a busy machine must not cause notes
 	if i > 0 {
 		config.Seeds = []string{c.nodes[0].Addr()}
@@ -54,16 +56,7 @@ func (c *cluster) start(i int) *dynamo.Node {
 	if c.adjust != nil {
 		c.adjust(i, config)
 	}
-	return startNode(c.t, fmt.Sprintf("n%d", i+1), config)
-}
-
-func startNode(t *testing.T, id string, config *dynamo.Config) *dynamo.Node {
-	t.Helper()
-	node, err := dynamo.NewNode(id, "127.0.0.1:0", config)
-	must(t, err)
-	must(t, node.Start())
-	t.Cleanup(func() { must(t, node.Stop()) })
-	return node
+	return testnode.Start(c.t, fmt.Sprintf("n%d", i+1), config)
 }
 
 // settle waits until no layout change is under way.

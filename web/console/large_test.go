@@ -19,6 +19,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 	"github.com/dynamo-kv/dynamo/web/browser"
 )
 
@@ -46,9 +47,10 @@ func TestLargeCluster(t *testing.T) {
 	if !*large {
 		t.Skip("make web-large runs it")
 	}
+	testnode.UseSockets(t, "the members run in two processes")
 	config := largeConfig()
 	config.Weight = 1000
-	node := startNode(t, "n1", config)
+	node := testnode.Start(t, "n1", config)
 	startOtherMembers(t, node)
 	fill(t, node)
 	time.Sleep(*warmUp) // real time: the history of the charts fills
@@ -86,10 +88,11 @@ func TestOtherMembers(t *testing.T) {
 	if *seed == "" {
 		t.Skip("TestLargeCluster runs it")
 	}
+	testnode.UseSockets(t, "the members run in two processes")
 	for i := 2; i <= largeMembers; i++ {
 		config := largeConfig()
 		config.Seeds = []string{*seed}
-		startNode(t, fmt.Sprint("n", i), config)
+		testnode.Start(t, fmt.Sprint("n", i), config)
 	}
 	_, err := io.Copy(io.Discard, os.Stdin)
 	must(t, err)

@@ -33,7 +33,7 @@ func TestPictures(t *testing.T) {
 	p := browser.Open(t, "about:blank", browser.Options{Height: 540}) // first, because its start would slow the nodes down
 	c := startCluster(t, 5, func(i int, c *dynamo.Config) {
 		c.Partitions, c.Zone, c.MaxMemoryBytes = 256, "rack-"+string("aabbcc"[i]), 8<<30
-		c.GossipInterval, c.AntiEntropyInterval = 500*time.Millisecond, 10*time.Minute
+		c.AntiEntropyInterval = 10 * time.Minute
 		if i == 5 { // so that its copying takes long enough for a picture
 			c.Admission.MinSlots, c.Admission.MaxSlots, c.Admission.BytesPerSecond = 1, 1, 128<<10
 		}

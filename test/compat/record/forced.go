@@ -17,7 +17,7 @@ import (
 // cluster stores the line of its decisions.
 func recordForcedDecision(ctx context.Context, program, scratch, archive string) error {
 	nodes := procs.NewCluster(program, scratch, 2, "--n", "1", "--r", "1", "--w", "1", "--partitions", "16", "--layout-delay", "0s",
-		"--gossip-interval", "100ms", "--request-timeout", "1m")
+		"--request-timeout", "1m")
 	voter, spare := nodes[0], nodes[1]
 	spare.Args = append(spare.Args, "--spare")
 	if err := nodes.Start(ctx, procs.AnyPort); err != nil {

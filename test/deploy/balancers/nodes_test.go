@@ -51,7 +51,7 @@ func TestNodeStops(t *testing.T) {
 
 func startNodes(t *testing.T) procs.Cluster {
 	t.Helper()
-	nodes := procs.NewCluster(program, t.TempDir(), 3, "--partitions", "16", "--layout-delay", "0s", "--gossip-interval", "200ms",
+	nodes := procs.NewCluster(program, t.TempDir(), 3, "--partitions", "16", "--layout-delay", "0s",
 		"--request-timeout", "1m", "--stop-delay", "1s", "--redis-database-0", "ordinary") // Redis clients look for the keys of HTTP
 	t.Cleanup(nodes.Close)
 	if err := nodes.Start(t.Context(), procs.AnyPort); err != nil {

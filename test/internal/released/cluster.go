@@ -23,7 +23,7 @@ func withLowThresholds(args []string) []string {
 func NewCluster(program, folder string, args ...string) procs.Cluster {
 	return procs.NewCluster(program, folder, 3, append([]string{
 		"--n", "2", "--r", "2", "--w", "2", "--partitions", "16", "--shards", "2",
-		"--layout-delay", "0s", "--gossip-interval", "100ms", "--anti-entropy-interval", "300ms", "--request-timeout", "1m",
+		"--layout-delay", "0s", "--anti-entropy-interval", "300ms", "--request-timeout", "1m",
 	}, withLowThresholds(args)...)...)
 }
 

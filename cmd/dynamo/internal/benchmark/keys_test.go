@@ -8,15 +8,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/ops/bench"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
 // An application has the keys of YCSB and of the jobs. No mode changes them, or writes a key without keyPrefix.
 func TestOnlyOwnKeysChange(t *testing.T) {
-	node := startNode(t)
+	testnode.UseSockets(t, "the command dials TCP")
+	node := testnode.StartAlone(t)
 	names := []string{bench.DefaultPrefix}
 	modes := []string{"--op put", "--op put --protocol http", "--op put --rate 50% --warmup 10ms"}
 	for _, w := range bench.Workloads() {
@@ -49,26 +50,6 @@ func TestOnlyOwnKeysChange(t *testing.T) {
 			}
 		}
 	}
-}
-
-func startNode(t *testing.T) *dynamo.Node {
-	t.Helper()
-	cfg := dynamo.DefaultConfig()
-	cfg.N, cfg.R, cfg.W = 1, 1, 1
-	cfg.StorageEngine, cfg.Partitions, cfg.RequestTimeout, cfg.StopDelay = "memory", 16, time.Minute, 0
-	node, err := dynamo.NewNode("n1", "127.0.0.1:0", cfg)
-	if err == nil {
-		err = node.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := node.Stop(); err != nil {
-			t.Error(err)
-		}
-	})
-	return node
 }
 
 // otherKeys describes the keys without keyPrefix, so that any write or delete shows.
