@@ -132,9 +132,15 @@ func (s *openedStore) awaitComplete() {
 		s.fatal(released.AwaitStatus(s.t.Context(), procs.Cluster{{ID: n.ID(), Addr: n.Addr()}}, "to have all its data",
 			func(status *nodestatus.Status) bool {
 				guardedBehind := status.Guarded != nil && len(status.Guarded.Behind) > 0
-				return released.Stable(status, len(s.nodes)) && status.Layout.Replicas == s.replicas() && !guardedBehind
+				return s.isSettled(status) && status.Layout.Replicas == s.replicas() && !guardedBehind
 			}))
 	}
+}
+
+// isSettled reports whether a node sees a stable cluster, and has reached all peers. After a start, a peer counts as alive at its
+// old address, where requests fail.
+func (s *openedStore) isSettled(status *nodestatus.Status) bool {
+	return released.Stable(status, len(s.nodes)) && status.Reachable == len(s.nodes)-1
 }
 
 // expireGuarded reads the guarded keys that do not exist, because owners may store an expired value until somebody reads it.

@@ -137,7 +137,7 @@ func (s *openedStore) test() {
 		s.await(n.ID()+" to see a stable cluster without hints", func() bool {
 			status, err := testclient.At(n.Addr()).Status(s.t.Context())
 			compared := status.AntiEntropy.Since.After(returned)
-			return err == nil && released.Stable(&status, len(s.nodes)) && (compared || !compares)
+			return err == nil && s.isSettled(&status) && (compared || !compares)
 		})
 	}
 	s.compareAllOwners()
