@@ -44,7 +44,8 @@ func exceptions() map[string][]string {
 // TestNodesOfTests checks that tests start whole nodes in one way, with the default gossip interval.
 func TestNodesOfTests(t *testing.T) {
 	needed := make(map[[2]string]bool)
-	for name, file := range sources(t, 0) {
+	everyFolder := func(fs.FS, string) bool { return true }
+	for name, file := range parseFolders(t, token.NewFileSet(), 0, everyFolder) {
 		for _, problem := range checkNodes(name, file) {
 			patterns := exceptions()[problem]
 			i := slices.IndexFunc(patterns, func(pattern string) bool { ok, _ := path.Match(pattern, name); return ok })
