@@ -132,12 +132,6 @@ func (m *machine) add(id string, cfg *dynamo.Config) *dynamo.Node {
 	return node
 }
 
-func (m *machine) stop(node *dynamo.Node) {
-	if err := node.Stop(); err != nil {
-		m.t.Error(err)
-	}
-}
-
 // cluster returns the nodes n1, n2 and so on. It starts them in the first run.
 func (m *machine) cluster(size int) []*dynamo.Node {
 	m.t.Helper()
