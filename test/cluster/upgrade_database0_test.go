@@ -113,10 +113,10 @@ func (u *upgrade) startDefaultURLClients(keys *acknowledgedKeys) (awaitRounds, s
 	}
 }
 
-// wantOutput runs a command with the program of a node, and checks that its output or its error has a text.
-func (u *upgrade) wantOutput(node int, want string, args ...string) {
+// wantOutput runs a command with the program of the first node, and checks that its output or its error has a text.
+func (u *upgrade) wantOutput(want string, args ...string) {
 	u.t.Helper()
-	p := u.all[node]
+	p := u.all[0]
 	out, err := released.Run(u.t.Context(), p.Program, append(args, "--addr", p.Addr)...)
 	if !strings.Contains(fmt.Sprint(out, err), want) {
 		u.t.Fatalf("dynamo %s prints %q, %v; want %q", strings.Join(args, " "), out, err, want)
@@ -167,19 +167,19 @@ func TestUpgradeByBackup(t *testing.T) {
 				t.Fatal(err)
 			}
 			backup, export := filepath.Join(t.TempDir(), "full.bak"), filepath.Join(t.TempDir(), "keys.jsonl")
-			source.wantOutput(0, "2 keys", "backup", backup)
-			source.wantOutput(0, "2 keys", "export", export)
+			source.wantOutput("2 keys", "backup", backup)
+			source.wantOutput("2 keys", "export", export)
 
 			const advice = "dynamo layout set --redis-database-0 ordinary"
 			restored := newUpgrade(t, replicas, present)
-			restored.wantOutput(0, advice, "restore", backup)
-			restored.wantOutput(0, "Redis database 0 is "+meaning, "layout", "set", "--redis-database-0", meaning)
-			restored.wantOutput(0, "2 keys written", "restore", backup)
+			restored.wantOutput(advice, "restore", backup)
+			restored.wantOutput("Redis database 0 is "+meaning, "layout", "set", "--redis-database-0", meaning)
+			restored.wantOutput("2 keys written", "restore", backup)
 			restored.wantInDatabase0(keys)
 
 			imported := newUpgrade(t, replicas, present)
-			imported.wantOutput(0, advice, "import", export)
-			imported.wantOutput(0, "2 keys written", "import", export, "--db", "0", "--redis-database-0", meaning)
+			imported.wantOutput(advice, "import", export)
+			imported.wantOutput("2 keys written", "import", export, "--db", "0", "--redis-database-0", meaning)
 			imported.wantInDatabase0(keys)
 		})
 	}
