@@ -34,6 +34,9 @@ func TestManualCommands(t *testing.T) {
 	inline := regexp.MustCompile("`(dynamo [a-z][^`]*|--[a-z][^`]*)`")
 	examples := 0
 	for _, path := range paths {
+		if filepath.Base(path) == "older-releases.md" {
+			continue // it is a part of the changelog, which names flags that are gone
+		}
 		content, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
