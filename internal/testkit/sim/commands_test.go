@@ -27,6 +27,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/redis"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/runner"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
@@ -229,7 +230,10 @@ func redisShapes(t *testing.T) map[string]string {
 		t.Fatal(err)
 	}
 	b.status.Layouts = core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}
-	s := redis.New(redis.Options{Backend: b, Peers: noPeers{}, Limits: rules.Limits{Replicas: func() int { return 3 }, MaxValueBytes: 1 << 20, Timeout: time.Minute}, Logger: slog.New(slog.DiscardHandler)})
+	s := redis.New(redis.Options{
+		Backend: b, Runner: runner.New(runner.Options{Backend: b}), Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler),
+		Limits: rules.Limits{Replicas: func() int { return 3 }, MaxValueBytes: 1 << 20, Timeout: time.Minute},
+	})
 	ln, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
