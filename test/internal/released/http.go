@@ -43,9 +43,9 @@ func HTTP(ctx context.Context, program, folder string) (Features, error) {
 	}{
 		{"all nodes are alive", 3, 1, func(s *nodestatus.Status) bool { return !s.AntiEntropy.Since.IsZero() }}, // n1 has compared all its partitions
 		{"each request needs one replica", 3, 3, func(s *nodestatus.Status) bool { return Stable(s, 3) }},
-		{"n3 is dead and misses writes", 2, 2, func(s *nodestatus.Status) bool { return alive(s) == 2 }},
+		{"n3 is dead and misses writes", 2, 2, func(s *nodestatus.Status) bool { return dead(s) == 1 }},
 		{"n1 and n2 have hints for n3", 2, 2, func(s *nodestatus.Status) bool { return len(s.Hints.Pending) > 0 }},
-		{"n1 is alone", 1, 1, func(s *nodestatus.Status) bool { return alive(s) == 1 }},
+		{"n1 is alone", 1, 1, func(s *nodestatus.Status) bool { return dead(s) == 2 && s.Isolated }},
 	} {
 		c[state.running:].Close()
 		if err := AwaitStatus(ctx, c[:state.awaited], "to see that "+state.name, state.reached); err != nil {
@@ -96,9 +96,9 @@ func (o Features) askUnrepaired(ctx context.Context, program, folder string, req
 	return o.ask(ctx, c[0].Addr, map[string]string{}, requests)
 }
 
-// alive returns the number of members that a node considers alive.
-func alive(s *nodestatus.Status) int {
-	return len(slices.DeleteFunc(slices.Clone(s.Members), func(m nodestatus.Member) bool { return m.Status != "alive" }))
+// dead returns the number of members that a node considers dead. Those that it only suspects do not count.
+func dead(s *nodestatus.Status) int {
+	return len(slices.DeleteFunc(slices.Clone(s.Members), func(m nodestatus.Member) bool { return m.Status != "dead" }))
 }
 
 // httpRequest is a request of scripts/http.txt.
