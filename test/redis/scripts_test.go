@@ -49,7 +49,6 @@ func TestGeneratedScripts(t *testing.T) {
 		for i, source := range sources {
 			if strings.HasPrefix(want[i].reply, "-") && strings.Contains(want[i].reply, " script: ") {
 				raising++
-				want[i].stored = theirs.nothing(first + uint64(i)) // as docs/redis.md says
 			}
 			if got[i] == want[i] {
 				continue
@@ -141,9 +140,6 @@ func printable(reply string) string {
 		return r
 	}, reply)
 }
-
-// nothing returns outcome.stored for a script that stores nothing.
-func (c *connection) nothing(seed uint64) string { return c.evaluate(seed, []string{""})[0].stored }
 
 // do sends commands together, and returns their replies.
 func (c *connection) do(commands ...[]string) (replies []string) {

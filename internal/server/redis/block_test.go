@@ -71,7 +71,7 @@ func TestBlockHasOneCommitAndAReplyForEachCommand(t *testing.T) {
 			"INCR 1", "GET 2", "GET missing", `EVAL "return redis.call('incr', KEYS[1])" 1 n`, `EVAL "redis.call('incr', KEYS[1]) error('no')" 1 n`,
 			"MULTI", "INCR n", "DEL 3", "EXEC", "EXISTS 3 4 5", "GET n",
 		), append(times(20, "+OK"),
-			"-ERR value is not an integer", "text", "$-1", ":1", "-ERR", "+OK", "+QUEUED", "+QUEUED", "*2", ":2", ":1", ":2", "2",
+			"-ERR value is not an integer", "text", "$-1", ":1", "-ERR", "+OK", "+QUEUED", "+QUEUED", "*2", ":3", ":1", ":2", "3",
 		)...)
 		s.wantWrites(1)
 	})

@@ -91,6 +91,7 @@ func TestOnlyCommittedWorkPublishes(t *testing.T) {
 			c.play([]step{
 				{"SELECT " + database, "+OK"},
 				{`EVAL "redis.call('publish', 'news', 'raised') error('no')" 1 k`, "-ERR …"},
+				{`EVAL "redis.call('publish', 'news', 'undone') redis.call('select', 9)" 1 k`, "-ERR …"},
 				{`EVAL_RO "redis.call('publish', 'news', 'read-only')" 0`, "-ERR Write commands are not allowed…"},
 				{`EVAL "redis.call('set', KEYS[1], 1) return redis.call('publish', KEYS[2], 'script')" 2 k news`, ":1"},
 				{"MULTI", "+OK"},
@@ -103,7 +104,7 @@ func TestOnlyCommittedWorkPublishes(t *testing.T) {
 				{"INCR k", "+QUEUED"},
 				{"EXEC", "[:1 :2]"},
 			})
-			s.expect(news("script"), news("transaction"))
+			s.expect(news("raised"), news("script"), news("transaction"))
 		}
 		c.play([]step{
 			{"WATCH k", "+OK"},

@@ -16,6 +16,7 @@ type counterCall struct {
 	connection clientop.Connection
 	partOf     any  // see schedule.Job.PartOf
 	byKey      bool // it has the policy schedule.ByKey
+	raises     bool // its reply is an error that begins with the values
 	uses       []counterUse
 	outcome    redisOutcome
 

@@ -5,6 +5,7 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
@@ -41,10 +42,12 @@ const (
 	pipelineEndTime = 5 * time.Minute
 )
 
-// The scripts of pipelines increment two counters. The second script does not declare the second key.
+// The scripts of pipelines increment two counters. The second script does not declare the second key. The third one raises an error that
+// begins with both numbers, and keeps its writes.
 const (
 	declaredScript   = "return {redis.call('incr', KEYS[1]), redis.call('incr', KEYS[2])}"
 	undeclaredScript = "return {redis.call('incr', KEYS[1]), redis.call('incr', ARGV[1])}"
+	raisingScript    = "error({err = redis.call('incr', KEYS[1]) .. ' ' .. redis.call('incr', KEYS[2])})"
 )
 
 // pipelineKeys are counters that several connections use.
@@ -258,6 +261,10 @@ func (r *redisRun) drawCounterCommand(c *redisConnection, kind int, call *counte
 	case kind < 37:
 		call.uses = []counterUse{both[0], {member: second}}
 		return exec.Transaction([]exec.Command{parse("incr", x), parse("get", y)}, nil)
+	case kind < 38:
+		call.uses = both
+		call.raises = true
+		return r.script(k, raisingScript, [][]byte{x, y}, nil)
 	case kind < 39, c.keys.oneWriter: // an undeclared key would end its block early
 		call.uses = both
 		return r.script(k, declaredScript, [][]byte{x, y}, nil)
@@ -282,7 +289,11 @@ func (r *redisRun) finishCounterCall(call *counterCall, readOnly bool, result *s
 		if call.byKey {
 			r.stats.Unordered++
 		}
-		call.noteReplies(r.w.now, showReplies(result.Reply, len(call.uses) > 1))
+		replies := showReplies(result.Reply, len(call.uses) > 1)
+		if call.raises {
+			replies = strings.SplitN(string(result.Reply.Data), " ", len(call.uses)+1)[:len(call.uses)]
+		}
+		call.noteReplies(r.w.now, replies)
 	}
 }
 

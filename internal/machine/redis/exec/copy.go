@@ -29,7 +29,7 @@ func copyValue(vs Values, args [][]byte, env Env) Reply {
 			replaces = true
 		case syntax.Is(option, "db") && hasValue: // ParseIn has removed the selected database
 			env.Effects.Refuse("copy", refusal.NoCommand)
-			return refuse(refusal.NoCommand, "ERR COPY cannot write to another database; read the value, and write it there")
+			return Refusal(refusal.NoCommand, "ERR COPY cannot write to another database; read the value, and write it there")
 		default:
 			return Error(syntax.ErrSyntax)
 		}

@@ -93,7 +93,7 @@ func (c collection) find(wanted fields) fields {
 func (c collection) save(data []byte, length int, reply Reply) Reply {
 	switch {
 	case length > max(c.maxEntries(), c.length): // a merged key of database 100 can have more
-		return refuse(refusal.TooLarge, fmt.Sprintf("ERR a set or hash can have at most %d members or fields; remove some, or use several keys",
+		return Refusal(refusal.TooLarge, fmt.Sprintf("ERR a set or hash can have at most %d members or fields; remove some, or use several keys",
 			c.maxEntries()))
 	case length == 0:
 		c.remove()

@@ -37,7 +37,7 @@ func (k *key) checkSize(before *clientop.GuardedValue) Reply {
 	case k.Type == before.Type && size <= len(before.Data): // a value above a lowered limit may shrink
 	case isCollection && k.isGuarded():
 		if size > clientop.MaxGuardedBytes {
-			return refuse(refusal.TooLarge, fmt.Sprintf("ERR a set, hash or sorted set can have at most %d MiB; remove some of its data, or use several keys",
+			return Refusal(refusal.TooLarge, fmt.Sprintf("ERR a set, hash or sorted set can have at most %d MiB; remove some of its data, or use several keys",
 				clientop.MaxGuardedBytes>>20))
 		}
 	case size > k.MaxBytes:
@@ -48,7 +48,7 @@ func (k *key) checkSize(before *clientop.GuardedValue) Reply {
 
 // tooLarge returns the error for a value above Env.MaxBytes.
 func (k *key) tooLarge() Reply {
-	return refuse(refusal.TooLarge, fmt.Sprintf("ERR the value would have more than %d bytes, the limit of this node (MaxValueBytes)", k.MaxBytes))
+	return Refusal(refusal.TooLarge, fmt.Sprintf("ERR the value would have more than %d bytes, the limit of this node (MaxValueBytes)", k.MaxBytes))
 }
 
 // LargeValues returns how many values of a transaction or script do not count for MaxValuesBytes.

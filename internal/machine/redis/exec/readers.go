@@ -10,6 +10,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
+const errLongPattern = "ERR the pattern is too long for a key of this size; use a shorter one"
+
 // Reader is a command that only reads. Ordinary and guarded keys share it: the caller parses the arguments with Parse,
 // fetches the key into a View, and passes both to Answer.
 type Reader struct {
@@ -223,7 +225,7 @@ func scan(write func(Output, Kind, fields)) func(Output, View, Query) {
 		case q.badOption != "":
 			out.Error(q.badOption)
 		case v.maxPattern > 0 && len(q.pattern) > v.maxPattern:
-			out.Error("ERR the pattern is too long for a key of this size; use a shorter one")
+			out.Error(errLongPattern)
 		default:
 			differs := func(f types.Field) bool { return q.pattern != nil && !syntax.Matches(q.pattern, f.Name) }
 			out.Begin(KindArray, 2)

@@ -59,15 +59,15 @@ func (r *Recording) add(w syntax.Write, e syntax.Expiry, now int64) Reply {
 	step := stepOf(w, e, now)
 	if step.Kind == types.StepUpdate {
 		if err := step.Update.Check(); err != nil {
-			return refuse(refusal.TooLarge, "ERR "+err.Error())
+			return Refusal(refusal.TooLarge, "ERR "+err.Error())
 		}
 	}
 	switch size := step.Size(); {
 	case size > r.MaxBytes:
-		return refuse(refusal.TooLarge, fmt.Sprintf("ERR the value has more than %d bytes, the limit of this node (MaxValueBytes)", r.MaxBytes))
+		return Refusal(refusal.TooLarge, fmt.Sprintf("ERR the value has more than %d bytes, the limit of this node (MaxValueBytes)", r.MaxBytes))
 	case len(r.Steps) == types.MaxSteps, r.Bytes+size > maxRecordedBytes:
 		r.Full = true
-		return refuse(refusal.Limit, string(TooManyWrites().Data))
+		return Refusal(refusal.Limit, string(TooManyWrites().Data))
 	default:
 		r.Steps = append(r.Steps, step)
 		r.Bytes += size

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
@@ -71,14 +72,25 @@ func (r Reply) HasWrongType() bool {
 	return isError || slices.ContainsFunc(r.Items, Reply.HasWrongType)
 }
 
+// DiffersFromRedis reports whether a reply is an error for a command that Redis would have executed.
+func (r Reply) DiffersFromRedis() bool {
+	switch line := string(r.Data); {
+	case r.Kind != KindError, strings.HasPrefix(line, "NOPERM "): // Redis checks rights too
+		return false
+	case line == errUnreadable, line == errDamagedSet, line == errLongPattern, line == ErrEmptyKey:
+		return true
+	}
+	return r.Aborts || r.Refused != refusal.None
+}
+
 // Status returns a word such as OK.
 func Status(text string) Reply { return Reply{Kind: KindStatus, Data: []byte(text)} }
 
 // Error returns an error. The line begins with its code, such as ERR.
 func Error(line string) Reply { return Reply{Kind: KindError, Data: []byte(line)} }
 
-// refuse returns an error that counts as a refusal.
-func refuse(why refusal.Reason, line string) Reply {
+// Refusal returns an error for a command that Redis would have executed. It counts as a refusal.
+func Refusal(why refusal.Reason, line string) Reply {
 	return Reply{Kind: KindError, Refused: why, Data: []byte(line)}
 }
 

@@ -44,6 +44,9 @@ func (t Table) atomicHandlers() map[string]atomicHandler {
 	}
 }
 
+// ErrEmptyKey refuses a key without a name, which Redis accepts.
+const ErrEmptyKey = "ERR a key cannot be empty"
+
 // parseSeveral is Parse for a command with several keys.
 func (s *Spec) parseSeveral(args [][]byte) (Command, string) {
 	if s.Keys.CountAt() > 0 && s.Keys.Count(args) == 0 {
@@ -52,7 +55,7 @@ func (s *Spec) parseSeveral(args [][]byte) (Command, string) {
 	keys := slices.Collect(s.Keys.In(args))
 	args = args[1:]
 	if Contains(keys, nil) {
-		return Command{}, "ERR a key cannot be empty"
+		return Command{}, ErrEmptyKey
 	}
 	c := OnKeys(keys, func(vs Values, env Env) Reply {
 		switch {
@@ -60,7 +63,7 @@ func (s *Spec) parseSeveral(args [][]byte) (Command, string) {
 			return s.runForEach(vs, args, env)
 		case env.Recording != nil:
 			env.Effects.Refuse(s.Name, refusal.NeedsGuarded)
-			return Error("ERR " + strings.ToUpper(s.Name) + " is not supported in scripts for ordinary keys; " + refusal.UseGuarded)
+			return Refusal(refusal.NeedsGuarded, "ERR "+strings.ToUpper(s.Name)+" is not supported in scripts for ordinary keys; "+refusal.UseGuarded)
 		}
 		for i, key := range keys {
 			if s.AccessTo(i) == commands.Reads {

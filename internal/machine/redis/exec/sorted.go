@@ -143,7 +143,7 @@ func (r ranking) reply(withScores bool) Reply {
 }
 
 func (k *key) tooManyMembers() Reply {
-	return refuse(refusal.TooLarge, fmt.Sprintf("ERR a sorted set can have at most %d members; remove some, or use several keys",
+	return Refusal(refusal.TooLarge, fmt.Sprintf("ERR a sorted set can have at most %d members; remove some, or use several keys",
 		k.maxEntries()))
 }
 

@@ -84,7 +84,7 @@ func (s *Spec) Parse(args [][]byte) (Command, string) {
 	apply := func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply) {
 		if why := s.RefusalForOrdinaryKeys(); env.Recording != nil && why != refusal.None {
 			env.Effects.Refuse(s.Name, why)
-			return v, Error("ERR " + strings.ToUpper(s.Name) + " is not supported for ordinary keys, because its writes would not merge; " + refusal.UseGuarded)
+			return v, Refusal(why, "ERR "+strings.ToUpper(s.Name)+" is not supported for ordinary keys, because its writes would not merge; "+refusal.UseGuarded)
 		}
 		if env.onlyRecord {
 			return v, Reply{}

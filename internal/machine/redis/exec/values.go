@@ -89,7 +89,7 @@ func (vs Values) Run(c *Command, env Env) Reply {
 	v := vs.use(c.Key)
 	if v.ReadOnly && !c.ReadOnly {
 		env.Effects.Refuse("eval", refusal.NeedsGuarded)
-		return Error("ERR a script for ordinary keys can write only KEYS[1], and read its other keys; " + refusal.UseGuarded)
+		return Refusal(refusal.NeedsGuarded, "ERR a script for ordinary keys can write only KEYS[1], and read its other keys; "+refusal.UseGuarded)
 	}
 	env.Values = nil
 	after, reply := c.Apply(v.GuardedValue, env)

@@ -104,7 +104,7 @@ func (k *key) write(w syntax.Write, e syntax.Expiry, line string) Reply {
 // wrongArgument returns the reply for an error line of Resolve.
 func wrongArgument(line string) Reply {
 	if syntax.ExceedsLimit(line) {
-		return refuse(refusal.Limit, line)
+		return Refusal(refusal.Limit, line)
 	}
 	return Error(line)
 }

@@ -43,6 +43,7 @@ const (
 // Engine compiles scripts, and keeps those that were used last. It is safe for concurrent use.
 type Engine struct {
 	commands    exec.Table
+	inRedis     func() map[string]bool // the names of all commands; the first unknown command collects them
 	limits      lua.Limits
 	environment func() *lua.Environment // the first script creates it
 	turns       chan struct{}           // has an element for each script that runs or is compiled; this limits their memory
@@ -65,7 +66,7 @@ type entry struct {
 // NewEngine returns an Engine whose scripts can call the commands.
 func NewEngine(commands exec.Table) *Engine {
 	return &Engine{
-		commands: commands, limits: lua.Limits{Steps: maxSteps, Time: maxTime, Bytes: maxBytes},
+		commands: commands, inRedis: sync.OnceValue(redisCommands), limits: lua.Limits{Steps: maxSteps, Time: maxTime, Bytes: maxBytes},
 		environment: sync.OnceValue(func() *lua.Environment { return lua.NewEnvironment(lua.Fields{"redis": redisLibrary()}) }),
 		turns:       make(chan struct{}, min(max(2, runtime.GOMAXPROCS(0)), 8)), cached: map[string]*list.Element{},
 	}

@@ -73,6 +73,7 @@ func (r *run) call(l *lua.State) (result lua.Value, ok bool) {
 		return wrap(l, "err", line), false
 	}
 	reply := r.command(l, args)
+	r.own.note(reply)
 	return fromReply(l, reply), reply.Kind != exec.KindError
 }
 
@@ -109,9 +110,9 @@ func (r *run) command(l *lua.State, args [][]byte) exec.Reply {
 	if len(args) == 2 && syntax.Is(args[0], "select") {
 		return r.selectDatabase(args[1])
 	}
-	c, line := r.parse(args)
-	if line != "" {
-		return exec.Error(line)
+	c, failure := r.parse(args)
+	if failure.Kind == exec.KindError {
+		return failure
 	}
 	r.addUnread(l, c.Key)
 	for _, key := range c.Others {
@@ -123,8 +124,7 @@ func (r *run) command(l *lua.State, args [][]byte) exec.Reply {
 // selectDatabase accepts only the database that the script has already.
 func (r *run) selectDatabase(number []byte) exec.Reply {
 	if string(number) != strconv.Itoa(int(r.Selected)) {
-		r.env.Effects.Refuse("select", refusal.InScript)
-		return exec.Error("ERR a script cannot change its database; send SELECT before the script")
+		return r.refuse("select", refusal.InScript, "ERR a script cannot change its database; send SELECT before the script")
 	}
 	return exec.Status("OK")
 }
@@ -136,26 +136,35 @@ func (r *run) publish(m core.Publication) exec.Reply {
 	return r.env.Effects.Publish(m)
 }
 
-// parse returns a command that the script may execute, or an error line.
-func (r *run) parse(args [][]byte) (c exec.Command, line string) {
+// parse returns a command that the script may execute, or an error.
+func (r *run) parse(args [][]byte) (c exec.Command, failure exec.Reply) {
 	var memory [32]byte
 	spec, ok := r.script.engine.commands[string(syntax.Lower(args[0], &memory))]
 	switch {
 	case !ok:
-		r.env.Effects.Refuse(strings.ToLower(string(syntax.Shorten(args[0]))), refusal.InScript)
-		return c, fmt.Sprintf("%s Unknown Redis command called from script: '%s'; "+
-			"scripts have TIME, PUBLISH and the commands for strings, sets, sorted sets and hashes", refusal.Loud, syntax.Shorten(args[0]))
+		return c, r.unknownCommand(syntax.Shorten(args[0]))
 	case !syntax.HasArity(args, spec.Arity):
-		return c, "ERR Wrong number of args calling Redis command from script"
+		return c, exec.Error("ERR Wrong number of args calling Redis command from script")
 	}
-	switch c, line = spec.ParseIn(r.Selected, args); {
+	c, line := spec.ParseIn(r.Selected, args)
+	switch {
 	case line != "":
+		return c, exec.Error(line)
 	case r.ReadOnly && !c.ReadOnly:
-		line = errReadOnly
+		return c, exec.Error(errReadOnly)
 	case c.Versioned:
-		line = "ERR a key gets its version after the script has ended; send " + strings.ToUpper(spec.Name) + " after the script"
-	default:
-		line = r.checkKeys(spec.Name, &c)
+		return c, exec.Refusal(refusal.InScript, "ERR a key gets its version after the script has ended; send "+strings.ToUpper(spec.Name)+" after the script")
 	}
-	return c, line
+	return c, r.checkKeys(spec.Name, &c)
+}
+
+// unknownCommand returns the error for a command that scripts do not have.
+func (r *run) unknownCommand(typed []byte) exec.Reply {
+	name := strings.ToLower(string(typed))
+	reply := r.refuse(name, refusal.InScript, fmt.Sprintf("%s Unknown Redis command called from script: '%s'; "+
+		"scripts have TIME, PUBLISH and the commands for strings, sets, sorted sets and hashes", refusal.Loud, typed))
+	if !r.script.engine.inRedis()[name] {
+		reply.Refused = refusal.None // Redis raises an error too
+	}
+	return reply
 }

@@ -44,7 +44,8 @@ type run struct {
 	unread     [][]byte    // the undeclared keys that the node has not read
 	time       int64       // the reply to TIME, in Unix nanoseconds
 	sawTime    bool        // the script has called TIME
-	replyBytes int         // memory of the reply so far
+	own        ownErrors
+	replyBytes int // memory of the reply so far
 }
 
 func runOf(l *lua.State) *run { return l.Host.(*run) }
@@ -52,7 +53,7 @@ func runOf(l *lua.State) *run { return l.Host.(*run) }
 // Seed returns the seed of math.random.
 func (r *run) Seed() uint64 { return r.env.Seed }
 
-// apply runs the script when it has a turn, and keeps its changes if it succeeds.
+// apply runs the script when it has a turn, and keeps its changes unless it fails in a way in which it would not in Redis.
 func (r *run) apply() exec.Reply {
 	e := r.script.engine
 	if !e.takeTurn() {
@@ -93,20 +94,25 @@ func (r *run) executeWithinLimits() (reply exec.Reply, ok bool) {
 	return reply, ok
 }
 
-// execute runs the script, adds its steps to work, and returns its reply. ok is false if the script has failed, so that its changes do
-// not count.
+// execute runs the script, adds its steps to work, and returns its reply. ok is false if its changes must be undone; see
+// ownErrors.
 func (r *run) execute(limits lua.Limits, work *exec.Work) (reply exec.Reply, ok bool) {
 	err := r.script.engine.environment().Run(limits, r, func(l *lua.State) {
 		defer func() { work.Steps += l.Steps() }() // a limit ends the run with a panic
 		setList(l, "KEYS", r.Keys)
 		setList(l, "ARGV", r.Args)
 		raised := l.Try(func() { reply = r.toReply(l, l.Call(l.NewFunction(r.script.code)), 0) })
-		if ok = raised == nil; !ok {
-			reply = exec.Error(fmt.Sprintf("%s script: %s, on %s.", explain(raised.Value), r.script.SHA, raised.Place()))
-			if r.script.failedForMissing(explain(raised.Value)) {
-				r.env.Effects.Refuse("eval", refusal.LuaLibrary)
-			}
+		if raised == nil {
+			ok = true
+			return
 		}
+		text := explain(raised.Value)
+		reply = exec.Error(fmt.Sprintf("%s script: %s, on %s.", text, r.script.SHA, raised.Place()))
+		lacksLibrary := r.script.failedForMissing(text)
+		if lacksLibrary {
+			r.env.Effects.Refuse("eval", refusal.LuaLibrary)
+		}
+		ok = !lacksLibrary && !r.own.haveCaused(text)
 	})
 	if err != nil {
 		return exec.Abort(fmt.Sprintf("ERR %v; nothing was written", err)), false

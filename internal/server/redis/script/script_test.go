@@ -52,18 +52,9 @@ func TestLimits(t *testing.T) {
 		"for i = 1, 40 do t = {s, t, t} end return t":                           "the reply of the script has more than 32 MiB",
 		"t[1] = t return t":                                                     "nested more than 64 levels deep",
 		"t.map = t return t":                                                    "nested more than 64 levels deep",
-		"t[1] = t cjson.encode(t)":                                              "excessive nesting (1001)",
-		"cjson.decode(('['):rep(9999))":                                         "too many nested data structures (1001)",
 		"cjson.decode_max_depth(1e6) cjson.decode(('['):rep(20001))":            "nested more than 20000 levels deep",
-		"local function f() error(select(2, pcall(f)), 0) end f()":              "C stack overflow",
-		"t.__index = function() return t.x end return setmetatable(t, t).x":     "C stack overflow",
 		"cjson.encode_max_depth(1e6) t[1] = t pcall(cjson.encode, t)":           "nested more than 20000 levels deep",
-		"local function f() ('x'):gsub('x', f) end f()":                         "C stack overflow",
 		"s:find(('x?'):rep(2^16))":                                              memory,
-		"unpack(t, 1, 1e8)":                                                     "too many results",
-		"unpack(t, -2, 2^31 - 1)":                                               "too many results",
-		"s:byte(1, -1)":                                                         "string slice too long",
-		"string.format('%999999d', 1)":                                          "invalid format",
 		"redis.call('setrange', KEYS[1], 2^20, 'x')":                            "the value would have more than",
 		"return " + strings.Repeat("not ", 1000) + "1":                          "too many syntax levels",
 		"return '" + strings.Repeat("x", MaxSourceBytes) + "'":                  "at most 65536 are allowed",
@@ -73,6 +64,27 @@ func TestLimits(t *testing.T) {
 		}
 		if _, got := evaluate(e, "return 'done'"); got != "done" {
 			t.Fatalf("after %.100s: %s", source, got)
+		}
+	}
+}
+
+// Redis raises the errors of Lua's own limits too, so the earlier writes stay.
+func TestLimitsOfLua(t *testing.T) {
+	const begin = "redis.call('set', KEYS[1], 1) local s = ('x'):rep(2^16) local t = {} "
+	e := NewEngine(exec.NewTable())
+	for source, want := range map[string]string{
+		"t[1] = t cjson.encode(t)":                                          "excessive nesting (1001)",
+		"cjson.decode(('['):rep(9999))":                                     "too many nested data structures (1001)",
+		"local function f() error(select(2, pcall(f)), 0) end f()":          "C stack overflow",
+		"t.__index = function() return t.x end return setmetatable(t, t).x": "C stack overflow",
+		"local function f() ('x'):gsub('x', f) end f()":                     "C stack overflow",
+		"unpack(t, 1, 1e8)":                                                 "too many results",
+		"unpack(t, -2, 2^31 - 1)":                                           "too many results",
+		"s:byte(1, -1)":                                                     "string slice too long",
+		"string.format('%999999d', 1)":                                      "invalid format",
+	} {
+		if v, got := evaluate(e, begin+source); !strings.Contains(got, want) || !v.Exists() {
+			t.Errorf("%s\ngot  %.200s, and the value %q\nwant %s", source, got, v.Data, want)
 		}
 	}
 }

@@ -7,28 +7,29 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
-// checkKeys returns an error line if the script must not use one of the keys of a command.
-func (r *run) checkKeys(name string, c *exec.Command) string {
-	line := r.checkKey(name, c.Key)
-	for i := 0; i < len(c.Others) && line == ""; i++ {
-		line = r.checkKey(name, c.Others[i])
+// checkKeys returns an error if the script must not use one of the keys of a command, and otherwise null.
+func (r *run) checkKeys(name string, c *exec.Command) exec.Reply {
+	reply := r.checkKey(name, c.Key)
+	for i := 0; i < len(c.Others) && reply.Kind != exec.KindError; i++ {
+		reply = r.checkKey(name, c.Others[i])
 	}
-	return line
+	return reply
 }
 
-func (r *run) checkKey(command string, key []byte) string {
+func (r *run) checkKey(command string, key []byte) exec.Reply {
 	switch {
 	case len(key) == 0:
-		r.env.Effects.Refuse(command, refusal.Limit)
-		return "ERR a key cannot be empty"
+		return r.refuse(command, refusal.Limit, exec.ErrEmptyKey)
 	case exec.Contains(r.Keys, key):
-		return ""
+		return exec.Reply{}
 	case r.Database.IsOrdinary():
-		r.env.Effects.Refuse(command, refusal.UndeclaredKey)
-		return "ERR a script for ordinary keys can only use the keys in KEYS; " + refusal.UseGuarded
+		return r.refuse(command, refusal.UndeclaredKey, "ERR a script for ordinary keys can only use the keys in KEYS; "+refusal.UseGuarded)
 	}
 	// This also applies to a key that the node has read, because another command of the transaction may have needed fewer rights for it.
-	return r.env.Effects.MayUse(r.Database, key, r.ReadOnly)
+	if line := r.env.Effects.MayUse(r.Database, key, r.ReadOnly); line != "" {
+		return exec.Refusal(refusal.UndeclaredKey, line)
+	}
+	return exec.Reply{}
 }
 
 // addUnread treats a key as missing if the node has not read it. The script goes on, so that one run finds as many keys as possible.
