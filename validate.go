@@ -15,6 +15,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/host/settings"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
@@ -39,8 +40,10 @@ func (c *Config) Validate() error {
 	f.check(!strings.ContainsRune(c.SecretFile, 0), "SecretFile is %q; a path cannot have NUL characters", c.SecretFile)
 	f.check(len(c.Seeds) <= membership.MaxSeeds, "Seeds has %d addresses; it must have at most %d, and two or three are enough", len(c.Seeds), membership.MaxSeeds)
 	f.check(c.Expect == 0 || len(c.Seeds) > 0, "Expect is %d, but Seeds is empty; give all new nodes the same addresses to join, or one name that leads to any of them", c.Expect)
-	for _, seed := range trimmed(c.Seeds) {
-		f.address("Seeds", seed, false)
+	if f.lacksPassword("Seeds", strings.Join(c.Seeds, ",")) { // a comma in a password has divided the list
+		for _, seed := range trimmed(c.Seeds) {
+			f.address("Seeds", seed, false)
+		}
 	}
 	if c.RedisAddr != "" {
 		f.listener("RedisAddr", c.RedisAddr)
@@ -202,8 +205,18 @@ func atMost[T cmp.Ordered](f *faults, field string, value T, other string, limit
 	f.check(value <= limit, "%s is %v; it must be at most %s, which is %v", field, value, other, limit)
 }
 
+// lacksPassword checks that an address has no user name or password, and reports whether other errors may show it.
+func (f *faults) lacksPassword(field, addr string) bool {
+	ok := !credentials.InAddress(addr)
+	f.check(ok, "%s has a user name or password; an address must be host:port, such as 10.0.0.1:7171", field)
+	return ok
+}
+
 // address checks an address at which other nodes reach a node.
 func (f *faults) address(field, addr string, zeroPort bool) {
+	if !f.lacksPassword(field, addr) {
+		return
+	}
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		f.check(false, "%s has %q; an address must be host:port, such as 10.0.0.1:7171", field, addr)
@@ -225,6 +238,9 @@ func isForeignToHosts(r rune) bool {
 
 // listener checks an address to listen on, and returns its host.
 func (f *faults) listener(field, addr string) (host string) {
+	if !f.lacksPassword(field, addr) {
+		return ""
+	}
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		f.check(false, "%s is %q; it must be host:port, such as 127.0.0.1:7171", field, addr)

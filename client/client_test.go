@@ -370,3 +370,10 @@ func TestSeveralConnections(t *testing.T) {
 		}
 	})
 }
+
+func TestErrorOmitsThePasswordInAnAddress(t *testing.T) {
+	_, err := client.New(t.Context(), []string{"rediss://default:hush", "more@127.0.0.1:1"}, nil)
+	if err == nil || !strings.Contains(err.Error(), "user name or password") || strings.Contains(err.Error(), "hush") {
+		t.Errorf("the error is %v", err)
+	}
+}

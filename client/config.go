@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -113,6 +114,9 @@ func (c *Config) checkPath(addr string) error {
 func (c *Config) checkAddrs(addrs []string) (faults []error) {
 	if len(addrs) == 0 {
 		faults = append(faults, errors.New("there are no addresses; pass the address of at least one node of the cluster"))
+	}
+	if slices.ContainsFunc(addrs, credentials.InAddress) { // the other errors would show the password
+		return append(faults, errors.New("an address has a user name or password; it must be host:port, and the Config has the credentials"))
 	}
 	for _, addr := range addrs {
 		if host, port, err := net.SplitHostPort(addr); err != nil || host == "" || port == "" {

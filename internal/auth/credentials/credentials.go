@@ -48,3 +48,6 @@ func IsLoopback(addr string) bool {
 	ip := net.ParseIP(host)
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
+
+// InAddress reports whether an address, or a list of them, has a user name or password, as a URL may. No message must show such a text.
+func InAddress(text string) bool { return strings.Contains(text, "@") }

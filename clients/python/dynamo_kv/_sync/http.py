@@ -115,7 +115,7 @@ class Connection:
 class Node:
     def __init__(self, address: str, tls: SSLContext | None) -> None:
         url = urlsplit(address if "://" in address else f"{'https' if tls else 'http'}://{address}")
-        has_more = url.path.strip("/") or url.query or url.username
+        has_more = url.path.strip("/") or url.query or "@" in url.netloc
         if url.scheme not in ("http", "https") or not url.hostname or has_more:
             raise ValueError("an address must look like host:7171 or https://host:7171")
         if tls and url.scheme == "http":

@@ -17,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
+	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/osutil/safefile"
 	"github.com/dynamo-kv/dynamo/internal/osutil/shell"
@@ -97,6 +98,9 @@ func parseNodes(args []string) (nodes []newNode, err error) {
 
 // parseNode parses [ID=]HOST[:PORT]. name is the ID if the text has none.
 func parseNode(text, name string) (n newNode, err error) {
+	if credentials.InAddress(text) {
+		return n, errors.New("the address of a node cannot have a user name or password; it must be like 10.0.0.1 or n1=10.0.0.1:7171")
+	}
 	addr := text
 	if before, after, ok := strings.Cut(text, "="); ok {
 		name, addr = before, after

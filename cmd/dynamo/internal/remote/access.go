@@ -119,6 +119,11 @@ func (s *Access) credentials() (c credentials.Credentials, err error) {
 
 // ParseAddrs returns the different addresses in a list with commas.
 func (s *Access) ParseAddrs(list string) (addrs []string, err error) {
+	// This comes first, because a password may have commas, and the other errors show a part of the list.
+	if credentials.InAddress(list) {
+		return nil, errors.New("addr has a user name or password; name only host:port, and put NAME:SECRET into DYNAMO_CREDENTIALS or " +
+			"--credentials-file; for a rediss:// URL, also set --tls-ca")
+	}
 	if n := strings.Count(list, ",") + 1; n > id.MaxMembers {
 		return nil, fmt.Errorf("addr has %d addresses; at most %d are allowed", n, id.MaxMembers)
 	}
@@ -147,7 +152,7 @@ func (s *Access) parseAddr(text string) (string, error) {
 		_, err = strconv.ParseUint(port, 10, 16)
 	}
 	switch {
-	case err != nil || strings.ContainsAny(host, "/@"):
+	case err != nil || strings.Contains(host, "/"):
 		return "", fmt.Errorf("addr is %q; it must be host:port or http://host:port, such as %s", text, cli.DefaultAddr)
 	case isURL && scheme == "https" && !s.HasTLS():
 		return "", fmt.Errorf("addr is %q, which needs TLS; set --tls-ca to the certificate authority of the nodes", text)
@@ -159,7 +164,13 @@ func (s *Access) parseAddr(text string) (string, error) {
 const AddrUsage = "addresses (host:port or URL) of any nodes of the cluster, separated by commas; DYNAMO_ADDR sets the default"
 
 // AddrFromEnv returns the default of the flag addr.
-func AddrFromEnv() string { return cmp.Or(os.Getenv(cli.EnvPrefix+"ADDR"), cli.DefaultAddr) }
+func AddrFromEnv() string {
+	list := os.Getenv(cli.EnvPrefix + "ADDR")
+	if credentials.InAddress(list) { // the help shows the default; ParseAddrs still refuses it
+		return "…" + list[strings.LastIndex(list, "@"):]
+	}
+	return cmp.Or(list, cli.DefaultAddr)
+}
 
 // GivenFlags returns the flags of a command line that choose the cluster and the user, each after a space. A command that
 // a message suggests needs them, or it would go to another cluster.
