@@ -24,7 +24,7 @@ var describedLogLines = map[string]string{
 	"If the log has a `clock_jump`":           "its clock was set ahead",
 	"the nodes log the client's address":      "a client certificate expires",
 	"`dynamo status` and the log say why":     "the users file is wrong",
-	"keeps its certificate and logs why":      "changed certificate files cannot be used",
+	"keeps its certificate, and its log":      "changed certificate files cannot be used",
 	"logs an error, rebuilds the tree or the": "did not match the stored records",
 }
 

@@ -33,9 +33,10 @@ type Options struct {
 // be used, for example because only half of them is written, the Store keeps what it has. It is safe for
 // concurrent use.
 type Store struct {
-	options Options
-	changes bool // current may be replaced
-	current atomic.Pointer[loaded]
+	options  Options
+	changes  bool // current may be replaced
+	current  atomic.Pointer[loaded]
+	nodeHost atomic.Pointer[string] // nil until UseForNode
 
 	checking sync.Mutex // held by the goroutine that reads the files; others do not wait for it
 	checked  time.Time  // when they were last read; guarded by checking
@@ -106,7 +107,7 @@ func (s *Store) refresh(now time.Time) {
 	t, err := s.options.Files.read()
 	if err == nil && t != old.texts {
 		if next, err = s.options.parse(t); err == nil {
-			err = cmp.Or(next.checkNow(now), next.checkChain(old, now))
+			err = cmp.Or(next.checkNow(now), next.checkChain(old, now), s.checkForPeers(next, old, now))
 		}
 	}
 	switch {

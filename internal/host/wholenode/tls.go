@@ -53,13 +53,13 @@ func (s *Service) withTLS(l net.Listener) net.Listener {
 	return mux.WithTLS(l, s.forUsers(s.certs.Server()), plain)
 }
 
-// checkCertificate warns if others will refuse the certificate, because it is for another host.
+// checkCertificate warns if peers will refuse the certificate, and makes the node check its renewals in the same way.
 func (s *Service) checkCertificate(addr string) {
 	if s.certs == nil {
 		return
 	}
-	if err := s.certs.CheckHost(addr); err != nil {
-		s.logger.Warn("the certificate is not for the address of this node, so other nodes refuse it", "addr", addr, "error", err)
+	if err := s.certs.UseForNode(addr); err != nil {
+		s.logger.Warn("other nodes will refuse this node's certificate", "addr", addr, "error", err)
 	}
 }
 
