@@ -16,6 +16,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/net/idna"
+
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
@@ -81,7 +83,7 @@ func (a *Authority) Nodes(nodes Nodes, hosts []string, now time.Time, lifetime t
 		if ip := net.ParseIP(strings.Trim(host, "[]")); ip != nil {
 			template.IPAddresses = append(template.IPAddresses, ip)
 		} else {
-			template.DNSNames = append(template.DNSNames, host)
+			template.DNSNames = append(template.DNSNames, dnsName(host))
 		}
 	}
 	return a.issue(template, now, lifetime)
@@ -90,7 +92,17 @@ func (a *Authority) Nodes(nodes Nodes, hosts []string, now time.Time, lifetime t
 // IsHost reports whether the certificate of a node can be for this name or IP address.
 func IsHost(host string) bool {
 	ip := net.ParseIP(strings.Trim(host, "[]"))
-	return ip != nil && !ip.IsUnspecified() || isDNSName(host)
+	return ip != nil && !ip.IsUnspecified() || isDNSName(dnsName(host))
+}
+
+// dnsName returns a host name as clients compare it with a certificate: in lower-case ASCII, and without a final dot. It returns ""
+// if the name has no such form.
+func dnsName(host string) string {
+	name, err := idna.New(idna.MapForLookup(), idna.StrictDomainName(false), idna.CheckHyphens(false)).ToASCII(host)
+	if err != nil {
+		return ""
+	}
+	return strings.TrimSuffix(name, ".")
 }
 
 // Client returns a certificate for a client.

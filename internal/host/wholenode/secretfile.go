@@ -64,7 +64,7 @@ func (s *Service) certifiedHosts() []string {
 		switch {
 		case err != nil: // the address is not set
 		case host == "" || net.ParseIP(host).IsUnspecified():
-			hosts = append(hosts, interfaceIPs()...)
+			hosts = append(hosts, s.interfaceIPs()...)
 		default:
 			hosts = append(hosts, host)
 		}
@@ -73,8 +73,11 @@ func (s *Service) certifiedHosts() []string {
 }
 
 // interfaceIPs returns the IP addresses of this machine, as far as the process may list them.
-func interfaceIPs() (ips []string) {
-	addrs, _ := net.InterfaceAddrs() // the advertised address is enough for a cluster
+func (s *Service) interfaceIPs() (ips []string) {
+	addrs, err := net.InterfaceAddrs()
+	if err != nil { // the advertised address is enough for a cluster
+		s.logger.Warn("cannot list this machine's addresses for the certificate; add those that clients use to allowed-hosts", "error", err)
+	}
 	for _, addr := range addrs {
 		if network, ok := addr.(*net.IPNet); ok {
 			ips = append(ips, network.IP.String())
