@@ -273,11 +273,7 @@ func (m *Mux) route(accepted net.Conn, silent *list.Element, only *listener) {
 		m.removeSilent(silent)
 		_ = c.Close()
 		if certs.IsRefusal(err) && m.refusedLog.Due() {
-			message := "connection refused because of its certificate or because it has no TLS"
-			if certs.IsRefusedByOther(err) {
-				message = "a client or peer refuses this node's certificate"
-			}
-			m.logger.Warn(message, "from", c.RemoteAddr().String(), "error", err)
+			m.logger.Warn(explainHandshake(err), "from", c.RemoteAddr().String(), "error", err)
 		}
 		return
 	}

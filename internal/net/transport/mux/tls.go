@@ -3,7 +3,9 @@ package mux
 import (
 	"crypto/tls"
 	"net"
+	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 )
@@ -95,3 +97,15 @@ func (r *replaying) Read(b []byte) (int, error) {
 
 // NetConn returns the connection below this one, as that of tls.Conn does.
 func (r *replaying) NetConn() net.Conn { return r.Conn }
+
+// explainHandshake returns the log message for a TLS handshake that one side has refused.
+func explainHandshake(err error) string {
+	switch {
+	case certs.IsRefusedByOther(err):
+		return "a client or peer refuses this node's certificate"
+	case strings.Contains(err.Error(), "local error: tls: bad record MAC"):
+		// With TLS 1.3, OpenSSL sends this refusal without encryption, so Go cannot read it.
+		return "a client has ended the TLS handshake, probably because it refuses this node's certificate; give it the CA"
+	}
+	return "connection refused because of its certificate or because it has no TLS"
+}

@@ -3,6 +3,7 @@ package mux
 import (
 	"bufio"
 	"crypto/tls"
+	"crypto/x509"
 	"io"
 	"log/slog"
 	"net"
@@ -38,6 +39,45 @@ func TestRefusedHandshake(t *testing.T) {
 	}
 	line, err := bufio.NewReader(read).ReadString('\n')
 	if err != nil || !strings.Contains(line, "connection refused because") || !strings.Contains(line, c.LocalAddr().String()) {
+		t.Errorf("the log has %q, %v", line, err)
+	}
+}
+
+// alerting is a connection that sends an unencrypted alert in place of its second write, as OpenSSL does if it does not know the CA.
+type alerting struct {
+	net.Conn
+	hasGreeted bool
+}
+
+func (c *alerting) Write(b []byte) (int, error) {
+	if !c.hasGreeted {
+		c.hasGreeted = true
+		return c.Conn.Write(b)
+	}
+	const alertRecord, fatal, unknownCA = 21, 2, 48
+	_, err := c.Conn.Write([]byte{alertRecord, 3, 3, 0, 2, fatal, unknownCA})
+	return len(b), err
+}
+
+func TestLogBlamesNoClientThatRefusesTheNode(t *testing.T) {
+	ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	read, write := io.Pipe()
+	m := New(WithTLS(ln, tlstest.Config(t), PlainForNobody), LimitsFor(0, 0), slog.New(slog.NewTextHandler(write, nil)))
+	defer func() { _ = m.Close() }()
+	c, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", ln.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = c.Close() }()
+	client := tls.Client(&alerting{Conn: c}, &tls.Config{ServerName: "localhost", RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13})
+	if client.HandshakeContext(t.Context()) == nil {
+		t.Fatal("the client has accepted an unknown CA")
+	}
+	line, err := bufio.NewReader(read).ReadString('\n')
+	if err != nil || !strings.Contains(line, "it refuses this node's certificate") {
 		t.Errorf("the log has %q, %v", line, err)
 	}
 }
