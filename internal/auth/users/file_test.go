@@ -46,6 +46,33 @@ func TestRightsForDatabases(t *testing.T) {
 	}
 }
 
+func TestCommandsUseTheNumbersOfRedisClients(t *testing.T) {
+	for _, tt := range []struct{ typed, inFile, shown string }{
+		{"read@0", "read@16", "read@0"},
+		{"read@16", "read@16", "read@0"},
+		{"read@0-2=a", "read@1-2,16=a", "read@0-2=a"},
+		{"read@100,0", "read@0,16", "read@0,100"},
+		{"read@0-15,100", "read", "read"},
+		{"", "read@0,2", "read@0,2,100"}, // as release 0.10 has written it
+	} {
+		stored, err := ParseRights([]string{tt.inFile})
+		if err != nil || stored.Describe() != tt.shown {
+			t.Errorf("%s in the file is shown as %s, %v; want %s", tt.inFile, stored.Describe(), err, tt.shown)
+		}
+		if tt.typed == "" {
+			continue
+		}
+		if typed, err := ParseTypedRights([]string{tt.typed}); err != nil || typed.String() != tt.inFile {
+			t.Errorf("%s is stored as %s, %v; want %s", tt.typed, typed.String(), err, tt.inFile)
+		}
+	}
+	for _, text := range []string{"read@100", "read@2,100", "read@17", "read@0-100", "read@"} {
+		if rights, err := ParseTypedRights([]string{text}); err == nil {
+			t.Errorf("%s gives %s", text, rights.Describe())
+		}
+	}
+}
+
 func TestRights(t *testing.T) {
 	for _, test := range []struct{ given, want, allows, refuses string }{
 		{"read", "read", "x", ""},

@@ -30,17 +30,18 @@ func (r *Rights) databasesOf(right clientop.Right, keys string) (covered kvstore
 			covered |= g.databases
 		}
 	}
-	if covered.Has(0) {
-		// Redis clients know both as database 0, depending on the cluster.
-		covered |= kvstore.OnlyDatabase(kvstore.GuardedZero)
-	}
-	return covered
+	return withImplied(covered)
 }
 
-// ParseRights returns the rights in texts such as "admin", "read=cart/,user/" and "write@2-4=page:".
-func ParseRights(texts []string) (rights Rights, err error) {
+// ParseRights returns the rights in texts of the users file, such as "admin", "read=cart/,user/" and "write@2-4=page:".
+func ParseRights(texts []string) (Rights, error) { return parseRights(texts, inFile()) }
+
+// ParseTypedRights is ParseRights for the arguments of a command, in which databases have the numbers of Redis clients.
+func ParseTypedRights(texts []string) (Rights, error) { return parseRights(texts, forPeople()) }
+
+func parseRights(texts []string, numbers numbering) (rights Rights, err error) {
 	for _, text := range texts {
-		if err := rights.add(text); err != nil {
+		if err := rights.add(text, numbers); err != nil {
 			return rights, err
 		}
 	}
@@ -54,7 +55,7 @@ func ParseRights(texts []string) (rights Rights, err error) {
 }
 
 // add parses one right, and adds it.
-func (r *Rights) add(text string) (err error) {
+func (r *Rights) add(text string, numbers numbering) (err error) {
 	shown := shorten(escape(text))
 	head, prefixList, hasPrefixes := strings.Cut(text, "=")
 	// The databases come before the "=", so releases up to 0.7 see an unknown right and refuse the file.
@@ -68,9 +69,8 @@ func (r *Rights) add(text string) (err error) {
 	}
 	databases := kvstore.AllDatabases
 	if hasDatabases {
-		var ok bool
-		if databases, ok = kvstore.ParseDatabases(databaseList); !ok {
-			return fmt.Errorf("%s: the databases must be numbers or ranges between 0 and %d, as in write@2 or read@0,4-6", shown, kvstore.MaxDatabase)
+		if databases, err = numbers.parse(databaseList); err != nil {
+			return fmt.Errorf("%s: %w", shown, err)
 		}
 	}
 	prefixes := []string{""}
@@ -102,14 +102,19 @@ func parsePrefixes(list string) (prefixes []string, err error) {
 }
 
 // String returns the rights as ParseRights reads them, with spaces between them.
-func (r *Rights) String() string {
+func (r *Rights) String() string { return r.text(inFile()) }
+
+// Describe returns the rights as ParseTypedRights reads them, with spaces between them.
+func (r *Rights) Describe() string { return r.text(forPeople()) }
+
+func (r *Rights) text(numbers numbering) string {
 	var texts []string
 	for right, grants := range r {
 		var prefixes []string
 		for i, g := range grants {
 			prefixes = append(prefixes, g.prefix)
 			if i+1 == len(grants) || grants[i+1].databases != g.databases {
-				texts = append(texts, format(clientop.Right(right), g.databases, prefixes))
+				texts = append(texts, format(clientop.Right(right), g.databases, prefixes, numbers))
 				prefixes = nil
 			}
 		}
@@ -117,10 +122,10 @@ func (r *Rights) String() string {
 	return strings.Join(texts, " ")
 }
 
-func format(right clientop.Right, databases kvstore.Databases, prefixes []string) string {
+func format(right clientop.Right, databases kvstore.Databases, prefixes []string, numbers numbering) string {
 	head := right.String()
 	if databases != kvstore.AllDatabases {
-		head += "@" + databases.String()
+		head += "@" + numbers.format(databases)
 	}
 	if slices.Contains(prefixes, "") {
 		return head

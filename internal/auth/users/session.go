@@ -186,7 +186,7 @@ func parseAuthorization(text string) (credentials.Credentials, error) {
 
 // lacks returns the error of a request that needs another right.
 func (u *User) lacks(right clientop.Right, needed kvstore.Databases, keys string) error {
-	what, has := "for all keys", u.Rights.String()
+	what, has := "for all keys", u.Rights.Describe()
 	if keys != "" {
 		what = "for " + shorten(escape(keys))
 	}
@@ -195,7 +195,7 @@ func (u *User) lacks(right clientop.Right, needed kvstore.Databases, keys string
 	case needed == kvstore.AllDatabases:
 		what += " in all databases"
 	default:
-		what += " in database " + needed.String()
+		what += " in database " + needed.Numbers()
 	}
 	if has == "" {
 		has = "no rights"

@@ -23,10 +23,9 @@ func ParseDatabases(text string) (databases []kvstore.Database, ok bool) {
 	if text == "" {
 		return nil, true
 	}
-	numbers, ok := kvstore.ParseDatabases(text)
-	var set kvstore.Databases
-	for number := range numbers.All() {
-		set |= kvstore.OnlyDatabase(kvstore.DatabaseNumber(number).Stored(kvstore.GuardedZero))
+	set, ok := kvstore.ParseNumbers(text)
+	if !ok || set.Has(kvstore.OrdinaryDatabase) {
+		return nil, false
 	}
-	return slices.Collect(set.All()), ok
+	return slices.Collect(set.All()), true
 }

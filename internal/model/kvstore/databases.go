@@ -132,3 +132,36 @@ func (d Databases) String() string {
 	}
 	return strings.Join(parts, ",")
 }
+
+// ParseNumbers parses a list of the numbers that users have for databases, such as "0,4-6,100", and returns the stored databases.
+func ParseNumbers(text string) (set Databases, ok bool) {
+	for part := range strings.SplitSeq(text, ",") {
+		if strings.TrimSpace(part) == strconv.Itoa(int(RedisOrdinary)) {
+			set |= OnlyDatabase(OrdinaryDatabase)
+			continue
+		}
+		numbers, ok := ParseDatabases(part)
+		if !ok {
+			return 0, false
+		}
+		for number := range numbers.All() {
+			set |= OnlyDatabase(DatabaseNumber(number).Stored(GuardedZero))
+		}
+	}
+	return set, true
+}
+
+// Numbers returns the set as ParseNumbers reads it.
+func (d Databases) Numbers() string {
+	var guarded Databases // by their numbers
+	for database := range d.All() {
+		if !database.IsOrdinary() {
+			guarded |= OnlyDatabase(Database(database.Number()))
+		}
+	}
+	text := guarded.String()
+	if d.Has(OrdinaryDatabase) {
+		text = strings.TrimPrefix(text+","+strconv.Itoa(int(RedisOrdinary)), ",")
+	}
+	return text
+}

@@ -30,7 +30,7 @@ func recordUsers(ctx context.Context, program, scratch, folder string) error {
 	_, err := add("ann", "read=cart/", "write=cart/", "--secret-file", secrets)
 	random, opsErr := add("ops", "read", "write", "admin")
 	_, robotErr := add("robot", "read=user/,a%20b%2Cc%25/", "--no-secret")
-	_, cacheErr := add("cache", "read@2", "write@0,2-3=user/", "--no-secret")
+	_, cacheErr := add("cache", "read@2", "write@0,2-3,100=user/", "--no-secret")
 	if err := errors.Join(err, opsErr, robotErr, cacheErr); err != nil {
 		return err
 	}

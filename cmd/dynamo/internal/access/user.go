@@ -32,10 +32,10 @@ Each line has a name, the hash of the secret and the rights:
 
 A right covers all keys, or those with certain prefixes, as in read=cart/,user/.
 Write spaces, commas and % in a prefix as %20, %2C and %25. To limit a right to
-databases, list them after @, as in write@2 or read@0,4-6=cart/. Database 0 has
-the ordinary keys, the rows, and the guarded keys of Redis database 0; 16 has
-only the latter. Every user may see the status, the metrics and the node
-addresses.`,
+databases, list them after @, as in write@2 or read@0,4-6=cart/. The numbers are
+those of Redis clients: 0 to 15, and 100 for the ordinary keys and the rows.
+List 100 together with 0. Every user may see the status, the metrics and the
+node addresses.`,
 		Example: `  dynamo user add ann read=cart/ write=cart/ --users users.txt > ann.secret
   dynamo get cart/17 --credentials-file ann.secret`,
 	}
@@ -95,7 +95,7 @@ func (a *addition) run(cmd *cobra.Command, name string, texts []string) error {
 	if err := users.CheckName(name); err != nil {
 		return cli.Usage(cmd, err)
 	}
-	rights, err := users.ParseRights(texts)
+	rights, err := users.ParseTypedRights(texts)
 	if err != nil {
 		return cli.Usage(cmd, err)
 	}
@@ -187,7 +187,7 @@ func newUserList() *cobra.Command {
 		}
 		listed := []listedUser{}
 		for _, u := range file.Users() {
-			listed = append(listed, listedUser{u.Name, u.Hash != "", strings.Fields(u.Rights.String())})
+			listed = append(listed, listedUser{u.Name, u.Hash != "", strings.Fields(u.Rights.Describe())})
 		}
 		return cli.PrintResult(cmd, asJSON, map[string][]listedUser{"users": listed}, userTable(listed))
 	}
