@@ -282,7 +282,7 @@ func recordName(key []byte) string {
 	case kvstore.IsCacheIndexKey(key):
 		return "a record of the cache index"
 	case kvstore.IsGuardedKey(key):
-		return fmt.Sprintf("the guarded key %q in database %d", kvstore.GuardedKeyAt(key).Bytes(), kvstore.GuardedKeyAt(key).Database())
+		return fmt.Sprintf("the guarded key %q in database %d", kvstore.GuardedKeyAt(key).Bytes(), kvstore.GuardedKeyAt(key).Database().Number())
 	case kvstore.IsTenureKey(key):
 		return fmt.Sprintf("the record of the guarded keys of partition %d", binary.BigEndian.Uint32(key[1:]))
 	case kvstore.IsGuardedIndexKey(key):

@@ -67,6 +67,9 @@ func (p *parser) place(pl *placement) {
 	// Only dynamo export writes timestamps and versions as a rule. Other lines were written for this cluster.
 	isExported := p.own.Timestamp != 0 || p.record.Digest != 0 || p.hasDatedSibling
 	switch {
+	case database == kvstore.GuardedZero && p.origin.meaning == "" && !isExported:
+		// Our exports call database 0 so. Any other line comes from a Redis with more databases, whose keys would be mixed with those.
+		p.failf("db is %d; it must be between 0 and 15, or %d", kvstore.GuardedZero, kvstore.RedisOrdinary)
 	case p.row != nil: // Redis clients never see rows
 	case pl.moveTo != nil && moves:
 		p.moveTo(pl.databaseOf(*pl.moveTo))

@@ -2,10 +2,12 @@ package jsonl
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 )
 
 func TestPlacement(t *testing.T) {
@@ -55,5 +57,16 @@ func TestPlacement(t *testing.T) {
 		if err != nil || int(r.Database) != test.want || len(r.Values) != 1 || string(r.Values[0].Data) != "new" {
 			t.Errorf("%s with %+v: %+v, %v; want database %d", test.fields, test.place, r, err, test.want)
 		}
+	}
+}
+
+func TestOnlyOurExportsHaveDatabase16(t *testing.T) {
+	place := placement{cluster: nodestatus.RedisDatabase0{Meaning: "guarded"}}
+	_, _, err := place.parse([]byte(`{"key":"k","value":"of another customer","db":16}`), now, nil)
+	if err == nil || !strings.Contains(err.Error(), "db is 16; it must be between 0 and 15") {
+		t.Errorf("the error is %v", err)
+	}
+	if got, want := describe(backup.Name{Key: kvstore.NewKey("k"), Database: kvstore.GuardedZero}), `the key "k" in database 0`; got != want {
+		t.Errorf("a message says %s; want %s", got, want)
 	}
 }

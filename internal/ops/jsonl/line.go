@@ -140,7 +140,7 @@ func describe(n backup.Name) string {
 		return fmt.Sprintf("the row %s of %s", quote(string(n.Key.SortKey())), quote(string(n.Key.Name())))
 	}
 	if n.IsGuarded() {
-		return fmt.Sprintf("the key %s in database %d", quote(n.Key.String()), n.Database)
+		return fmt.Sprintf("the key %s in database %d", quote(n.Key.String()), n.Database.Number())
 	}
 	return "the key " + quote(n.Key.String())
 }

@@ -127,7 +127,7 @@ type explainedGuarded nodestatus.GuardedKey
 // text returns the answer as text.
 func (e *explainedGuarded) text(key string, coloured bool) string {
 	b := cli.Page{Coloured: coloured}
-	b.Linef("guarded key %q in database %d: position %s, partition %d", key, e.Database, e.Position, e.Partition)
+	b.Linef("guarded key %q in database %d: position %s, partition %d", key, kvstore.Database(e.Database).Number(), e.Position, e.Partition)
 	switch v := e.Held; {
 	case len(e.Groups) == 0:
 		b.Linef("the cluster has had no guarded keys yet")
