@@ -11,9 +11,9 @@ import (
 )
 
 // nodeWith replaces the files of n1 by a certificate of an authority, for an IP address and some usages.
-func (f *folder) nodeWith(a *Authority, ip string, usages ...x509.ExtKeyUsage) Files {
+func (f *folder) nodeWith(a *Authority, ip string, usages ...x509.ExtKeyUsage) {
 	template := &x509.Certificate{ExtKeyUsage: usages, IPAddresses: []net.IP{net.ParseIP(ip)}, URIs: []*url.URL{uriOf("n1")}}
-	return f.save("n1")(a.issue(template, time.Now(), time.Hour))
+	f.save("n1")(a.issue(template, time.Now(), time.Hour))
 }
 
 func TestCertificatesThatPeersWouldRefuse(t *testing.T) {
