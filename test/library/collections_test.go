@@ -12,7 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
@@ -262,4 +264,13 @@ func TestEmptySelectorsDeleteNothing(t *testing.T) {
 			t.Errorf("%d rows were left for a delete without a selector", all.Rows)
 		}
 	})
+}
+
+// channelTo returns a gRPC connection that is closed at the end of the test.
+func channelTo(t *testing.T, addr string) *grpc.ClientConn {
+	t.Helper()
+	conn := must(grpc.NewClient("passthrough:///"+addr,
+		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(testnode.Dialer(t))))(t)
+	t.Cleanup(func() { _ = conn.Close() })
+	return conn
 }

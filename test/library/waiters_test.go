@@ -15,9 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
@@ -56,15 +54,6 @@ func openLines(t *testing.T, n *dynamo.Node, path string, headers ...string) (st
 	}
 	answer := must(checkedHTTP(t).Do(r))(t) //nolint:bodyclose // the end of the context closes it
 	return answer.StatusCode, bufio.NewScanner(answer.Body)
-}
-
-// channelTo returns a gRPC connection that is closed at the end of the test.
-func channelTo(t *testing.T, addr string) *grpc.ClientConn {
-	t.Helper()
-	conn := must(grpc.NewClient("passthrough:///"+addr,
-		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(testnode.Dialer(t))))(t)
-	t.Cleanup(func() { _ = conn.Close() })
-	return conn
 }
 
 // One client has all watches that a node allows, or many that get a large row. Its other requests work meanwhile.
