@@ -111,6 +111,9 @@ func TestAnyRecordSurvives(t *testing.T) {
 		typ, siblings := rapid.SampledFrom([]types.Type{types.None, types.Set, types.Map}).Draw(t, "type"), 1
 		if rapid.Bool().Draw(t, "guarded") {
 			r.Database, r.Digest = kvstore.Database(rapid.Uint8Range(1, kvstore.MaxDatabase).Draw(t, "db")), rapid.Uint64Max(clientop.MaxRestoredVersion).Draw(t, "version")
+			if r.Database == kvstore.GuardedZero {
+				r.Digest = max(r.Digest, 1) // every stored value has a version, by which an import recognizes an export
+			}
 		} else if typ == types.None {
 			siblings = rapid.IntRange(1, 3).Draw(t, "siblings")
 		}
