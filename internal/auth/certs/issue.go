@@ -16,8 +16,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/net/idna"
-
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
@@ -92,18 +90,11 @@ func (a *Authority) Nodes(nodes Nodes, hosts []string, now time.Time, lifetime t
 // IsHost reports whether the certificate of a node can be for this name or IP address.
 func IsHost(host string) bool {
 	ip := net.ParseIP(strings.Trim(host, "[]"))
-	return ip != nil && !ip.IsUnspecified() || isDNSName(dnsName(host))
+	return ip != nil && !ip.IsUnspecified() || isDNSName(host)
 }
 
-// dnsName returns a host name as clients compare it with a certificate: in lower-case ASCII, and without a final dot. It returns ""
-// if the name has no such form.
-func dnsName(host string) string {
-	name, err := idna.New(idna.MapForLookup(), idna.StrictDomainName(false), idna.CheckHyphens(false)).ToASCII(host)
-	if err != nil {
-		return ""
-	}
-	return strings.TrimSuffix(name, ".")
-}
+// dnsName returns a host name as clients compare it with a certificate: in lower case, and without a final dot.
+func dnsName(host string) string { return strings.ToLower(strings.TrimSuffix(host, ".")) }
 
 // Client returns a certificate for a client.
 func (a *Authority) Client(name string, now time.Time, lifetime time.Duration) (*Issued, error) {

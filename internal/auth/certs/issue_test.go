@@ -98,7 +98,7 @@ func TestHosts(t *testing.T) {
 	for host, valid := range map[string]bool{
 		"10.0.0.1": true, "::1": true, "[::1]": true, "localhost": true, "db_1": true, "*.db.svc": true, "a.example.com.": true,
 		"": false, "10.0.0.1:7171": false, "0.0.0.0": false, "::": false, "10.0.0.256": false, "a b": false, "a..b": false, "*": false, "n*.db": false,
-		"zürich": true, strings.Repeat("a", 64): false, "http://a": false,
+		"zürich": false, strings.Repeat("a", 64): false, "http://a": false,
 	} {
 		if _, err := f.Node("n1", []string{host}, time.Now(), time.Hour); (err == nil) != valid {
 			t.Errorf("%q: %v", host, err)
@@ -198,12 +198,12 @@ func TestRule(t *testing.T) {
 
 func TestHostNamesHaveTheFormThatClientsCompare(t *testing.T) {
 	f := newFolder(t, time.Hour)
-	hosts := []string{"N1.Example.com.", "b\u00fccher.example", "*.db.example", "my_host", "db--1"}
+	hosts := []string{"N1.Example.com.", "*.db.example", "my_host", "db--1"}
 	s, err := Open(Options{Files: f.save("n1")(f.Node("n1", hosts, time.Now(), time.Hour))})
 	if err != nil {
 		t.Fatal(err)
 	}
-	const want = "n1.example.com xn--bcher-kva.example *.db.example my_host db--1"
+	const want = "n1.example.com *.db.example my_host db--1"
 	if got := strings.Join(s.Config().Certificates[0].Leaf.DNSNames, " "); got != want {
 		t.Errorf("the certificate has %s; want %s", got, want)
 	}
