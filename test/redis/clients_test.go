@@ -22,7 +22,6 @@ import (
 const (
 	noCommand = " in database 0: the command does not exist here"
 	inScript  = " in database 0: a script cannot call this command"
-	noFlush   = "FLUSHDB in database 1: ordinary keys and database 1 cannot be flushed"
 )
 
 // TestPrograms runs each program in the folder clients. They show the table of frameworks in docs/redis.md.

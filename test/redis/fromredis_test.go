@@ -124,7 +124,7 @@ func TestFilterOfRedisShake(t *testing.T) {
 		check(leftOut, "RPUSH l a b", "LPOP l", "XADD x * a 1", "PUBLISH news a")
 		checkCopy(t, source, target)
 		check(ends, "MOVE a 2", "COPY q r DB 2", "SETBIT bits 1 1", "PFADD log a")
-		check([]string{works, ends}[db], "FLUSHDB")
+		check(works, "FLUSHDB")
 	}
 }
 

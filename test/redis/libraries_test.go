@@ -19,7 +19,7 @@ func TestLibraries(t *testing.T) {
 		{path: "libraries/python.py"},
 		{path: "libraries/Libraries.java"},
 		{"libraries/node.js", []string{"PUBSUB" + noCommand}},
-		{"libraries/php.php", []string{noFlush}},
+		{path: "libraries/php.php"},
 	} {
 		t.Run(filepath.Base(p.path), p.compare)
 	}

@@ -111,7 +111,7 @@ func steps(seed uint64, source string) [][]string {
 		{"DEL", "k"},
 		{"EVAL", source, "1", "k", "010", "3", "\xff\x00 x"},
 		{"GET", "k"},
-		{"HMGET", "k", "a", "b"},
+		{"HGETALL", "k"},
 		{"EVAL", "local all = redis.pcall('smembers', KEYS[1]) table.sort(all) return all", "1", "k"},
 	}
 }

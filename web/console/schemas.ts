@@ -569,6 +569,8 @@ export interface components {
             /** @description says whether clients of this node can read and write, and how many more nodes may fail. */
             availability: components["schemas"]["Availability"];
             advice?: components["schemas"]["Advice"];
+            /** @description the format of messages on which the members have agreed. Features of a new release wait for its format. */
+            message_format?: number;
             /** @description a member that has removed this node by force. That member and this node belong to different clusters. */
             removed_by?: string;
             /** @description all voters which this node knows have lost their disks. Nothing is decided until the node reaches further members, or an operator accepts the loss. */

@@ -227,7 +227,7 @@ func (l *listing) highestAge(s core.AcceptedState) (age time.Duration) {
 func (l *listing) read(now core.Now, key kvstore.GuardedKey, out *core.Out) {
 	if l.request.Guarded.ForDelete {
 		// The delete decides the key too. A read may need space for the value, which full disks get only from the deletes.
-		l.items = append(l.items, clientop.GuardedItem{Key: key, Value: clientop.GuardedValue{Type: types.Value}})
+		l.items = append(l.items, clientop.GuardedItem{Key: key, Value: clientop.GuardedValue{Type: types.Value, FromRedis: true}})
 		return
 	}
 	i := len(l.items)
@@ -251,7 +251,7 @@ func (l *listing) read(now core.Now, key kvstore.GuardedKey, out *core.Out) {
 
 // shown returns what the list shows of a value.
 func (l *listing) shown(v *clientop.GuardedValue) clientop.GuardedValue {
-	item := clientop.GuardedValue{Type: v.Type, Expires: v.Expires, Version: v.Version}
+	item := clientop.GuardedValue{Type: v.Type, FromRedis: v.FromRedis, Expires: v.Expires, Version: v.Version}
 	if l.request.List.Data {
 		item.Data = v.Data
 	}

@@ -23,9 +23,12 @@ const (
 
 // GuardedValue is what a guarded key has. It is immutable.
 type GuardedValue struct {
-	Type    types.Type // as it is stored; see Kind. types.None: the key does not exist
-	Data    []byte     // in the encoding of its kind; see package kinds
-	Expires int64      // when the value expires, in Unix nanoseconds; 0: never
+	Type types.Type // as it is stored; see Kind. types.None: the key does not exist
+	// FromRedis says that a Redis client has written the value, so that FLUSHDB deletes it. Only database 1 records that. A Redis client
+	// that changes the expiry leaves it as it is.
+	FromRedis bool
+	Data      []byte // in the encoding of its kind; see package kinds
+	Expires   int64  // when the value expires, in Unix nanoseconds; 0: never
 	// TTL is only set in a write. The value then lasts at least so long, whatever the wall clocks show, and Expires is for
 	// display and backups. A write with IfVersion, no TTL and the Expires of that version keeps its lifetime.
 	TTL time.Duration
@@ -71,10 +74,11 @@ type Condition uint8
 
 // The conditions.
 const (
-	Always    Condition = iota
-	IfMissing           // the key does not exist
-	IfExists            // it exists
-	IfVersion           // it exists with GuardedWrite.Version
+	Always      Condition = iota
+	IfMissing             // the key does not exist
+	IfExists              // it exists
+	IfVersion             // it exists with GuardedWrite.Version
+	IfFromRedis           // it exists with GuardedValue.FromRedis; this needs core.FormatFromRedis
 )
 
 // GuardedWrite is a put or delete of a guarded key. It is immutable.
@@ -102,6 +106,8 @@ func (w *GuardedWrite) Holds(v *GuardedValue) bool {
 		return v.Exists()
 	case IfVersion:
 		return v.Exists() && v.Version == w.Version
+	case IfFromRedis:
+		return v.FromRedis
 	case Always:
 	}
 	return true
@@ -127,8 +133,8 @@ type Guarded struct {
 	// AtAnyOwner lets a ReadStep without losses ignore the reservations of other attempts, which only the key's proposer knows. An
 	// owner then reads the key itself, as for a plain read.
 	AtAnyOwner bool
-	// ForDelete says that the caller of an OpGuardedList deletes all keys of the result. So the list reads no key whose state is open,
-	// but includes it, with a meaningless value.
+	// ForDelete says that the caller of an OpGuardedList deletes all keys of the result, or all with FromRedis. So the list reads no
+	// key whose state is open, but includes it, with a meaningless value that has FromRedis.
 	ForDelete bool
 	// After is the key behind which an OpGuardedList continues in the partition of Request.Range; zero: from the beginning.
 	// Request.List has the other options.

@@ -14,3 +14,11 @@ const (
 
 // FormatLostHints is the format from which a disk stores Member.LostHints. Only offline commands meet a disk with an older format.
 const FormatLostHints Format = 22
+
+const (
+	// FormatInsertionOrder is the format from which small guarded hashes keep their fields in the order of their insertion.
+	FormatInsertionOrder Format = 23
+
+	// FormatFromRedis is the format from which the values of database 1 record whether a Redis client has written them.
+	FormatFromRedis Format = 23
+)

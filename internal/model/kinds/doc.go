@@ -6,7 +6,7 @@
 //	kind        stored type   data
 //	String      types.Value   the string itself
 //	Set         types.Set     the byte 1, and fields with empty values; see fields.go
-//	Hash        types.Map     the byte 1, and fields
+//	Hash        types.Map     the byte 1, and fields; or the byte 3, and fields in the order of their insertion; see order.go
 //	SortedSet   types.Map     the byte 2, and members with their scores; see members.go
 //
 // Code that treats the kinds differently uses a switch without a default, so that the linter names it when a kind is added.
@@ -28,8 +28,8 @@
 // No tool demands the remaining steps:
 //
 //  6. Older nodes take the kind for an unreadable hash. Let its commands create it only when the members have agreed on a message
-//     format that those nodes lack: pass runtime.Runtime.Agreed to exec.Env through schedule.Limits, and compare it with a new constant
-//     in package core. Note the first byte in /contributing/formats.md.
+//     format that those nodes lack: compare exec.Env.Agreed with a new constant in package core.
+//     Note the first byte in /contributing/formats.md.
 //  7. Add a key of the kind to /test/compat/record/guarded.go and /test/internal/released/guarded.go, so that later releases must read it.
 //  8. Name the kind in the comments of the fields Type in server/httpapi/keycontent.go and server/sizes/report.go, in the import's help in
 //     /cmd/dynamo/internal/data, and in /docs/redis.md. Then run make docs.

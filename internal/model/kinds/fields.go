@@ -10,7 +10,7 @@ import (
 )
 
 // A stored set or hash has fieldsFormat, and then its fields in the order of their names. Each has a name and a value, and each of
-// these begins with its length as a varint. The members of a set have empty values.
+// these begins with its length as a varint. The members of a set have empty values. order.go has the other form of small hashes.
 
 // StoredFields is a stored set or hash without its first byte. Backups have ordinary sets and maps in this form too. Its methods walk
 // over the fields, and decode only those that they return. Arguments with fields must be sorted by name, and have no name twice.
@@ -21,14 +21,6 @@ const damaged = -1
 
 // seekStride is the distance of the fields whose names a search compares at first. Comparing takes longer than skipping.
 const seekStride = 16
-
-// OpenFields returns the fields of a stored set or hash. valid is false if it has another format.
-func OpenFields(data []byte) (s StoredFields, valid bool) {
-	if len(data) == 0 || data[0] != fieldsFormat {
-		return nil, false
-	}
-	return data[1:], true
-}
 
 // fieldAt returns the field that begins at an offset, and the offset of the next one, or damaged.
 func (s StoredFields) fieldAt(at int) (name, value []byte, next int) {
@@ -198,15 +190,6 @@ func EncodeFields(fields []types.Field) []byte {
 
 // errMalformed is the error for a stored set or hash that is empty, is cut off, or has another format.
 var errMalformed = errors.New("the contents contradict the format")
-
-// DecodeFields is StoredFields.Decode for a whole stored form.
-func DecodeFields(data []byte) ([]types.Field, error) {
-	stored, valid := OpenFields(data)
-	if !valid {
-		return nil, errMalformed
-	}
-	return stored.Decode()
-}
 
 // Decode returns at least one field, or an error. The fields share the memory of s. It does not check their order, so that a
 // value which commands refuse can still be exported.

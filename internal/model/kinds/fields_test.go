@@ -48,7 +48,7 @@ func TestFieldsBehaveLikeAMap(t *testing.T) {
 		data := EncodeFields(fieldsOf(content))
 		decoded, _ := DecodeFields(data)
 		check("DecodeFields", decoded, content)
-		stored, _ := OpenFields(data)
+		stored := StoredFields(data[1:])
 		if ordinary := NewStoredFields(fieldsOf(content)); !slices.Equal(ordinary, stored) {
 			t.Fatalf("NewStoredFields returns %q; want %q", ordinary, stored)
 		}
@@ -84,17 +84,17 @@ func TestDamagedFields(t *testing.T) {
 }
 
 func FuzzDecodeFields(f *testing.F) {
-	for _, seed := range []string{"", "\x01", "\x01\x01a\x011\x01b\x00", "\x01\x01b\x00\x01a\x00", "\x01\x05a", "\x01\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"} {
+	for _, seed := range []string{"", "\x01", "\x01\x01a\x011\x01b\x00", "\x01\x01b\x00\x01a\x00", "\x03\x01b\x00\x01a\x00", "\x01\x05a", "\x01\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		stored, _ := OpenFields(b)
-		picked, _ := stored.Pick(fieldsOf(map[string]string{"a": "", "b": ""}))
-		decoded, valid := stored.Sorted()
+		picked, _ := stored.Pick(fieldsOf(map[string]string{"b": ""}))
+		decoded, valid := stored.All()
 		if !valid {
 			return
 		}
-		if again, _ := NewStoredFields(decoded).Sorted(); !cmp.Equal(decoded, again) {
+		if again, _ := NewStoredFields(decoded).all(); !cmp.Equal(decoded, again) {
 			t.Errorf("%q becomes %q, and then %q", b, decoded, again)
 		}
 		isB := func(f types.Field) bool { return string(f.Name) == "b" }

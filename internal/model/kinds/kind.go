@@ -19,8 +19,9 @@ const (
 
 // The first bytes of the stored collections. Disks and backups have these numbers, so they must not change.
 const (
-	fieldsFormat  = 1 // a set or hash
-	membersFormat = 2 // a sorted set
+	fieldsFormat   = 1 // a set or hash, sorted by name
+	membersFormat  = 2 // a sorted set
+	insertedFormat = 3 // a small hash in another order
 )
 
 // KindOf returns the kind of a guarded value with a stored type. It needs only the first byte of the data.

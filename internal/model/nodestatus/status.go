@@ -31,6 +31,8 @@ type Status struct {
 	// Availability says whether clients of this node can read and write, and how many more nodes may fail.
 	Availability *Availability `json:"availability"`
 	Advice       Advice        `json:"advice,omitzero" public:"-"`
+	// MessageFormat is the format of messages on which the members have agreed. Features of a new release wait for its format.
+	MessageFormat uint32 `json:"message_format,omitzero" public:"-"`
 	// RemovedBy is a member that has removed this node by force. That member and this node belong to different clusters.
 	RemovedBy string `json:"removed_by,omitempty"`
 	// VotersLost means that all voters which this node knows have lost their disks. Nothing is decided until the node reaches
@@ -305,6 +307,7 @@ func Of(st telemetry.ClusterStatus, at *time.Location) Status {
 		OtherLine:         namesOf(st.OtherLine),
 		Unverified:        st.Unverified,
 		Provisional:       st.Provisional,
+		MessageFormat:     st.Decisions.Format,
 		Untrusted:         namesOf(st.Untrusted),
 		UnderReplicated:   st.UnderReplicated,
 		Reachable:         st.Reachable,

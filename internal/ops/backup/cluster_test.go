@@ -78,14 +78,19 @@ func newCluster(t testing.TB, number uint64, partitions int) *cluster {
 		addrs = append(addrs, h.Listener.Addr().String())
 		c.status.Members = append(c.status.Members, telemetry.MemberStatus{ID: id.Node(fmt.Sprint("n", i+1)), Addr: addrs[i]})
 	}
+	c.connect(t)
+	return c
+}
+
+// connect begins a command with the present status.
+func (c *cluster) connect(t testing.TB) {
 	st := c.nodestatus()
-	c.nodes = backup.NewNodes(&st, addrs[0], nodehttp.Options{}, func(line string) {
+	c.nodes = backup.NewNodes(&st, c.status.Members[0].Addr, nodehttp.Options{}, func(line string) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.said = append(c.said, line)
 	})
 	t.Cleanup(c.nodes.Close)
-	return c
 }
 
 func (c *cluster) nodestatus() nodestatus.Status { return nodestatus.Of(c.status, time.UTC) }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -50,6 +51,17 @@ func GuardedRecord(item *clientop.GuardedItem) Record {
 // Guarded returns v as the value of a guarded key, without a version.
 func (v *Value) Guarded() clientop.GuardedValue {
 	return clientop.GuardedValue{Type: cmp.Or(v.Type, types.Value), Data: v.Data, Expires: v.Expires}
+}
+
+// WithoutInsertionOrder returns a record with its fields sorted by name, if it is that of a guarded hash.
+func (r *Record) WithoutInsertionOrder() Record {
+	sorted := *r
+	if !r.Database.IsOrdinary() && len(r.Values) > 0 {
+		v := r.Values[0]
+		v.Data = kinds.WithoutInsertionOrder(v.Type, v.Data)
+		sorted.Values = []Value{v}
+	}
+	return sorted
 }
 
 // HasGuarded reports whether a block names guarded keys, which need a newer format than ordinary ones.

@@ -18,8 +18,10 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -274,4 +276,26 @@ func TestOlderProgramsGetNoPartialBackup(t *testing.T) {
 	if body, err := io.ReadAll(answer.Body); err != nil || !strings.Contains(string(body), "the cluster has guarded keys, which this program cannot back up") {
 		t.Errorf("the answer is %d %q, %v", answer.StatusCode, body, err)
 	}
+}
+
+func TestHashKeepsItsOrderOnceTheMembersHaveAgreed(t *testing.T) {
+	fields := []types.Field{{Name: []byte("z")}, {Name: []byte("a")}}
+	inserted := kinds.EncodeHash(fields)
+	from, to := newCluster(t, 1, 2), newCluster(t, 2, 2)
+	from.putGuarded(1, "hash", clientop.GuardedValue{Type: types.Map, Data: inserted})
+	path := filepath.Join(t.TempDir(), "all")
+	from.take(path)
+	restore := func(replace bool, written uint64, want []byte) {
+		t.Helper()
+		result := to.restore(&backup.RestoreOptions{Paths: []string{path}, Replace: replace})
+		if got := to.guarded[guardedKey(1, "hash")].Data; result.Written != written || result.Different > 0 || !bytes.Equal(got, want) {
+			t.Fatalf("the result is %+v, and the hash %q; want %q", result, got, want)
+		}
+	}
+	sorted := kinds.EncodeFields(kinds.SortFields(fields))
+	restore(false, 1, sorted)
+	to.status.Decisions.Format = uint32(core.FormatInsertionOrder)
+	to.connect(t)
+	restore(false, 0, sorted)
+	restore(true, 1, inserted)
 }

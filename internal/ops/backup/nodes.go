@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 )
@@ -36,6 +37,7 @@ type Nodes struct {
 	cluster        string
 	datacentre     string // empty if all nodes share one set of replicas
 	highestVersion uint64
+	format         core.Format // on which the members have agreed; 0: an older release does not tell
 	Database0      nodestatus.RedisDatabase0
 
 	// Partial lets a backup or an export accept partitions of which too few filled owners answer.
@@ -71,6 +73,7 @@ func NewNodes(st *nodestatus.Status, addr string, o nodehttp.Options, say func(s
 	n := &Nodes{
 		client: nodehttp.New(o), all: []*node{{addr: addr}}, say: say,
 		cluster: st.Cluster, datacentre: st.Home(), highestVersion: highestVersionOf(st), Database0: st.RedisDatabase0,
+		format: core.Format(st.MessageFormat),
 	}
 	for _, m := range st.Members {
 		// A node that is joining has no partitions yet, but will soon.

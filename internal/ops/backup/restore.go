@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -212,6 +213,9 @@ func (r *restoring) batches(records iter.Seq[Record]) iter.Seq[batch] {
 		for rec := range records {
 			if !r.selects(&rec) {
 				continue
+			}
+			if r.Nodes.format < core.FormatInsertionOrder { // a node of an older release would store a hash that it cannot read
+				rec = rec.WithoutInsertionOrder()
 			}
 			n := rec.Size() + rec.Key.Len()
 			if len(next) == maxKeys || len(next) > 0 && size+n > maxBytes {

@@ -135,6 +135,9 @@ func TestAnyRecordSurvives(t *testing.T) {
 				if !r.Database.IsOrdinary() {
 					v.Data = kinds.EncodeFields(fields)
 				}
+				if !r.Database.IsOrdinary() && typ == types.Map {
+					v.Data = kinds.EncodeHash(rapid.Permutation(fields).Draw(t, "order"))
+				}
 			}
 			r.Values = append(r.Values, v)
 		}

@@ -24,7 +24,7 @@ func TestAmbiguousTables(t *testing.T) {
 		{"Id,ID\n1,A7", "line 1", "--key", Mapping{Key: "{ID}", Value: "{Id}"}, `{"key":"A7","value":"1"}`},
 		{`{"Id":1,"ID":"A7"}`, "line 1", "--key", Mapping{Key: "{ID}", Value: "{Id}"}, `{"key":"A7","value":"1"}`},
 		{"Id, as printed;Id\nDoe, J;j", "line 1", "--separator", Mapping{Separator: ';', Value: "x"}, `{"key":"j","value":"x"}`},
-		{",Id\nAnn,1", "line 2", "--first-column", Mapping{FirstColumn: "Name"}, ann},
+		{",Id\nAnn,1", "line 2", "--first-column", Mapping{FirstColumn: "Name"}, `{"fields":{"Name":"Ann","Id":"1"},"key":"1"}`},
 		{",Id,Name\nfirst,1,Ann", "line 2", "--first-column -", Mapping{FirstColumn: OmitColumn}, ann},
 	} {
 		got := convert(tt.file, Mapping{Key: "{id}", Map: true})

@@ -2,7 +2,6 @@ package jsonl
 
 import (
 	"bytes"
-	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"time"
@@ -32,16 +31,16 @@ type line struct {
 
 // content is a value, a set, a map or a sorted set.
 type content struct {
-	Value         *string           `json:"value,omitempty"`
-	ValueBase64   []byte            `json:"value_base64,omitempty"`
-	Members       []string          `json:"members,omitempty"`
-	MembersBase64 [][]byte          `json:"members_base64,omitempty"`
-	Fields        map[string]string `json:"fields,omitempty"`
-	FieldsBase64  map[string][]byte `json:"fields_base64,omitempty"`
-	Scores        map[string]score  `json:"scores,omitempty"`
-	ScoresBase64  map[string]score  `json:"scores_base64,omitempty"`
-	Expires       time.Time         `json:"expires,omitzero"`
-	Timestamp     time.Time         `json:"timestamp,omitzero"`
+	Value         *string          `json:"value,omitempty"`
+	ValueBase64   []byte           `json:"value_base64,omitempty"`
+	Members       []string         `json:"members,omitempty"`
+	MembersBase64 [][]byte         `json:"members_base64,omitempty"`
+	Fields        textFields       `json:"fields,omitempty"`
+	FieldsBase64  textFields       `json:"fields_base64,omitempty"`
+	Scores        map[string]score `json:"scores,omitempty"`
+	ScoresBase64  map[string]score `json:"scores_base64,omitempty"`
+	Expires       time.Time        `json:"expires,omitzero"`
+	Timestamp     time.Time        `json:"timestamp,omitzero"`
 }
 
 // encode returns the line for a record that has values.
@@ -81,7 +80,7 @@ func (c *content) fill(database kvstore.Database, v *backup.Value) error {
 		return nil
 	}
 	fields, err := v.Fields()
-	c.fillFields(v.Type, fields)
+	c.fillFields(v.Type, fields, false)
 	return err
 }
 
@@ -92,7 +91,7 @@ func (c *content) fillGuarded(v clientop.GuardedValue) error {
 		c.fillValue(v.Data)
 	case kinds.Set, kinds.Hash:
 		fields, err := kinds.DecodeFields(v.Data)
-		c.fillFields(v.Type, fields)
+		c.fillFields(v.Type, fields, kinds.HasInsertionOrder(v.Type, v.Data))
 		return err
 	case kinds.SortedSet:
 		return c.fillScores(v.Data)
@@ -106,23 +105,6 @@ func (c *content) fillValue(data []byte) {
 		c.Value = new(string(data))
 	} else {
 		c.ValueBase64 = data
-	}
-}
-
-// fillFields sets c to a set or map.
-func (c *content) fillFields(typ types.Type, fields []types.Field) {
-	c.Fields, c.FieldsBase64 = map[string]string{}, map[string][]byte{}
-	for _, f := range fields {
-		switch isText := utf8.Valid(f.Name) && utf8.Valid(f.Value); {
-		case typ == types.Set && isText:
-			c.Members = append(c.Members, string(f.Name))
-		case typ == types.Set:
-			c.MembersBase64 = append(c.MembersBase64, f.Name)
-		case isText:
-			c.Fields[string(f.Name)] = string(f.Value)
-		default:
-			c.FieldsBase64[base64.StdEncoding.EncodeToString(f.Name)] = f.Value
-		}
 	}
 }
 

@@ -1,7 +1,6 @@
 package jsonl
 
 import (
-	"bytes"
 	"encoding/json"
 	"math"
 	"slices"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
@@ -31,6 +29,8 @@ type parser struct {
 	row    *[]byte            // the sort key, if the object has one
 	origin origin
 	tally  tally // of this line
+	// fieldObjects counts fields and fields_base64.
+	fieldObjects int
 	// hasDatedSibling is true if a sibling has a timestamp.
 	hasDatedSibling bool
 }
@@ -141,6 +141,7 @@ func (p *parser) readValueField(v *backup.Value, name string, token json.Token) 
 		p.array(name, token, func(member json.Token) { p.addField(v.Type, p.content("an element of "+name, member), nil) })
 	case "fields", "fields_base64":
 		v.Type = types.Map
+		p.fieldObjects++
 		p.object(name, token, func(field string, value json.Token) {
 			if value != nil {
 				p.addField(v.Type, p.bytes("a name in "+name, field), p.content("a value in "+name, value))
@@ -181,13 +182,6 @@ func (p *parser) readSibling(first json.Token) {
 		v.Data, p.fields = p.encodeFields(v.Type), nil
 	}
 	p.record.Values = append(p.record.Values, v)
-}
-
-func (p *parser) addField(typ types.Type, name, value []byte) {
-	if len(p.fields) == clientop.MaxGuardedEntries { // the line may name its database later
-		p.failf("the %s has more than %d members or fields; use several keys", typ, clientop.MaxGuardedEntries)
-	}
-	p.fields = append(p.fields, types.Field{Name: name, Value: value})
 }
 
 // completeRow turns the key into the name of a collection.
@@ -235,33 +229,6 @@ func (p *parser) complete() {
 	if r.Size() > id.MaxSetBytes {
 		p.failf("its values have more than %d bytes", id.MaxSetBytes)
 	}
-}
-
-// encodeFields checks and encodes the set or map.
-func (p *parser) encodeFields(typ types.Type) []byte {
-	if len(p.fields) == 0 {
-		p.failf("the %s is empty, and such a key does not exist; remove the line", typ)
-	}
-	if p.record.Database.IsOrdinary() && len(p.fields) > types.MaxFields {
-		p.failf("the %s has more than %d members or fields; use several keys, or add db for a guarded key", typ, types.MaxFields)
-	}
-	slices.SortFunc(p.fields, func(a, b types.Field) int { return bytes.Compare(a.Name, b.Name) })
-	unique := slices.CompactFunc(p.fields, func(a, b types.Field) bool {
-		same := bytes.Equal(a.Name, b.Name)
-		if same && typ == types.Map {
-			p.failf("the field %s occurs twice", quote(string(a.Name)))
-		}
-		return same
-	})
-	for _, f := range unique {
-		if p.record.Database.IsOrdinary() && len(f.Name) > id.MaxKeyBytes {
-			p.failf("a member or the name of a field has %d bytes; at most %d are allowed", len(f.Name), id.MaxKeyBytes)
-		}
-	}
-	if p.record.Database.IsOrdinary() {
-		return kinds.NewStoredFields(unique)
-	}
-	return kinds.EncodeFields(unique)
 }
 
 // number returns an integer from 0 to most, which may be in quotes.

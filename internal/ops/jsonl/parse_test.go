@@ -40,6 +40,9 @@ var goodLines = [][2]string{
 	},
 	{`{"key":"a","members_base64":["/w==","eQ=="],"members":["y",1,""]}`, `{"key":"a","members":["","1","y"],"members_base64":["/w=="],` + stamp + `}`},
 	{`{"key":"a","fields":{"n":1,"key":""},"fields_base64":{"eA==":"/w=="}}`, `{"key":"a","fields":{"key":"","n":"1"},"fields_base64":{"eA==":"/w=="},` + stamp + `}`},
+	{`{"key":"a","db":1,"fields":{"z":1,"<":2}}`, `{"key":"a","db":1,"fields":{"z":"1","<":"2"}}`},
+	{`{"key":"a","db":1,"fields_base64":{"eg==":"/w==","YQ==":""}}`, `{"key":"a","db":1,"fields_base64":{"eg==":"/w==","YQ==":""}}`},
+	{`{"key":"a","db":1,"fields":{"z":1,"y":2},"fields_base64":{"YQ==":"/w=="}}`, `{"key":"a","db":1,"fields":{"y":"2","z":"1"},"fields_base64":{"YQ==":"/w=="}}`},
 	{`{"key":"a","members":["x"],"version":4611686018427387903,"db":"15"}`, `{"key":"a","db":15,"members":["x"],"version":"4611686018427387903"}`},
 	{
 		`{"key":"a","db":1,"scores":{"x":0.1,"y":"-inf","z":"1e300"},"scores_base64":{"/w==":"Infinity"}}`,

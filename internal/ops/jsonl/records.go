@@ -74,7 +74,7 @@ func (m *Mapping) line(object []byte) ([]byte, error) {
 	}
 	switch {
 	case m.Map:
-		fields["fields"] = r.texts
+		fields["fields"] = r.textFields()
 	case m.Value != "":
 		fields["value"] = m.Value.fill(r.field)
 	default:
@@ -92,6 +92,17 @@ func (m *Mapping) line(object []byte) ([]byte, error) {
 		return nil, r.err
 	}
 	return []byte(jsonOf(fields)), nil
+}
+
+// textFields returns the fields that are not null, in their order.
+func (r *record) textFields() textFields {
+	fields := textFields{}
+	for _, name := range r.names {
+		if text, found := r.texts[name]; found {
+			fields = append(fields, textField{name, text})
+		}
+	}
+	return fields
 }
 
 // field returns the text of a field, which is empty for null.

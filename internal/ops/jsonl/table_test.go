@@ -67,16 +67,16 @@ func TestDumps(t *testing.T) {
 		format     Format
 		rows, want string // want is the beginning of the result
 	}{
-		{Postgres, "1\t\\N\n\\.\n2\t", null + `{"fields":{"a":"",`},
+		{Postgres, "1\t\\N\n\\.\n2\t", null + `{"fields":{"id":"2","a":""}`},
 		{Postgres, " \n\t\n1\t\\N", null},
-		{Postgres, "1\tNULL", `{"fields":{"a":"NULL",`},
+		{Postgres, "1\tNULL", `{"fields":{"id":"1","a":"NULL"}`},
 		{Postgres, "\\N\t\\N", `line 2: the field "id" is empty`},
 		{Postgres, "1\tC:\\dir", `line 2: a backslash precedes "d"`},
 		{Postgres, "1\t\\Nx", `line 2: a backslash precedes "N"`},
 		{Postgres, "1\tx\ty", `line 2: column 3 has "y", but no name in the header; write a tab`},
 		{MySQL, "1\tNULL\n1\tNULL", "warning: line 2: " + doubtNull + "\n" + null + null},
 		{MySQL, "NULL\tx", "warning: line 2: " + doubtNull + "\nline 2: the field \"id\" is empty"},
-		{MySQL, "1\tx\\\ny\n2\t\xff", `{"fields":{"a":"x\ny","id":"1"},"key":"1"}line 4: column 2 is not UTF-8`},
+		{MySQL, "1\tx\\\ny\n2\t\xff", `{"fields":{"id":"1","a":"x\ny"},"key":"1"}line 4: column 2 is not UTF-8`},
 		{"", "1\t\\N", "line 2: " + mayBeEscape},
 		{"", "1\tNULL", "line 2: " + mayBeEscape},
 		{"", "1\tx\\ny", "line 2: " + mayBeEscape},

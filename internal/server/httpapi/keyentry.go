@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -83,7 +84,8 @@ func (s *Server) applyEntryChange(key []byte, v *clientop.GuardedValue, change *
 	if line != "" {
 		return none, rules.Invalidf("%s", strings.TrimPrefix(line, "ERR "))
 	}
-	changed, reply := command.Apply(*v, exec.Env{Now: time.Now().UnixNano(), MaxBytes: s.Limits.MaxValueBytes})
+	agreed := core.Format(s.Backend.Status().Decisions.Format)
+	changed, reply := command.Apply(*v, exec.Env{Now: time.Now().UnixNano(), MaxBytes: s.Limits.MaxValueBytes, Agreed: agreed})
 	if reply.Kind == exec.KindError {
 		return none, rules.Invalidf("%s", strings.TrimPrefix(string(reply.Data), "ERR "))
 	}

@@ -50,6 +50,7 @@ func (a *Addition) apply(v clientop.GuardedValue, _ exec.Env) (clientop.GuardedV
 	a.applied = true
 	v.Type = types.Value
 	v.Data = strconv.AppendInt(nil, number, 10)
+	v.FromRedis = false
 	v.Version = 0 // marks the value as changed
 	if lifetime := &a.write.Value; lifetime.Expires != 0 {
 		v.Expires = lifetime.Expires

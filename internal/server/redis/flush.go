@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -9,9 +10,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/server/auditlog"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -31,15 +34,30 @@ const (
 	flushIdlePause = 2 * time.Second
 )
 
+// These errors end a flush of database 1, which Redis clients share with locks and with the other interfaces.
+var (
+	errOtherValues = errors.New("FLUSHDB has deleted what Redis clients have written, but database 1 still has values from other interfaces, " +
+		"from a restore or import, or from release 0.10 or older; delete these with DEL, or keep the cache in a database from 2 to 15")
+	errWritersUnknown = errors.New("FLUSHDB is not supported in database 1 until the members have agreed on the message format of this release; " +
+		"finish the upgrade, or keep the cache in a database from 2 to 15")
+)
+
 // flushDB replies when all keys are deleted, also with ASYNC: in Redis no later command sees them. It goes on if the client disconnects.
 func flushDB(c *call, args [][]byte) {
 	switch {
 	case len(args) > 2, len(args) == 2 && !syntax.Is(args[1], "sync") && !syntax.Is(args[1], "async"):
 		c.fail(syntax.ErrSyntax)
-	case c.allows(c.session.server.needs.write.In(c.database), ""):
+	case !c.allows(c.session.server.needs.write.In(c.database), ""):
+	case c.sharesDatabase() && c.session.server.Runner.Agreed() < core.FormatFromRedis:
+		// No value records its writer yet, and nodes of the older release do not know the condition of the deletes.
+		c.unsupported(refusal.Flush, refusal.Loud+" "+errWritersUnknown.Error())
+	default:
 		c.inBackground(c.awaitFlush)
 	}
 }
+
+// sharesDatabase reports whether the call's database is the one that locks and the other interfaces use by default.
+func (c *call) sharesDatabase() bool { return c.database == kvstore.DefaultDatabase }
 
 // awaitFlush waits for a flush that begins after the call.
 func (c *call) awaitFlush() {
@@ -48,9 +66,14 @@ func (c *call) awaitFlush() {
 	queue := &c.session.server.flushes[c.database]
 	backend := c.newObservedBackend()
 	err := queue.share(func() error { return c.flush(context.WithoutCancel(c.session.ctx), backend) })
-	if err == nil {
+	switch {
+	case err == nil:
 		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Done, "", "database", c.database)
-	} else {
+	case errors.Is(err, errOtherValues):
+		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Done, err.Error(), "database", c.database)
+		c.countRefusal(c.command.Name, refusal.Flush) // frameworks ignore the reply, so the operator must hear of it
+		c.fail(refusal.Loud + " " + err.Error())
+	default:
 		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Unknown, err.Error(), "database", c.database)
 		c.failWith(clientop.OpGuardedList, contract.CodeTimeout, fmt.Sprintf("ERR FLUSHDB has not deleted all keys (%v); send it again", err))
 	}
@@ -117,8 +140,14 @@ func (c *call) flush(ctx context.Context, backend rules.Backend) error {
 	for {
 		began := time.Now()
 		var pass flushPass
-		if err := c.flushOnce(ctx, backend, &pass); err != nil || !pass.lacksSpace.Load() {
+		switch err := c.flushOnce(ctx, backend, &pass); {
+		case err != nil:
 			return err
+		case pass.lacksSpace.Load():
+		case pass.hasKept.Load():
+			return errOtherValues
+		default:
+			return nil
 		}
 		// The tombstones of small values have used up the reserve of a full disk. Their removal frees more than they took.
 		pause := flushPause
@@ -137,17 +166,20 @@ func (c *call) flush(ctx context.Context, backend rules.Backend) error {
 }
 
 // flushPass is the result of one pass over the keys.
-type flushPass struct{ hasDeleted, lacksSpace atomic.Bool }
+type flushPass struct{ hasDeleted, hasKept, lacksSpace atomic.Bool }
 
 // flushOnce deletes the keys page by page. It skips those that lack the space for a tombstone, because later ones may free some.
 func (c *call) flushOnce(ctx context.Context, backend rules.Backend, pass *flushPass) error {
-	q := rules.KeysQuery{Database: c.database, Timeout: rules.KeysTimeout, ForDelete: true}
+	q := rules.KeysQuery{Database: c.database, Timeout: rules.KeysTimeout, ForDelete: true, OnlyFromRedis: c.sharesDatabase()}
 	for {
 		var page rules.KeysPage
 		listed, err := c.retryForFlush(pass, func() (r clientop.Result, err error) {
 			page, r, err = rules.ListKeys(ctx, backend, q)
 			return r, err
 		})
+		if page.LeftOut {
+			pass.hasKept.Store(true)
+		}
 		if listed {
 			err = c.deleteAll(ctx, backend, page.Keys, pass)
 		}
@@ -158,7 +190,7 @@ func (c *call) flushOnce(ctx context.Context, backend rules.Backend, pass *flush
 	}
 }
 
-// deleteAll deletes keys without a condition. With one, a concurrent EXPIRE would save the old content of its key.
+// deleteAll deletes keys whatever their versions are. Otherwise a concurrent EXPIRE would save the old content of its key.
 func (c *call) deleteAll(ctx context.Context, backend rules.Backend, keys [][]byte, pass *flushPass) error {
 	deletes, failed := errgroup.WithContext(ctx)
 	deletes.SetLimit(maxFlushDeletes)
@@ -167,7 +199,7 @@ func (c *call) deleteAll(ctx context.Context, backend rules.Backend, keys [][]by
 			break
 		}
 		deletes.Go(func() error {
-			deleted, err := c.retryForFlush(pass, func() (clientop.Result, error) { return c.deleteGuarded(ctx, backend, key), nil })
+			deleted, err := c.retryForFlush(pass, func() (clientop.Result, error) { return c.deleteGuarded(ctx, backend, key, pass), nil })
 			if deleted {
 				pass.hasDeleted.Store(true)
 			}
@@ -177,14 +209,24 @@ func (c *call) deleteAll(ctx context.Context, backend rules.Backend, keys [][]by
 	return deletes.Wait()
 }
 
-func (c *call) deleteGuarded(ctx context.Context, backend rules.Backend, key []byte) clientop.Result {
+func (c *call) deleteGuarded(ctx context.Context, backend rules.Backend, key []byte, pass *flushPass) clientop.Result {
 	s := c.session.server
 	q := &clientop.Request{Op: clientop.OpGuardedWrite, Key: kvstore.NewKey(key), Guarded: &clientop.Guarded{Database: c.database}}
 	q.Connection = c.connection()
 	q.Background = true
+	if c.sharesDatabase() {
+		q.Guarded.Write.If = clientop.IfFromRedis // another interface may have written the key since the list
+	}
 	r := backend.Do(ctx, q, s.Limits.DefaultTimeout(q))
 	if r.Code == contract.CodeOK {
 		s.flushes[c.database].copies.Store(int64(max(1, r.Acknowledged)))
+	}
+	if r.Code == contract.CodeConditionFailed {
+		// A Redis client may have written the key since the condition has failed. Its value came after the flush.
+		if r.Guarded.Exists() && !r.Guarded.FromRedis {
+			pass.hasKept.Store(true)
+		}
+		r.Code = contract.CodeOK
 	}
 	return r
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/runner"
 )
 
 // withLayout is a stepper whose node has a layout, which lists need.
@@ -49,6 +51,31 @@ func TestFlushDeletesTheKeysOfAllPages(t *testing.T) {
 		b.answer(list, clientop.Result{Code: contract.CodeOK, GuardedPage: &clientop.GuardedPage{Done: true}})
 		b.wantReply("+OK")
 	})
+}
+
+func TestFlushOfDatabase1WaitsForTheAgreement(t *testing.T) {
+	withOnePartition(t, func(b *stepper) {
+		b.ask("SELECT 1", "+OK")
+		b.ask("FLUSHDB", "-UNSUPPORTED "+errWritersUnknown.Error())
+	})
+}
+
+// A lock can be taken between the list and the delete of its key.
+func TestFlushOfDatabase1ReportsAValueThatHasChangedItsWriter(t *testing.T) {
+	for want, found := range map[string]clientop.GuardedValue{
+		"-UNSUPPORTED " + errOtherValues.Error(): {Type: types.Value, Version: 2},
+		"+OK":                                    {},
+	} {
+		withOnePartition(t, func(b *stepper) {
+			b.server.Runner = runner.New(runner.Options{Backend: b, Agreed: func() core.Format { return core.FormatFromRedis }})
+			b.ask("SELECT 1", "+OK")
+			b.send("FLUSHDB")
+			item := clientop.GuardedItem{Key: kvstore.NewGuardedKey(1, kvstore.NewKey("k")), Value: clientop.GuardedValue{FromRedis: true}}
+			b.answer("guarded_list ", clientop.Result{Code: contract.CodeOK, GuardedPage: &clientop.GuardedPage{Items: []clientop.GuardedItem{item}, Done: true}})
+			b.answer("guarded_write k", clientop.Result{Code: contract.CodeConditionFailed, Guarded: &found})
+			b.wantReply(want)
+		})
+	}
 }
 
 func TestScanFailsIfATypeCannotBeRead(t *testing.T) {

@@ -43,7 +43,7 @@ func drawCommand(rng *rand.Rand, soon int64) string {
 		"MSET k 1 k $value|SETEX k 0 v|DEL k|UNLINK k|GETDEL k|GETEX k|GETEX k PERSIST|GETEX k EXAT $time|EXPIREAT k $time $if $order|" +
 		"PEXPIREAT k $time000 $order|PERSIST k|INCR k|DECR k|INCRBY k $value|DECRBY k $value|SADD k $name|SREM k $name|SREM k a b|" +
 		"HSET k $name $value|HMSET k a 1 $name 2|HSET k a 1 b|HSETNX k $name $value|HDEL k $name|HINCRBY k $name $value|" +
-		"GET k|HGETALL k|SCARD k|EXISTS k|EXPIRETIME k|DEL k"))
+		"GET k|HMGET k a b|HLEN k|SCARD k|EXISTS k|EXPIRETIME k|DEL k"))
 }
 
 // In database 0 the owner executes steps, and another node computes the replies. Both must agree with database 1, where one
@@ -56,7 +56,7 @@ func TestTransactionsAsInDatabase1(t *testing.T) {
 		guarded.want("+OK", "SELECT", "1")
 		rng, soon := rand.New(rand.NewPCG(1, 2)), time.Now().Add(time.Hour).Unix()
 		for range long.Or(1500, 400) {
-			commands := []string{"GET k", "SMEMBERS k", "HGETALL k", "EXPIRETIME k"} // what the previous transaction has stored
+			commands := []string{"GET k", "SMEMBERS k", "HMGET k a b", "EXPIRETIME k"} // what the previous transaction has stored
 			for range 1 + rng.IntN(4) {
 				command := drawCommand(rng, soon)
 				if rng.IntN(10) == 0 {

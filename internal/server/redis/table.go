@@ -70,7 +70,7 @@ func (k *catalogue) tableOf(database kvstore.Database, localConditions bool) map
 }
 
 // find returns a command as the databases with the most commands have it, or nil.
-func (k *catalogue) find(name string) *command { return k.tables[commands.Caches][name] }
+func (k *catalogue) find(name string) *command { return k.tables[commands.Guarded][name] }
 
 // directHandlers returns the handlers of the commands that package exec lacks, and of those that database 100 runs without a job.
 func directHandlers() map[string]handler {

@@ -23,7 +23,7 @@ func (k *catalogue) whyRefused(name string, args [][]byte) refusal.Reason {
 	case cmd == nil:
 		return refusal.NoCommand
 	default:
-		return cmd.Where.Reason()
+		return cmd.Reason()
 	}
 }
 

@@ -51,9 +51,9 @@ func TestOperatorSeesRefusals(t *testing.T) {
 		var c *client
 		for _, n := range nodes[1:] {
 			c = connectGuarded(t, n)
-			c.play([]step{{"FLUSHDB", "-UNSUPPORTED …"}, {"private", "-ERR …"}, {`EVAL "redis.pcall('keys', 'private') return 1" 1 k`, ":1"}})
+			c.play([]step{{"FLUSHALL", "-UNSUPPORTED …"}, {"private", "-ERR …"}, {`EVAL "redis.pcall('keys', 'private') return 1" 1 k`, ":1"}})
 		}
-		pages := wantInPage(t, nodes[0], "/v1/status?all=true", `"command":"FLUSHDB","reason":"flush","helps":"database"`, `"count":2`) +
+		pages := wantInPage(t, nodes[0], "/v1/status?all=true", `"command":"FLUSHALL","reason":"no_command","helps":"nothing"`, `"count":2`) +
 			wantInPage(t, nodes[0], "/v1/overview", "the Redis command KEYS was refused 1 time", c.conn.LocalAddr().String()+" in database 1") +
 			wantInPage(t, nodes[2], "/metrics", `dynamo_redis_refused_total{command="KEYS",helps="nothing",reason="in_script"} 1`)
 		if strings.Contains(strings.ToLower(pages), "private") {
@@ -72,7 +72,7 @@ func refusalCases() map[string][]string {
 		"CLIENT MAINT_NOTIFICATIONS on; CLUSTER INFO; SET a; INCRBY a x": {""},
 		"SET a 1 NX":                  {"SET needs_conditions", ""},
 		"ZADD z 1 a":                  {"ZADD needs_guarded_keys", "ZADD needs_guarded_keys", ""},
-		"FLUSHDB":                     {"FLUSHDB flush", "FLUSHDB flush", "FLUSHDB flush", ""},
+		"FLUSHDB":                     {"FLUSHDB flush", "FLUSHDB flush", ""},
 		"MULTI; lpush a b; EXEC":      {"LPUSH no_command"},
 		"JSON.SET a":                  {"JSON.* no_command"},
 		"JSON.GET":                    {"JSON.* inspection"},

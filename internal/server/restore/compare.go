@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 )
 
@@ -39,9 +40,11 @@ func distinct(values []backup.Value) []backup.Value {
 	return slices.CompactFunc(slices.SortedFunc(slices.Values(values), order), func(a, b backup.Value) bool { return order(a, b) == 0 })
 }
 
-// compareGuarded is compare for a guarded key. Its version does not matter.
+// compareGuarded is compare for a guarded key. Its version does not matter. Neither does the order of a hash, which a restore
+// during an upgrade cannot keep.
 func compareGuarded(stored *clientop.GuardedValue, r *backup.Record) fate {
-	has, want := backup.Value{Type: stored.Type, Data: stored.Data, Expires: stored.Expires}, r.Values[0]
+	has := backup.Value{Type: stored.Type, Data: kinds.WithoutInsertionOrder(stored.Type, stored.Data), Expires: stored.Expires}
+	want := r.WithoutInsertionOrder().Values[0]
 	want.Type = want.Guarded().Type
 	return compare([]backup.Value{has}, []backup.Value{want})
 }

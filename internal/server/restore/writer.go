@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -243,7 +244,7 @@ func (w *Writer) restoreGuarded(ctx context.Context, r *backup.Record) (fate, *r
 		return 0, err
 	}
 	kept := compareGuarded(stored, r)
-	isRestored := kept == present && stored.Version >= r.Digest
+	isRestored := kept == present && stored.Version >= r.Digest && bytes.Equal(stored.Data, r.Values[0].Data)
 	switch {
 	case stored.Exists() && (!w.Replace || isRestored):
 		return kept, nil

@@ -62,6 +62,8 @@ type KeysQuery struct {
 	Private bool
 	// ForDelete is as in clientop.Guarded.
 	ForDelete bool
+	// OnlyFromRedis leaves out the guarded values that no Redis client has written.
+	OnlyFromRedis bool
 }
 
 // Op returns the operation of the query's requests.
@@ -81,6 +83,7 @@ type KeysPage struct {
 	Keys     [][]byte
 	Contents []Content // one for each key, if the query has asked for values
 	Cursor   string    // for the next page; empty: this is the last one
+	LeftOut  bool      // KeysQuery.OnlyFromRedis has left out a key
 }
 
 // SizeAt returns the bytes of a key and its content.
@@ -278,6 +281,7 @@ func (w *walk) ahead(all room, read int) int {
 // add adds the keys of a stretch to the page. If they do not all fit, the stretch ends with the last one
 // that does, or at the beginning of its partition.
 func (w *walk) add(out *KeysPage, s *stretch) {
+	out.LeftOut = out.LeftOut || s.LeftOut
 	for i, key := range s.Keys {
 		size := s.SizeAt(i)
 		if w.room.isFull() || w.query.Values && size > w.room.bytes && len(out.Keys) > 0 {
@@ -382,6 +386,10 @@ func (w *walk) readGuarded(ctx context.Context, q *clientop.Request, s *stretch)
 	}
 	page := s.result.GuardedPage
 	for i := range page.Items {
+		if w.query.OnlyFromRedis && !page.Items[i].Value.FromRedis {
+			s.LeftOut = true
+			continue
+		}
 		if s.Keys = append(s.Keys, page.Items[i].Key.Bytes()); w.query.Values {
 			s.Contents = append(s.Contents, guardedContentOf(&page.Items[i].Value))
 		}

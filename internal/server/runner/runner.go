@@ -134,6 +134,9 @@ func (r *Runner) ApplyWithoutKey(c exec.Command) exec.Reply {
 	return r.options.ApplyWithoutKey(r.now(), r.random, c)
 }
 
+// Agreed returns the format that the jobs may use.
+func (r *Runner) Agreed() core.Format { return r.options.AgreedFormat() }
+
 // Measure returns how long a job took, and why. Only its Done may call it.
 func (r *Runner) Measure(j *schedule.Job) clientop.Measured { return j.Measure(r.mono()) }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -154,6 +155,7 @@ type guardedCall struct {
 	began, deadline time.Duration
 	ended           time.Duration // 0: the client still waits
 	onlyExpiry      bool          // the write keeps the value
+	byRedis         bool          // after the agreement on its format, it writes as a Redis client, or deletes as FLUSHDB
 	answered        bool
 	failed          bool                  // the node has answered without a result
 	copies          map[*core.Propose]int // how often each message with the write has arrived, minus 1
@@ -278,6 +280,7 @@ func (g *guardedRun) drawCall(rng *rand.Rand, k *guardedKey, seen clientop.Guard
 	default:
 		call.write = clientop.GuardedWrite{If: pick(rng, clientop.Always, clientop.IfExists)}
 	}
+	call.byRedis = k.database == kvstore.DefaultDatabase && !call.onlyExpiry && rng.IntN(2) == 0
 	switch w := &call.write; {
 	case !w.Value.Exists() && !call.onlyExpiry:
 	case !call.onlyExpiry && rng.IntN(2000) == 0: // as a restore does
@@ -317,6 +320,9 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 		if call.gen = p.gen; call.lifetime != 0 {
 			call.write.Value.Expires = int64(w.wall(p) + call.lifetime)
 		}
+		if call.byRedis && p.agreed >= core.FormatFromRedis {
+			call.actAsRedis()
+		}
 		q := &clientop.Request{
 			Req: clientop.ID(number), Op: call.op, Key: call.key.name, Guarded: &clientop.Guarded{Database: call.key.database, Write: call.write},
 			Options: clientop.Options{OnlyExpiry: call.onlyExpiry}, Arrived: w.mono(p), Deadline: w.mono(p) + timeout,
@@ -335,6 +341,29 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 	})
 }
 
+// actAsRedis lets a write record that it is from a Redis client, and lets a delete without a version spare other values.
+func (c *guardedCall) actAsRedis() {
+	if c.write.Value.Exists() {
+		c.write.Value.FromRedis = true
+	} else if c.op == clientop.OpGuardedWrite && c.write.If != clientop.IfVersion {
+		c.write.If = clientop.IfFromRedis
+	}
+}
+
+// checkFormat checks that a write has nothing that a member's release could not read.
+func (g *guardedRun) checkFormat(p *process, write *clientop.GuardedWrite) {
+	var needed core.Format
+	if write.Value.FromRedis || write.If == clientop.IfFromRedis {
+		needed = core.FormatFromRedis
+	}
+	if kinds.HasInsertionOrder(write.Value.Type, write.Value.Data) {
+		needed = max(needed, core.FormatInsertionOrder)
+	}
+	if needed != 0 && !slices.ContainsFunc(g.w.nodes, func(other *process) bool { return other.agreed >= needed }) {
+		g.w.fail("format", "%v writes a value of format %d before the members have agreed on it", p.id, needed)
+	}
+}
+
 // submit gives a request to a shard, and notes how the nodes will name it.
 func (g *guardedRun) submit(p *process, l *loop, now core.Now, q *clientop.Request) {
 	before, call := l.shard.GuardedSerial(), g.calls[q.Req]
@@ -344,6 +373,7 @@ func (g *guardedRun) submit(p *process, l *loop, now core.Now, q *clientop.Reque
 		l.out.Replies = append(l.out.Replies, clientop.Reply{Request: q, Result: clientop.NotExecuted(contract.CodeNotReady)})
 		return
 	}
+	g.checkFormat(p, &q.Guarded.Write)
 	q.Connection = g.w.connectionOf(q.Req)
 	l.shard.Submit(now, q, &l.out)
 	for serial := before + 1; serial <= l.shard.GuardedSerial(); serial++ {

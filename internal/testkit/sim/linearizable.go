@@ -17,11 +17,12 @@ const maxJudgeSteps = 2_000_000
 
 // register is the model of a guarded key.
 type register struct {
-	data    string // empty: the key does not exist
-	version uint64 // of the latest write, also of a delete
-	expires int64
-	lasts   time.Duration // until when a value with a TTL lasts at least; 0: it has none
-	over    bool          // the history has ended, and writes with an unknown outcome have no effect any more
+	data      string // empty: the key does not exist
+	version   uint64 // of the latest write, also of a delete
+	expires   int64
+	fromRedis bool
+	lasts     time.Duration // until when a value with a TTL lasts at least; 0: it has none
+	over      bool          // the history has ended, and writes with an unknown outcome have no effect any more
 
 	evictable time.Duration // from when an eviction may delete the value; 0: no owner has tried to evict it
 }
@@ -221,14 +222,14 @@ func (r register) apply(e *effect, version writtenVersion, slack time.Duration) 
 func (r register) step(e *effect, version writtenVersion) (register, bool) {
 	write, present := &e.call.write, clientop.GuardedValue{}
 	if r.data != "" {
-		present = clientop.GuardedValue{Version: r.version}
+		present = clientop.GuardedValue{Version: r.version, FromRedis: r.fromRedis}
 	}
 	switch e.kind {
 	case sees:
 		if r.lasts != 0 {
 			r.lasts = max(r.lasts, e.call.began+e.seen.Left)
 		}
-		return r, string(e.seen.Data) == r.data && e.seen.Version == present.Version && e.seen.Expires == r.expires
+		return r, string(e.seen.Data) == r.data && e.seen.FromRedis == r.fromRedis && e.seen.Version == present.Version && e.seen.Expires == r.expires
 	case loses:
 		return r, !holds(write, &present)
 	default:
@@ -237,6 +238,7 @@ func (r register) step(e *effect, version writtenVersion) (register, bool) {
 		return r, false
 	}
 	next := register{data: string(write.Value.Data), version: version.number, expires: write.Value.Expires, evictable: version.evictable}
+	next.fromRedis = write.Value.FromRedis
 	if e.call.onlyExpiry {
 		next.data = r.data
 	}
@@ -251,6 +253,9 @@ func (r register) step(e *effect, version writtenVersion) (register, bool) {
 // holds is clientop.GuardedWrite.Holds, which the model must not trust.
 func holds(w *clientop.GuardedWrite, v *clientop.GuardedValue) bool {
 	exists := v.Version != 0
+	if w.If == clientop.IfFromRedis {
+		return exists && v.FromRedis
+	}
 	return w.If == clientop.Always || w.If == clientop.IfMissing && !exists || exists && (w.If == clientop.IfExists || w.If == clientop.IfVersion && w.Version == v.Version)
 }
 

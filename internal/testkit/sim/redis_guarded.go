@@ -154,6 +154,7 @@ type redisCall struct {
 	began, ended time.Duration // ended is 0 while the client waits
 	finalFrom    time.Duration // when its node has answered, or else its timeout has passed there; 0: it has not arrived
 	outcome      redisOutcome
+	keepsOrder   bool     // at its latest run, its node knew that hashes may keep the order of insertion
 	replies      []string // one for each command; none if the transaction was aborted
 
 	// evictable has for each member when the first eviction began that may concern a value of this call; 0: there is none.
@@ -393,6 +394,11 @@ func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) 
 	w := r.w
 	call.began, k.calls = w.now, append(k.calls, call)
 	job := &schedule.Job{Command: r.parse(k, call).Repeatable(), Database: k.database(), Patient: r.rng.IntN(2) == 0}
+	apply := job.Apply
+	job.Apply = func(v clientop.GuardedValue, env exec.Env) (clientop.GuardedValue, exec.Reply) {
+		call.keepsOrder = p.agreed >= core.FormatInsertionOrder
+		return apply(v, env)
+	}
 	job.Connection = clientop.Connection(len(k.calls)) // no client has two calls in flight
 	finish := func(result schedule.Result) {
 		if call.ended == 0 {
@@ -515,7 +521,7 @@ func (r *redisRun) add(s redisServer, job *schedule.Job) {
 }
 
 func (s redisServer) limits() schedule.Limits {
-	return schedule.Limits{Timeout: s.timeout, MaxBytes: clientop.MaxGuardedBytes}
+	return schedule.Limits{Timeout: s.timeout, MaxBytes: clientop.MaxGuardedBytes, Agreed: func() core.Format { return s.p.agreed }}
 }
 
 // nodeOf returns the queues of a running process.

@@ -59,6 +59,7 @@ type redisValue struct {
 	kind     redisKind
 	text     string
 	fields   [redisFields]string // empty: missing
+	reversed bool                // the hash has both fields, and "1" comes first
 	lasts    time.Duration       // until then at least, and perhaps longer; 0: the value has no TTL
 	reported time.Duration       // it also lasts until then, because PTTL has said so
 }
@@ -167,7 +168,7 @@ func (m *redisModel) goneFrom() time.Duration {
 func (s *redisStore) noteNewValues(old *[redisMembers]redisModel, call *redisCall) {
 	for i := range s.keys {
 		m := &s.keys[i]
-		isNew := m.kind != old[i].kind || m.text != old[i].text || m.fields != old[i].fields
+		isNew := m.kind != old[i].kind || m.text != old[i].text || m.fields != old[i].fields || m.reversed != old[i].reversed
 		if m.kind != redisMissing && (isNew || m.evictable == 0 && call.uses(i)) { // the call may have deleted and rewritten it
 			m.evictable = call.evictable[i]
 		}
@@ -197,6 +198,14 @@ func (s *redisStore) call(c *redisCall) (replies []string) {
 			left := max(0, milliseconds(c.replies[i])) // any time is right, if the value then lasts so long
 			m.reported = max(m.reported, c.began+left)
 			replies = append(replies, fmt.Sprint(left.Milliseconds()))
+		case words[0] == "hset", words[0] == "hincrby":
+			onlySecond := m.kind == redisHash && m.fields[0] == ""
+			replies = append(replies, m.execute(words[0], words[1:], c.began))
+			m.reversed = m.reversed || onlySecond && m.fields[0] != "" && c.keepsOrder
+		case words[0] == "hrandfield": // simplifyReplies has sorted its reply
+			sorted := *m
+			sorted.reversed = false
+			replies = append(replies, sorted.onFields(redisHash, words[0], nil))
 		default:
 			replies = append(replies, m.execute(words[0], words[1:], c.began))
 		}
@@ -287,8 +296,6 @@ func (m *redisModel) execute(name string, args []string, sent time.Duration) str
 		return m.onFields(redisSorted, name, args)
 	case "zrange":
 		return m.onFields(redisSorted, name, nil)
-	case "hrandfield":
-		return m.onFields(redisHash, name, nil)
 	}
 	return m.onFields(redisHash, name, args)
 }
@@ -363,6 +370,7 @@ func (m *redisModel) onFields(kind redisKind, name string, args []string) string
 	if value != old {
 		m.kind, m.fields[i], m.unchanged = kind, value, 0
 	}
+	m.reversed = m.reversed && value != ""
 	if m.fields == [redisFields]string{} {
 		m.remove()
 	}
@@ -374,7 +382,7 @@ func (m *redisModel) list() string {
 	var words []string
 	order := [redisFields]int{0, 1}
 	first, _ := strconv.Atoi(m.fields[0])
-	if second, _ := strconv.Atoi(m.fields[1]); m.kind == redisSorted && second < first {
+	if second, _ := strconv.Atoi(m.fields[1]); m.reversed || m.kind == redisSorted && second < first {
 		slices.Reverse(order[:])
 	}
 	for _, i := range order {

@@ -64,6 +64,7 @@ func guardedKinds() []guardedKind {
 			w.command("HINCRBY", "visits", "10")
 			w.command("HDEL", "gone")
 		}},
+		{"map from a Redis client", 1, func(w *guardedWriter) { w.command("HSET", "tokens", "10", "refilled", "0") }},
 		{"sorted set", 2, func(w *guardedWriter) {
 			w.command("ZADD", "-1.5", fmt.Sprint("of round ", w.round), "inf", "\xfe\xff", "0", "gone")
 			w.command("ZINCRBY", "0.1", "rising")

@@ -12,17 +12,6 @@ function check(mixed $want, mixed $got): void
     }
 }
 
-function checkRefused(string $text, callable $call): void
-{
-    try {
-        $call();
-    } catch (RedisException $e) {
-        check([false, true], [(bool) getenv('WITH_REDIS'), str_contains($e->getMessage(), $text)]);
-        return;
-    }
-    check(true, (bool) getenv('WITH_REDIS'));
-}
-
 // Makes concurrent calls, each with the URL of a node, and returns their results, sorted. PHP has no threads, so each call has a
 // process. A call must open its own connection, and the parent must not have a session, which each process would save at its end.
 function together(callable $call): array

@@ -59,8 +59,10 @@ check(['a' => 'x', 'b' => 'y'], $cache->many(['a', 'b']));
 check(true, (new RateLimiter($cache))->tooManyAttempts('ann', CALLERS));
 check([true, null], [$cache->flush(), $cache->get('a')]);
 
-// Laravel's sample configuration has the cache in database 1. Its flush ignores the reply, so only an exception shows the refusal.
-checkRefused('FLUSHDB is not supported', fn () => laravelCache("$argv[2]/1")->flush());
+// Laravel's sample configuration has the cache in database 1. Its flush ignores the reply.
+$sample = laravelCache("$argv[2]/1");
+$sample->put('a', 'x', 600);
+check([true, null], [$sample->flush(), $sample->get('a')]);
 
 // The script that invalidates a tag finds its keys in a set, so it cannot declare them.
 [$writer, $invalidator] = [symfonyTags($argv[3]), symfonyTags($argv[1])];

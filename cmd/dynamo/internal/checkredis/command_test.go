@@ -47,7 +47,7 @@ func TestAdvice(t *testing.T) {
 		{record(0, "SET secret 1 NX"), "use database 0. DATABASE REFUSED COMMANDS 0, 2 to 15 0 - 1 0 - 100 1 SET", 0},
 		{record(1, "ZADD secret 1 secret"), "use database 1. DATABASE", 0},
 		{record(0, "FLUSHDB"), "use database 0.", 0},
-		{record(1, "FLUSHDB"), "use database 2 to 15.", 0},
+		{record(1, "FLUSHDB"), "use database 1.", 0},
 		{record(0, "SET k "+strings.Repeat("x", 1<<20+1)), "--max-value-bytes 1048577", 0},
 		{record(0, "HSET k"+strings.Repeat(" f "+strings.Repeat("x", 500_000), 3)), "use database 0. DATABASE", 0},
 		{record(0, "CLUSTER SLOTS", "GET secret"), "CLUSTER 1 1 the client asks for the nodes of a Redis Cluster", 1},

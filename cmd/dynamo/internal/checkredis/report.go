@@ -40,17 +40,17 @@ func newReport(usages []*redis.Usage, unreadable monitor.Unreadable) *report {
 	return r
 }
 
-// bestFor returns the database with the application's own number, unless that refuses more than the others. It never chooses
+// bestFor returns the database with the application's own number. It never chooses
 // ordinary keys, because the commands do not show whether the application relies on their results being exact.
 func bestFor(u *redis.Usage) redis.Target {
-	flushable, first := u.Targets[0], u.Targets[1]
-	if u.Database == first.Database && countRefused(first) == countRefused(flushable) {
+	others, first := u.Targets[0], u.Targets[1]
+	if u.Database == first.Database {
 		return first
 	}
 	if u.Database != 0 {
-		flushable.Database = core.FirstCacheDatabase
+		others.Database = core.FirstCacheDatabase
 	}
-	return flushable
+	return others
 }
 
 func countRefused(t redis.Target) (n int) {

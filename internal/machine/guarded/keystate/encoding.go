@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/decode"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -33,7 +34,7 @@ func (s *State) AppendWithoutData(b []byte) []byte {
 	if format >= formatAges {
 		b = AppendNumbers(b, uint64(s.Value.TTL), s.Began)
 	}
-	b = AppendNumbers(b, uint64(s.Value.Type), s.Value.LatestWrite(), uint64(s.Value.Expires), uint64(len(s.senders)))
+	b = AppendNumbers(b, typeNumber(&s.Value), s.Value.LatestWrite(), uint64(s.Value.Expires), uint64(len(s.senders)))
 	for _, from := range s.senders {
 		b = AppendNumbers(b, from.start, from.open, uint64(from.keep), uint64(len(from.outcomes)))
 		for _, o := range from.outcomes {
@@ -124,11 +125,33 @@ func (d *Decoder) head() (s State) {
 		d.Check(ErrMalformed)
 		return State{}
 	}
-	s.Value.Type, s.Value.Version, s.Value.Expires = types.Type(d.Uvarint(uint64(types.MaxType))), d.Uvarint(math.MaxInt64), int64(d.Uvarint(math.MaxInt64))
+	s.Value.Type, s.Value.FromRedis = d.valueType()
+	s.Value.Version, s.Value.Expires = d.Uvarint(math.MaxInt64), int64(d.Uvarint(math.MaxInt64))
 	if !s.Value.Exists() {
 		s.Value.Removed, s.Value.Version = s.Value.Version, 0
 	}
 	return s
+}
+
+// fromRedisFlag is added to the type of a value with FromRedis.
+const fromRedisFlag = 0x40
+
+// typeNumber returns the type of a value with its flag.
+func typeNumber(v *clientop.GuardedValue) uint64 {
+	if v.FromRedis {
+		return uint64(v.Type) | fromRedisFlag
+	}
+	return uint64(v.Type)
+}
+
+// valueType reads what typeNumber has returned.
+func (d *Decoder) valueType() (typ types.Type, fromRedis bool) {
+	n := d.Uvarint(uint64(types.MaxType) | fromRedisFlag)
+	if typ = types.Type(n &^ fromRedisFlag); typ > types.MaxType {
+		d.Check(ErrMalformed)
+		return types.None, false
+	}
+	return typ, n&fromRedisFlag != 0
 }
 
 // AppendNumbers appends numbers as unsigned varints.

@@ -16,6 +16,7 @@ func FuzzRecord(f *testing.F) {
 	f.Add((&Record{Since: 1, Promised: 9, Accepted: 9, Start: 7, Stored: time.Second, State: s.Encode()}).Encode())
 	s.Began, s.Value.TTL = 9, time.Minute
 	f.Add((&Record{Promised: 9, Accepted: 9, Ages: true, Born: -time.Second, State: s.Encode()}).Encode())
+	value.FromRedis, s.Value.FromRedis = true, true
 	s.Stamp, s.aborted, s.Receipts = 11, time.Minute, []Receipt{{ID: 1, Held: []kvstore.Key{kvstore.NewKey("held")}}}
 	s.Hold = &Hold{ID: 2, Last: kvstore.NewKey("last"), LastStamp: 3, value: &value}
 	f.Add((&Record{Promised: 11, Accepted: 11, State: s.Encode()}).Encode())

@@ -10,7 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // CodeHeld is the code of a write that a round has not executed, because the key is held. It never leaves the proposer.
@@ -173,7 +172,7 @@ func (s *State) appendTransactions(b []byte) []byte {
 	if v == nil {
 		return AppendNumbers(b, 0)
 	}
-	return appendBytes(AppendNumbers(b, 1, uint64(v.Type), uint64(v.Expires), uint64(v.TTL), uint64(v.Time)), v.Data)
+	return appendBytes(AppendNumbers(b, 1, typeNumber(v), uint64(v.Expires), uint64(v.TTL), uint64(v.Time)), v.Data)
 }
 
 func appendBytes(b, data []byte) []byte { return append(AppendNumbers(b, uint64(len(data))), data...) }
@@ -196,8 +195,9 @@ func (d *Decoder) transactions(s *State) {
 	}
 	s.Hold = &Hold{ID: d.Uvarint(math.MaxUint64), LastStamp: d.Uvarint(math.MaxInt64), Last: d.key(), Large: kind == largeHold}
 	if d.Uvarint(1) == 1 {
+		typ, fromRedis := d.valueType()
 		s.Hold.value = &clientop.GuardedValue{
-			Type: types.Type(d.Uvarint(uint64(types.MaxType))), Expires: int64(d.Uvarint(math.MaxInt64)),
+			Type: typ, FromRedis: fromRedis, Expires: int64(d.Uvarint(math.MaxInt64)),
 			TTL: time.Duration(d.Uvarint(math.MaxInt64 / 2)), Time: int64(d.Uvarint(math.MaxInt64)), Data: d.Bytes(clientop.MaxGuardedBytes),
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
@@ -41,16 +40,13 @@ type Where uint8
 const (
 	Everywhere Where = iota
 	Conditions       // ordinary keys with --redis-conditions local
-	Guarded          // database 1
-	Caches           // the other guarded databases
+	Guarded
 	Nowhere
 )
 
 // WhereOf returns the kind of a database.
 func WhereOf(database kvstore.Database, localConditions bool) Where {
 	switch {
-	case database >= core.FirstCacheDatabase:
-		return Caches
 	case !database.IsOrdinary():
 		return Guarded
 	case localConditions:
@@ -59,11 +55,12 @@ func WhereOf(database kvstore.Database, localConditions bool) Where {
 	return Everywhere
 }
 
-// Reason returns the reason under which a refusal counts.
-func (w Where) Reason() refusal.Reason {
-	return [...]refusal.Reason{
-		Conditions: refusal.NeedsConditions, Guarded: refusal.NeedsGuarded, Caches: refusal.Flush, Nowhere: refusal.NoCommand,
-	}[w]
+// Reason returns the reason under which a refusal of the command counts.
+func (c *Command) Reason() refusal.Reason {
+	if c.Where == Guarded && c.Has(NeverFails) {
+		return refusal.Flush
+	}
+	return [...]refusal.Reason{Conditions: refusal.NeedsConditions, Guarded: refusal.NeedsGuarded, Nowhere: refusal.NoCommand}[c.Where]
 }
 
 // Advice returns the end of a refusal, which says how to get such a database.
@@ -71,7 +68,6 @@ func (w Where) Advice() string {
 	return [...]string{
 		Conditions: "; " + refusal.UseGuarded + "; for sessions and rate limits, see also the --redis-conditions setting",
 		Guarded:    "; " + refusal.UseGuarded,
-		Caches:     "; keep the cache in a database from 2 to 15 or in a guarded database 0, or delete the keys that SCAN finds",
 		Nowhere:    "",
 	}[w]
 }

@@ -153,7 +153,7 @@ func forKeys() []Command {
 		{"renamenx", 3, TwoKeys, Reads | Writes | Atomic, Guarded, "RENAME unless the new key exists", noConsensus},
 		{"copy", -3, TwoKeys, Reads | Writes | IntoSecond | Atomic | NamesDatabase, Guarded, "copies a value and its TTL to another key of the same database", noTwoKeys},
 		{"guard.version", 2, OneKey, Reads | ShowsVersion, Guarded, "the value of a key and its version, which is a fencing token", "ordinary keys have no versions"},
-		{"flushdb", -1, NoKey, Lists | Writes | NeverFails, Caches, "deletes all keys one by one", "all interfaces share the ordinary keys, and have their locks in database 1"},
+		{"flushdb", -1, NoKey, Lists | Writes | NeverFails, Guarded, "deletes all keys one by one", "all interfaces share the ordinary keys"},
 	}
 }
 

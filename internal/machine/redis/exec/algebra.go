@@ -79,7 +79,7 @@ func (k *key) members() (fields, string) {
 	if line != "" {
 		return nil, line
 	}
-	members, valid := set.stored.Sorted()
+	members, valid := set.stored.All()
 	if !valid {
 		return nil, errUnreadable
 	}

@@ -31,7 +31,7 @@ func (r *Reader) fieldsFor(q Query, data []byte) (f fields, valid bool) {
 	case r.Form == Named:
 		return stored.Pick(named(q.Names...))
 	}
-	return stored.Sorted()
+	return stored.All()
 }
 
 // run is the handler of a Reader. If the command takes several keys, args repeat the first one.

@@ -7,6 +7,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -14,6 +16,10 @@ import (
 type Env struct {
 	Now      int64 // Unix nanoseconds
 	MaxBytes int   // largest string
+	// Agreed is the format that all members read. Commands store nothing that needs a newer one.
+	Agreed core.Format
+	// Database is that of the guarded keys.
+	Database kvstore.Database
 	// Mono is a time after the read of the guarded values. Until the Mono RemembersUntil, their owners keep the record of each write that
 	// has followed the command's arrival. Only a Watch needs them.
 	Mono, RemembersUntil time.Duration

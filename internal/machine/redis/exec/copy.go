@@ -42,7 +42,7 @@ func copyValue(vs Values, args [][]byte, env Env) Reply {
 		return truth(false)
 	}
 	return vs.replace(args[1], "copy", env, func(k *key) Reply {
-		k.GuardedValue = from.forOtherKey()
+		k.GuardedValue = from.forOtherKey(&env)
 		return truth(true)
 	})
 }

@@ -1,12 +1,11 @@
 package exec
 
 import (
-	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kinds"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -28,16 +27,7 @@ func named(names ...[]byte) fields {
 func (f fields) has(name []byte) bool { return syntax.Find(f, name) != nil }
 
 // sorted sorts fields that are in any order, in place. If a name occurs twice, the last value counts.
-func (f fields) sorted() fields {
-	slices.SortStableFunc(f, func(a, b types.Field) int { return bytes.Compare(a.Name, b.Name) })
-	kept := f[:0]
-	for i := range f {
-		if i+1 == len(f) || !bytes.Equal(f[i].Name, f[i+1].Name) {
-			kept = append(kept, f[i])
-		}
-	}
-	return kept
-}
+func (f fields) sorted() fields { return kinds.SortFields(f) }
 
 // names returns the names as a reply.
 func (f fields) names(kind Kind) Reply {
@@ -52,8 +42,8 @@ func (f fields) names(kind Kind) Reply {
 type collection struct {
 	*key
 	kind   kinds.Kind
-	stored kinds.StoredFields // it is not damaged
-	length int                // the number of its fields
+	stored kinds.Fields // it is not damaged
+	length int          // the number of its fields
 }
 
 // on returns a handler for keys that are missing, or are a set or hash of this kind.
@@ -103,10 +93,14 @@ func (c collection) save(data []byte, length int, reply Reply) Reply {
 	return reply
 }
 
-// putFields adds or replaces some fields, and replies with the number of new ones.
-func (c collection) putFields(changed fields) Reply {
-	data, replaced := c.stored.With(c.Spare, changed)
-	added := len(changed) - replaced
+// putFields adds or replaces some fields, which are in the order of their command. It replies with the number of new ones.
+func (c collection) putFields(changed []types.Field) Reply {
+	put := kinds.Fields.With
+	// Nodes of an older release could not read the hash. Ordinary maps merge, so they have no order.
+	if c.kind == kinds.Hash && c.Agreed >= core.FormatInsertionOrder && c.isGuarded() {
+		put = kinds.Fields.Insert
+	}
+	data, added := put(c.stored, c.Spare, changed)
 	return c.save(data, c.length+added, count(added))
 }
 

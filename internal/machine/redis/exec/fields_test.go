@@ -45,6 +45,22 @@ func TestStoredFormat(t *testing.T) {
 	}
 }
 
+func TestNewFormsWaitForTheAgreement(t *testing.T) {
+	for _, tt := range []struct {
+		env       Env
+		data      string
+		fromRedis bool
+	}{
+		{Env{Agreed: 22, Database: 1}, "\x01\x01a\x011\x01b\x012", false},
+		{Env{Agreed: 23, Database: 1}, "\x03\x01b\x012\x01a\x011", true},
+		{Env{Agreed: 23, Database: 2}, "\x03\x01b\x012\x01a\x011", false},
+	} {
+		if v, _ := parse(t, NewTable(), "hset k b 2 a 1").Apply(clientop.GuardedValue{}, tt.env); string(v.Data) != tt.data || v.FromRedis != tt.fromRedis {
+			t.Errorf("with format %d, database %d stores %+v", tt.env.Agreed, tt.env.Database, v)
+		}
+	}
+}
+
 // A command needs a write if and only if it changes the key, or stores a value again.
 func TestWhichCommandsWrite(t *testing.T) {
 	text := clientop.GuardedValue{Type: types.Value, Data: []byte("1"), Version: 7}

@@ -17,11 +17,11 @@ func hashHandlers() map[string]handler {
 }
 
 func hset(c collection, args [][]byte) Reply {
-	added := make(fields, len(args)/2)
+	added := make([]types.Field, len(args)/2)
 	for i := range added {
 		added[i] = types.Field{Name: args[2*i], Value: args[2*i+1]}
 	}
-	return c.putFields(added.sorted())
+	return c.putFields(added)
 }
 
 func hmset(c collection, args [][]byte) Reply {
@@ -84,7 +84,7 @@ func hrandfield(k *key, args [][]byte) Reply {
 	if len(args) == 0 {
 		return c.choose(1).first()
 	}
-	all, valid := c.stored.Sorted()
+	all, valid := c.stored.All()
 	if !valid {
 		return Error(errUnreadable)
 	}

@@ -4,7 +4,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kinds"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -19,6 +21,13 @@ type key struct {
 // put replaces the value, and keeps its expiry.
 func (k *key) put(kind kinds.Kind, data []byte) {
 	k.Type, k.Data, k.Version = kind.Type(), data, 0
+	k.FromRedis = k.marksValues()
+}
+
+// marksValues reports whether new values record that a Redis client has written them. Only the database that other interfaces use
+// by default needs that.
+func (e *Env) marksValues() bool {
+	return e.Database == kvstore.DefaultDatabase && e.Agreed >= core.FormatFromRedis
 }
 
 func (k *key) remove() { k.GuardedValue = clientop.GuardedValue{} }

@@ -74,7 +74,7 @@ func Readers() []Reader {
 type View struct {
 	Kind    kinds.Kind
 	Data    []byte        // of a string
-	Fields  []types.Field // of a set or hash, sorted by name; Answer may overwrite them
+	Fields  []types.Field // of a set or hash, sorted by name if the Form is Named; Answer may overwrite them
 	Expires int64         // Unix nanoseconds; 0: never
 	Now     int64         // Unix nanoseconds
 

@@ -98,7 +98,7 @@ func srandmember(c collection, args [][]byte) Reply {
 	case n >= 0 || c.length == 0:
 		return c.choose(max(n, 0)).names(KindArray)
 	}
-	all, valid := c.stored.Sorted()
+	all, valid := c.stored.All()
 	if !valid {
 		return Error(errUnreadable)
 	}

@@ -20,9 +20,13 @@ func (t Table) atomicHandlers() map[string]atomicHandler {
 	zinter := sortedOperation{combine: (*combination).intersection, hasWeights: true}
 	zdiff := sortedOperation{combine: (*combination).difference}
 	return map[string]atomicHandler{
-		"copy":        copyValue,
-		"rename":      func(vs Values, keys [][]byte, _ Env) Reply { return rename(vs.use(keys[0]), vs.use(keys[1]), false) },
-		"renamenx":    func(vs Values, keys [][]byte, _ Env) Reply { return rename(vs.use(keys[0]), vs.use(keys[1]), true) },
+		"copy": copyValue,
+		"rename": func(vs Values, keys [][]byte, env Env) Reply {
+			return rename(vs.use(keys[0]), vs.use(keys[1]), false, &env)
+		},
+		"renamenx": func(vs Values, keys [][]byte, env Env) Reply {
+			return rename(vs.use(keys[0]), vs.use(keys[1]), true, &env)
+		},
 		"msetnx":      t.msetnx,
 		"sunion":      replyWith(union),
 		"sinter":      replyWith(intersection),
@@ -136,14 +140,14 @@ func (t Table) msetnx(vs Values, args [][]byte, env Env) Reply {
 }
 
 // rename moves a value.
-func rename(from, to *Value, onlyIfMissing bool) Reply {
+func rename(from, to *Value, onlyIfMissing bool, env *Env) Reply {
 	switch {
 	case !from.isVisible():
 		return Error("ERR no such key")
 	case onlyIfMissing && to.isVisible():
 		return truth(false)
 	case from != to:
-		to.GuardedValue, from.GuardedValue = from.forOtherKey(), clientop.GuardedValue{Removed: removedNow}
+		to.GuardedValue, from.GuardedValue = from.forOtherKey(env), clientop.GuardedValue{Removed: removedNow}
 	}
 	if onlyIfMissing {
 		return truth(true)
@@ -152,9 +156,10 @@ func rename(from, to *Value, onlyIfMissing bool) Reply {
 }
 
 // forOtherKey returns the value for a new key. Its time left becomes a new TTL, because the owners of that key do not know its age.
-func (v *Value) forOtherKey() clientop.GuardedValue {
+func (v *Value) forOtherKey(env *Env) clientop.GuardedValue {
 	moved := v.GuardedValue
 	moved.Version = 0
+	moved.FromRedis = env.marksValues()
 	if moved.TTL == 0 && moved.Left != 0 { // no earlier command of this run has set a TTL
 		moved.TTL = v.LeftWhenRead
 	}

@@ -44,7 +44,7 @@ func (r Reason) Info() Info {
 	return [reasons]Info{
 		NeedsGuarded:    {"needs_guarded_keys", "database", "ordinary keys cannot do this; " + UseGuarded},
 		NeedsConditions: {"needs_conditions", "setting", "ordinary keys have no conditions or scripts; " + UseGuarded + "; without locks, --redis-conditions local helps too"},
-		Flush:           {"flush", "database", "ordinary keys and database 1 cannot be flushed; keep the cache in a database from 2 to 15, or in a guarded database 0"},
+		Flush:           {"flush", "database", "ordinary keys cannot be flushed, and in database 1 only the values that Redis clients have written; keep the cache in a database from 2 to 15, or in a guarded database 0"},
 		NoCommand:       {"no_command", "nothing", "the command does not exist here" + noHelp},
 		InTransaction:   {"in_transaction", "nothing", "a transaction cannot have this command, or keys of two databases" + noHelp},
 		InScript:        {"in_script", "nothing", "a script cannot call this command" + noHelp},

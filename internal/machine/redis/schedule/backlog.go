@@ -38,6 +38,16 @@ const (
 type Limits struct {
 	Timeout  time.Duration // of a job, from its arrival
 	MaxBytes int           // largest string
+	// Agreed returns the format that all members read at present. It may be nil, and must be safe for concurrent use.
+	Agreed func() core.Format
+}
+
+// AgreedFormat returns the result of Agreed, or 0 without that function.
+func (l *Limits) AgreedFormat() core.Format {
+	if l.Agreed == nil {
+		return 0
+	}
+	return l.Agreed()
 }
 
 // env returns an environment that has only the limits.

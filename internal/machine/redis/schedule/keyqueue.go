@@ -115,6 +115,7 @@ func (q *KeyQueue) start(now core.Now) (v clientop.GuardedValue, condition clien
 // of them need no write: together they change nothing, and the value is fresh for them.
 func (q *KeyQueue) apply(clock func() core.Now, began core.Now, start clientop.GuardedValue, condition clientop.Condition) (v clientop.GuardedValue, applied, unchanged int) {
 	env := newEnv(began, &q.limits, q.random)
+	env.Database = q.database
 	v = start
 	var spares spareValues
 	blind := condition == clientop.Always || condition == clientop.IfExists
@@ -160,6 +161,7 @@ func newEnv(now core.Now, l *Limits, random *rand.Rand) exec.Env {
 	env.Mono = now.Mono
 	env.Now = int64((now.Wall + time.Millisecond - 1).Truncate(time.Millisecond))
 	env.Random = random
+	env.Agreed = l.AgreedFormat()
 	return env
 }
 

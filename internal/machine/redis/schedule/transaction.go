@@ -254,6 +254,7 @@ func (q *Transaction) sortJobs() { slices.SortFunc(q.jobs, byArrival) }
 func (q *Transaction) run(clock func() core.Now, now core.Now) {
 	a := &q.attempt
 	env := newEnv(now, &q.limits, q.random)
+	env.Database = a.database
 	a.watchesMissing = slices.ContainsFunc(q.jobs, func(j *Job) bool { return j.WatchesMissing })
 	if b := q.block(); b != nil {
 		q.runOrFetchBlock(b, env, clock)

@@ -548,6 +548,7 @@ const (
 	WriteIf_WRITE_IF_MISSING     WriteIf = 1
 	WriteIf_WRITE_IF_EXISTS      WriteIf = 2
 	WriteIf_WRITE_IF_VERSION     WriteIf = 3
+	WriteIf_WRITE_IF_FROM_REDIS  WriteIf = 4 // needs format 23
 )
 
 // Enum value maps for WriteIf.
@@ -557,12 +558,14 @@ var (
 		1: "WRITE_IF_MISSING",
 		2: "WRITE_IF_EXISTS",
 		3: "WRITE_IF_VERSION",
+		4: "WRITE_IF_FROM_REDIS",
 	}
 	WriteIf_value = map[string]int32{
 		"WRITE_IF_UNSPECIFIED": 0,
 		"WRITE_IF_MISSING":     1,
 		"WRITE_IF_EXISTS":      2,
 		"WRITE_IF_VERSION":     3,
+		"WRITE_IF_FROM_REDIS":  4,
 	}
 )
 
@@ -5457,7 +5460,9 @@ type ProposedValue struct {
 	// Omitted is the size of the data in the result of a read, if that is left out.
 	Omitted uint32 `protobuf:"varint,9,opt,name=omitted,proto3" json:"omitted,omitempty"`
 	// Removed is the version of the latest write in the result for a missing key, if the owners remember it.
-	Removed       uint64 `protobuf:"varint,10,opt,name=removed,proto3" json:"removed,omitempty"`
+	Removed uint64 `protobuf:"varint,10,opt,name=removed,proto3" json:"removed,omitempty"`
+	// FromRedis says that a Redis client has written the value. It needs format 23.
+	FromRedis     bool `protobuf:"varint,11,opt,name=from_redis,json=fromRedis,proto3" json:"from_redis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5560,6 +5565,13 @@ func (x *ProposedValue) GetRemoved() uint64 {
 		return x.Removed
 	}
 	return 0
+}
+
+func (x *ProposedValue) GetFromRedis() bool {
+	if x != nil {
+		return x.FromRedis
+	}
+	return false
 }
 
 // Proposed is the result of a Propose.
@@ -8663,7 +8675,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12.\n" +
 	"\x05value\x18\x03 \x01(\v2\x18.dynamo.v1.ProposedValueR\x05value\x12\x16\n" +
 	"\x06losses\x18\x04 \x01(\rR\x06losses\x12\x14\n" +
-	"\x05above\x18\x05 \x01(\x04R\x05above\"\xef\x01\n" +
+	"\x05above\x18\x05 \x01(\x04R\x05above\"\x8e\x02\n" +
 	"\rProposedValue\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\rR\x04type\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x18\n" +
@@ -8675,7 +8687,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04time\x18\b \x01(\x10R\x04time\x12\x18\n" +
 	"\aomitted\x18\t \x01(\rR\aomitted\x12\x18\n" +
 	"\aremoved\x18\n" +
-	" \x01(\x04R\aremoved\"\xe0\x01\n" +
+	" \x01(\x04R\aremoved\x12\x1d\n" +
+	"\n" +
+	"from_redis\x18\v \x01(\bR\tfromRedis\"\xe0\x01\n" +
 	"\bProposed\x12#\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x0f.dynamo.v1.CodeR\x04code\x12.\n" +
 	"\x05value\x18\x02 \x01(\v2\x18.dynamo.v1.ProposedValueR\x05value\x12\x14\n" +
@@ -9009,12 +9023,13 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06Repeat\x12\x16\n" +
 	"\x12REPEAT_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11REPEAT_UNANSWERED\x10\x01\x12\x10\n" +
-	"\fREPEAT_NAMED\x10\x02*d\n" +
+	"\fREPEAT_NAMED\x10\x02*}\n" +
 	"\aWriteIf\x12\x18\n" +
 	"\x14WRITE_IF_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10WRITE_IF_MISSING\x10\x01\x12\x13\n" +
 	"\x0fWRITE_IF_EXISTS\x10\x02\x12\x14\n" +
-	"\x10WRITE_IF_VERSION\x10\x0328\n" +
+	"\x10WRITE_IF_VERSION\x10\x03\x12\x17\n" +
+	"\x13WRITE_IF_FROM_REDIS\x10\x0428\n" +
 	"\x04Peer\x120\n" +
 	"\x06Stream\x12\x10.dynamo.v1.Batch\x1a\x10.dynamo.v1.Batch(\x010\x01B;Z9github.com/dynamo-kv/dynamo/internal/net/transport/peerpbb\x06proto3"
 

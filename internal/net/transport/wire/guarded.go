@@ -21,7 +21,7 @@ import (
 const (
 	guardBytes        = fieldBytes + varintBytes + fixedBytes
 	guardedKeyBytes   = flagBytes + fieldBytes
-	guardedValueBytes = 2*fieldBytes + flagBytes + 2*fixedBytes + 5*varintBytes
+	guardedValueBytes = 2*fieldBytes + 2*flagBytes + 2*fixedBytes + 5*varintBytes
 	guardedStepBytes  = 2*fieldBytes + 2*flagBytes + fixedBytes + 3*varintBytes
 	guardedWriteBytes = fieldBytes + flagBytes + 3*varintBytes + guardedValueBytes
 )
@@ -138,7 +138,7 @@ func encodeGuardedWrite(w *clientop.GuardedWrite) *peerpb.ProposedWrite {
 func encodeGuardedValue(v *clientop.GuardedValue) *peerpb.ProposedValue {
 	return &peerpb.ProposedValue{
 		Type: uint32(v.Type), Data: v.Data, Expires: v.Expires, Version: v.Version, Ttl: uint64(v.TTL), Left: uint64(v.Left),
-		Stamp: v.Stamp, Time: v.Time, Omitted: uint32(v.Omitted), Removed: v.Removed,
+		Stamp: v.Stamp, Time: v.Time, Omitted: uint32(v.Omitted), Removed: v.Removed, FromRedis: v.FromRedis,
 	}
 }
 
@@ -249,7 +249,7 @@ func guardedWrite(in *peerpb.ProposedWrite) (*clientop.GuardedWrite, error) {
 	if in.Above > clientop.MaxRestoredVersion {
 		return nil, fmt.Errorf("a restored version is %d; the limit is %d", in.Above, uint64(clientop.MaxRestoredVersion))
 	}
-	condition, conditionErr := enum(in.Condition, clientop.IfVersion)
+	condition, conditionErr := enum(in.Condition, clientop.IfFromRedis)
 	value, valueErr := guardedValue(in.Value)
 	return &clientop.GuardedWrite{If: condition, Version: in.Version, Value: value, Losses: in.Losses, Above: in.Above}, cmp.Or(conditionErr, valueErr)
 }
@@ -265,6 +265,7 @@ func guardedValue(in *peerpb.ProposedValue) (clientop.GuardedValue, error) {
 	out := clientop.GuardedValue{
 		Type: typ, Data: bytesOrNil(in.GetData()), Expires: in.GetExpires(), Version: in.GetVersion(),
 		TTL: nanoseconds(in.GetTtl()), Left: nanoseconds(in.GetLeft()), Stamp: in.GetStamp(), Time: max(0, in.GetTime()), Removed: in.GetRemoved(),
+		FromRedis: in.GetFromRedis(),
 	}
 	return out, cmp.Or(err, checkBallots(out.Version, out.Stamp, out.Removed))
 }

@@ -104,6 +104,7 @@ func sampleGuard(tb rapid.TB, disks []decision.Disk) *decision.Guard {
 func guardedSamples() []core.Message {
 	guard, key, state := ring.Name{Number: 3, Digest: 4}, kvstore.NewGuardedKey(2, kvstore.NewKey("key")), []byte("state")
 	value := clientop.GuardedValue{Type: types.Set, Data: []byte("value"), Expires: 5, Version: 6, TTL: 7, Left: 8, Stamp: 9, Removed: 11, Time: 10}
+	value.FromRedis = true
 	step := &clientop.GuardedStep{
 		Kind: clientop.HoldStep, ID: 1, Losses: 2, Stamp: 3, Writes: true, Last: kvstore.NewKey("last"), LastStamp: 4, Held: []kvstore.Key{kvstore.NewKey("held")},
 		Large: true, AnySize: true,

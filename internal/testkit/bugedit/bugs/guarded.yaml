@@ -92,6 +92,14 @@
       after: w :=
       code: if v.Version != 0 { w.If = clientop.IfExists }
 
+- name: flush-ignores-writer
+  mistake: The delete of a flush in database 1 also removes a value that no Redis client has written.
+  search: {plans: guarded, seeds: 20, checkers: [linearizable], first: [1]}
+  edits:
+    - in: machine/guarded/keystate.State.tryWrite
+      after: holds :=
+      code: if m.Write.If == clientop.IfFromRedis { holds = s.Value.Exists() }
+
 - name: guarded-age-anew
   mistake: The age of a value begins again when an owner accepts it again.
   edits:
