@@ -74,7 +74,7 @@ func (r *Runtime) Counters() telemetry.Counters {
 		}
 	}
 	r.refused.add(&sum)
-	sum.Keys = r.keys.latest[0].Load()
+	sum.Keys = r.keys.of(0).Keys
 	return sum
 }
 

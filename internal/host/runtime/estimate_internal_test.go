@@ -51,7 +51,7 @@ func TestKeysAreEstimated(t *testing.T) {
 		node := &Runtime{self: "n1", engine: newWatchedEngine(storeEngine{store})}
 		node.view.Store(&core.View{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}})
 		keys, err := node.estimateKeys(kvstore.DataRange)
-		got := keys[0]
+		got := keys[0].Keys
 		if off := math.Abs(float64(got)/float64(want) - 1); err != nil || off > 0.2 || most < sampleKeys && got != uint64(want) {
 			t.Errorf("%d nodes: %d keys are estimated, %v; there are %d", nodes, got, err, want)
 		}

@@ -18,7 +18,7 @@ func (p *Parts) startConsole(ctx context.Context) *httpapi.Console {
 		Release: metrics.ReadBuild().Version, History: new(history.History), Events: new(history.Events),
 		Keys: func() (keys uint64) {
 			for _, inDatabase := range p.Runtime.StoredKeys() {
-				keys += inDatabase
+				keys += inDatabase.Keys
 			}
 			return keys
 		},

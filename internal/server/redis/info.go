@@ -48,7 +48,7 @@ func role(c *call, _ [][]byte) {
 
 type infoSection struct{ name, lines string }
 
-// info replies with sections, as Redis does. Each line is true of this node, and the number of keys of the cluster.
+// info replies with sections, as Redis does. Each line is true of this node, and the keyspace of the cluster.
 func info(c *call, args [][]byte) {
 	s := c.session.server
 	st := s.Backend.Status()
@@ -110,19 +110,20 @@ func (s *Server) describeMemory(policy string) string {
 	return fmt.Sprintf("used_memory:%d\nused_memory_human:%.2fM\nmaxmemory:%d\nmaxmemory_policy:%s\n", used, float64(used)/(1<<20), s.MaxMemory, policy)
 }
 
-// describeKeys returns a line for each database with its number of keys, which is estimated from this node's share. Like Redis
-// it has no line for an empty database. Tools need the two other fields, which are not counted here.
+// describeKeys returns a line for each database with its keys and their TTLs, which are estimated from this node's share. Like Redis
+// it has no line for an empty database.
 func (t *session) describeKeys(st *telemetry.ClusterStatus) string {
 	s := t.server
 	layout := st.Layouts.Reading()
 	if s.StoredKeys == nil || layout == nil || layout.Load(st.Self) == 0 {
 		return ""
 	}
+	inCluster := func(stored uint64) uint64 { return stored * uint64(layout.Partitions()) / uint64(layout.Load(st.Self)) }
 	var lines [kvstore.RedisOrdinary + 1]string
 	for database, stored := range s.StoredKeys() {
-		if number, visible := t.numberOf(kvstore.Database(database)); visible && stored > 0 {
-			keys := stored * uint64(layout.Partitions()) / uint64(layout.Load(st.Self))
-			lines[number] = fmt.Sprintf("db%d:keys=%d,expires=0,avg_ttl=0\n", number, keys)
+		if number, visible := t.numberOf(kvstore.Database(database)); visible && stored.Keys > 0 {
+			lines[number] = fmt.Sprintf("db%d:keys=%d,expires=%d,avg_ttl=%d\n",
+				number, inCluster(stored.Keys), inCluster(stored.Expiring), stored.AverageTTL.Milliseconds())
 		}
 	}
 	return strings.Join(lines[:], "")

@@ -3,6 +3,7 @@ package redis
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -19,13 +20,17 @@ func TestKeysOfTheClusterAreEstimated(t *testing.T) {
 	}
 	for _, test := range []struct {
 		node   id.Node
-		stored uint64
+		stored telemetry.KeyEstimate
 		want   string
-	}{{"n1", 500, "db0:keys=1000,expires=0,avg_ttl=0\n"}, {"n1", 0, ""}, {"spare", 0, ""}} {
-		s := &session{server: &Server{StoredKeys: func() []uint64 { return []uint64{test.stored} }}}
+	}{
+		{"n1", telemetry.KeyEstimate{Keys: 500, Expiring: 100, AverageTTL: time.Minute}, "db0:keys=1000,expires=200,avg_ttl=60000\n"},
+		{"n1", telemetry.KeyEstimate{}, ""},
+		{"spare", telemetry.KeyEstimate{}, ""},
+	} {
+		s := &session{server: &Server{StoredKeys: func() []telemetry.KeyEstimate { return []telemetry.KeyEstimate{test.stored} }}}
 		st := telemetry.ClusterStatus{Self: test.node, Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
 		if got := s.describeKeys(&st); got != test.want {
-			t.Errorf("%s with %d keys: %q, want %q", test.node, test.stored, got, test.want)
+			t.Errorf("%s with %+v: %q, want %q", test.node, test.stored, got, test.want)
 		}
 	}
 }
@@ -36,7 +41,7 @@ func TestKeyspaceHasTheNumbersOfTheClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	st := telemetry.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
-	server := &Server{StoredKeys: func() []uint64 { return []uint64{10, 11, 12} }}
+	server := &Server{StoredKeys: func() []telemetry.KeyEstimate { return []telemetry.KeyEstimate{{Keys: 10}, {Keys: 11}, {Keys: 12}} }}
 	for selected, want := range []string{
 		"db0:keys=12 db1:keys=11 db100:keys=10 ", "db0:keys=12 db1:keys=11 db100:keys=10 ", "db1:keys=11 db2:keys=12 db100:keys=10 ",
 	} {

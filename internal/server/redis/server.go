@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
@@ -31,17 +32,17 @@ type Options struct {
 	Sentinel    SentinelOptions
 	Pollers     *poll.Group // read the connections, and must then process the Backend's queues; nil: a goroutine reads each
 	Limits      rules.Limits
-	Budget      *rules.Budget     // the node's memory for requests; may be nil
-	Tracer      rules.Tracer      // nil: no traces
-	Top         *top.Recorder     // counts the commands, and has the slow ones; may be nil
-	Users       *users.Guard      // nil: clients may do everything
-	Connections rules.Connections // may be nil
-	Version     string            // of the program
-	InMemory    bool              // the node keeps no data on its disk
-	MaxMemory   int64             // for the data of such a node, in bytes; 0: no limit
-	StoredBytes func() int64      // how much of MaxMemory is taken
-	StoredKeys  func() []uint64   // estimates the keys that this node stores, by database; nil: they are not known
-	SincePause  rules.SincePause  // may be nil
+	Budget      *rules.Budget                  // the node's memory for requests; may be nil
+	Tracer      rules.Tracer                   // nil: no traces
+	Top         *top.Recorder                  // counts the commands, and has the slow ones; may be nil
+	Users       *users.Guard                   // nil: clients may do everything
+	Connections rules.Connections              // may be nil
+	Version     string                         // of the program
+	InMemory    bool                           // the node keeps no data on its disk
+	MaxMemory   int64                          // for the data of such a node, in bytes; 0: no limit
+	StoredBytes func() int64                   // how much of MaxMemory is taken
+	StoredKeys  func() []telemetry.KeyEstimate // estimates the keys that this node stores, by database; nil: they are not known
+	SincePause  rules.SincePause               // may be nil
 	Logger      *slog.Logger
 	MaxClients  int // the connections that the node accepts, for INFO
 	// Database0 returns what clients get as database 0, if the node knows that; nil: ordinary keys. All other options have the
