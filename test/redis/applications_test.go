@@ -219,6 +219,4 @@ var hocuspocus = application{
 		"Ann types in the old document: shown: true, saved: true",
 		"Bob types in the old document: shown: true, saved: true",
 	},
-	// Hocuspocus asks whether another server has a document open. After the refusal it assumes so, and waits up to 1 s for its state.
-	refused: []string{"PUBSUB" + noCommand},
 }

@@ -18,7 +18,7 @@ func TestLibraries(t *testing.T) {
 	for _, p := range []clientProgram{
 		{path: "libraries/python.py"},
 		{path: "libraries/Libraries.java"},
-		{"libraries/node.js", []string{"PUBSUB" + noCommand}},
+		{path: "libraries/node.js"},
 		{"libraries/php.php", []string{noFlush}},
 	} {
 		t.Run(filepath.Base(p.path), p.compare)

@@ -76,6 +76,23 @@ func (s *Session) ClaimedName() string {
 	return strings.Clone(given.Name) // without the memory of the secret
 }
 
+// ProvenName returns the name of the user that the latest Check has found, or nothing if the client has proved no name.
+func (s *Session) ProvenName() string {
+	if s == nil || s.user == nil || s.user == s.guard.anonymous {
+		return ""
+	}
+	return s.user.Name
+}
+
+// IsAdmin reports whether a client would get NeedOfAdmin here. name is its Session.ProvenName at another node.
+func (g *Guard) IsAdmin(name string) bool {
+	if g == nil || g.anonymous != nil {
+		return true
+	}
+	user := g.table.Load().entries[name]
+	return user != nil && user.Rights.databasesOf(clientop.RightAdmin, "") == kvstore.AllDatabases
+}
+
 // Refused is the error of a request that a client may not make.
 type Refused struct {
 	Code    contract.Code // CodeUnauthenticated, CodeForbidden or CodeOverloaded

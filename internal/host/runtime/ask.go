@@ -14,11 +14,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// maxAsks is the maximum number of calls of Ask, or of AskForScript, that wait for an answer. People, scripts and
+// maxAsks is the maximum number of calls of Ask, or of one kind of mail, that wait for an answer. People, scripts and
 // tests use Ask; nodes do not use it among themselves.
 const maxAsks = 1024
 
-// asks has the calls of Ask, or those of AskForScript, that wait for an answer.
+// asks has the calls of Ask, or those of one kind of mail, that wait for an answer.
 type asks struct {
 	machine core.Machine // in their IDs
 

@@ -122,7 +122,10 @@ type Runtime struct {
 	watches   *Watches
 	notices   notices
 	inbox     *inbox
-	scripts   scriptMail
+	scripts   mail
+	clients   mail
+
+	subscribers chan *core.Envelope // see SubscriberMail
 
 	mu      sync.Mutex // guards the fields below
 	err     error      // the failure that stopped the node
@@ -139,7 +142,8 @@ func New(o Options) (*Runtime, error) {
 		self: o.Node.Self, instance: o.Node.Instance, engine: engine, log: o.Log, fence: o.Fence, work: o.EngineWork, damage: o.Damage, logger: o.Logger, tracer: o.Tracer,
 		clock: newClock(o.Clocks), stop: make(chan struct{}), changed: make(chan struct{}), asks: newAsks(core.MachineOutside),
 		meter: newMeter(o.Space), reads: newPrefetcher(engine), compares: o.Node.AntiEntropyInterval > 0,
-		steps: steps{awaited: map[*loop]chan struct{}{}}, watches: o.Watches, start: o.Node.Start, inbox: newInbox(), scripts: newScriptMail(),
+		steps: steps{awaited: map[*loop]chan struct{}{}}, watches: o.Watches, start: o.Node.Start, inbox: newInbox(),
+		scripts: newMail(), clients: newMail(), subscribers: make(chan *core.Envelope, maxWaitingSubscribers),
 	}
 	control, err := node.NewControl(o.Node, engine)
 	if err != nil {

@@ -257,7 +257,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	p.redis = redis.New(redis.Options{
 		Backend: p.Runtime, Runner: p.jobs, Pollers: p.pollers, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
 		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
-		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions, Unordered: o.RedisUnordered,
+		Peers: p.Runtime, Cluster: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions, Unordered: o.RedisUnordered,
 		Database0: p.Runtime.Database0, MaxClients: connections.Clients, Sentinel: s.sentinelOptions(p), ScriptPeers: p.Runtime,
 		Budget: budget, StoredBytes: p.storedBytes, SincePause: p.Runtime.SincePause,
 	})

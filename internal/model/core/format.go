@@ -14,3 +14,6 @@ const (
 
 // FormatLostHints is the format from which a disk stores Member.LostHints. Only offline commands meet a disk with an older format.
 const FormatLostHints Format = 22
+
+// FormatRedisClients is the format from which nodes tell each other about their Redis subscribers and connections.
+const FormatRedisClients Format = 23

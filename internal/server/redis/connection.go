@@ -2,12 +2,8 @@ package redis
 
 import (
 	"bytes"
-	"cmp"
-	"fmt"
-	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
@@ -16,7 +12,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -85,6 +80,7 @@ func reset(c *call, _ [][]byte) {
 	t.endTransaction()
 	if t.subscribed {
 		t.endSubscriptions()
+		c.awaitPeers()
 		c.replyAfterMessages(func(w *writer) { w.status("RESET") })
 	}
 	t.access = t.newAccess("")
@@ -334,78 +330,4 @@ func (t *session) setReply(c *call, mode []byte) {
 	default:
 		c.failure = syntax.ErrSyntax
 	}
-}
-
-// clients replies with a line for each connection. With users, this needs the same right as changes of the cluster.
-func (c *call) clients(filter [][]byte) {
-	t := c.session
-	wanted, line := parseClientFilter(filter)
-	if line != "" {
-		c.fail(line)
-		return
-	}
-	if t.access != nil {
-		if err := t.allows(t.server.needs.admin, ""); err != nil {
-			c.fail(refusalOf(err))
-			return
-		}
-	}
-	var all strings.Builder
-	for _, other := range t.server.open.List() {
-		if wanted(other) {
-			all.WriteString(other.describe())
-		}
-	}
-	c.reserve(clientop.OpGet, int64(all.Len()))
-	c.reply = func(_ *call, w *writer) { w.verbatim(all.String()) }
-}
-
-// parseClientFilter returns which connections the options of CLIENT LIST select, or an error line.
-func parseClientFilter(args [][]byte) (wanted func(*session) bool, line string) {
-	switch {
-	case len(args) == 0:
-		return func(*session) bool { return true }, ""
-	case len(args) == 2 && syntax.Is(args[0], "type"):
-		if !slices.Contains([]string{"normal", "master", "replica", "slave", "pubsub"}, strings.ToLower(string(args[1]))) {
-			return nil, "ERR Unknown client type '" + string(syntax.Shorten(args[1])) + "'"
-		}
-		return func(t *session) bool { return syntax.Is(args[1], t.clientType()) }, ""
-	case len(args) < 2 || !syntax.Is(args[0], "id"):
-		return nil, syntax.ErrSyntax
-	}
-	ids := map[int64]bool{}
-	for _, arg := range args[1:] {
-		id, err := strconv.ParseInt(string(arg), 10, 64)
-		if err != nil {
-			return nil, "ERR Invalid client ID"
-		}
-		ids[id] = true
-	}
-	return func(t *session) bool { return ids[t.id] }, ""
-}
-
-// countSubscriptions returns the numbers of the connection's channels and patterns. The caller must not hold t.mu.
-func (t *session) countSubscriptions() (channels, patterns int) {
-	return len(t.server.broker.Names(t, pubsub.Channel)), len(t.server.broker.Names(t, pubsub.Pattern))
-}
-
-func (t *session) clientType() string {
-	if channels, patterns := t.countSubscriptions(); channels+patterns > 0 {
-		return "pubsub"
-	}
-	return "normal"
-}
-
-// describe returns a line about the connection, as in CLIENT LIST. It has all fields of Redis, because libraries convert them.
-// Those that are not measured here have the value of a new connection.
-func (t *session) describe() string {
-	channels, patterns := t.countSubscriptions()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	held := t.held.Load()
-	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=0 flags=N db=%d sub=%d psub=%d ssub=0 multi=-1 "+
-		"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=r cmd=NULL "+
-		"user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s\n",
-		t.id, t.conn.RemoteAddr(), t.conn.LocalAddr(), t.name, int(time.Since(t.began).Seconds()), t.selected, channels, patterns, t.ready, held, held,
-		cmp.Or(t.user, defaultUser), t.resp, t.library[0], t.library[1])
 }

@@ -23,6 +23,8 @@
 //	scripts.go     EVAL and SCRIPT; package script runs them
 //	subscribe.go   subscribers and their queue of messages; package pubsub connects the nodes
 //	publish.go     PUBLISH
+//	channels.go    PUBSUB
+//	clients.go     CLIENT LIST, which asks the other nodes
 //	effects.go     the messages, refusals and undeclared keys of a script or transaction
 //	sentinel.go    SENTINEL; package sentinel chooses the nodes, and sentinel_port.go serves --sentinel-listen
 //	failover.go    announces switches, and sends clients to other nodes

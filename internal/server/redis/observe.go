@@ -69,6 +69,7 @@ func (t *session) beginObserving(c *call) {
 		known.logged = t.server.Logger.Enabled(t.ctx, slog.LevelDebug)
 		known.levelUntil = began + keepLogLevel
 	}
+	known.latest = began
 	c.observed.sender = known.sender
 	c.observed.began = began
 	c.observed.logged = known.logged && c.command != nil
@@ -85,6 +86,8 @@ type observedClient struct {
 
 	logged     bool          // the log has the level debug
 	levelUntil time.Duration // since Server.began; logged is valid until then
+
+	latest time.Duration // since Server.began; when the latest call has begun
 }
 
 // countKey counts the finished work on one of the call's keys.

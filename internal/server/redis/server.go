@@ -28,6 +28,7 @@ type Options struct {
 	Backend     rules.Pipeline
 	Runner      *runner.Runner // of the node; it executes the commands for guarded keys, and transactions and scripts
 	Peers       pubsub.Peers
+	Cluster     Cluster      // nil: PUBLISH, PUBSUB and CLIENT LIST know only the clients of this node
 	ScriptPeers script.Peers // nil: scripts are not fetched from other nodes
 	Sentinel    SentinelOptions
 	Pollers     *poll.Group // read the connections, and must then process the Backend's queues; nil: a goroutine reads each
@@ -82,9 +83,9 @@ type Server struct {
 	sentinelConns *frame.Server       // of the Sentinel port
 	sentinelTable map[string]*command // its commands
 
-	stop       context.CancelFunc // ends watchRights, failover.run and fetcher.Serve, and closes stopped
+	stop       context.CancelFunc // ends the goroutines that New has started, and closes stopped
 	stopped    <-chan struct{}    // ends the pauses of commands that try again
-	background sync.WaitGroup     // watchRights, failover.run, fetcher.Serve, and the goroutines that close connections
+	background sync.WaitGroup     // the goroutines that New has started, and those that close connections
 }
 
 // New returns a Server.
@@ -106,6 +107,11 @@ func New(o Options) *Server {
 	s.sentinelConns = frame.NewAsyncServer(func(conn net.Conn, ended func()) { s.serveAt(true, conn, ended) })
 	s.sentinelTable = s.catalogue.newSentinelTable()
 	s.broker = pubsub.NewBroker(o.Peers, o.Logger)
+	s.lastID.Store(randomClientID())
+	if o.Cluster != nil {
+		s.background.Go(func() { s.broker.Exchange(ctx, o.Cluster) })
+		s.background.Go(func() { o.Cluster.AnswerClientsAsks(ctx, s.answerClientsAsk) })
+	}
 	s.failover = &failover{server: s}
 	if o.Sentinel.Gossip != nil {
 		s.background.Go(func() { s.failover.run(ctx) })

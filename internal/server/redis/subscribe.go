@@ -72,8 +72,22 @@ func subscribe(kind pubsub.Kind) handler {
 		}
 		if err := t.server.broker.Subscribe(t, kind, names, c.confirm); err != nil {
 			c.unsupported(refusal.Limit, "ERR "+err.Error())
+		} else if len(forMessages) > 0 {
+			c.awaitPeers()
 		}
 	}
+}
+
+// awaitPeers delays the call's confirmations, and what follows them, until the other nodes count the present subscriptions. Otherwise
+// a program that subscribes here and then publishes there would be told that nobody listens. Further commands run meanwhile.
+func (c *call) awaitPeers() {
+	t := c.session
+	c.running.Add(1)
+	t.server.broker.AfterPeersKnow(func() {
+		if c.end() {
+			t.Flush()
+		}
+	})
 }
 
 // beginSubscriptions prepares a connection that has no subscription.
@@ -102,6 +116,7 @@ func unsubscribe(kind pubsub.Kind) handler {
 	return func(c *call, args [][]byte) {
 		if names, ok := c.subscriptionNames(args[1:]); ok {
 			c.session.server.broker.Unsubscribe(c.session, kind, names, c.confirm)
+			c.awaitPeers()
 		}
 	}
 }

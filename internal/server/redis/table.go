@@ -83,7 +83,7 @@ func directHandlers() map[string]handler {
 		"eval": eval(loadScript), "eval_ro": eval(loadScript), "evalsha": eval(findScript), "evalsha_ro": eval(findScript), "script": manageScripts,
 		"scan": scan, "keys": keys, "dbsize": dbsize, "randomkey": randomKey, "flushdb": flushDB, "rename": rename,
 		"publish": publish, "subscribe": subscribe(pubsub.Channel), "psubscribe": subscribe(pubsub.Pattern),
-		"unsubscribe": unsubscribe(pubsub.Channel), "punsubscribe": unsubscribe(pubsub.Pattern),
+		"unsubscribe": unsubscribe(pubsub.Channel), "punsubscribe": unsubscribe(pubsub.Pattern), "pubsub": describeChannels,
 	}
 	maps.Copy(all, readingHandlers())
 	maps.Copy(all, writingHandlers())

@@ -45,8 +45,6 @@ func (k *catalogue) onlyInspects(name string, args [][]byte) bool {
 		return hasSubcommand("cat", "dryrun", "getuser", "list", "log", "users")
 	case "client":
 		return hasSubcommand("trackinginfo", "getredir")
-	case "pubsub": // not NUMSUB, with which socket.io counts its servers
-		return hasSubcommand("channels", "shardchannels", "numpat", "help")
 	}
 	cmd := k.find(name)
 	return cmd != nil && cmd.Has(commands.Inspects)

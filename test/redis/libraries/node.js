@@ -129,9 +129,7 @@ async function useSocketIO() {
   });
   assert.deepEqual(received, new Set(sent));
 
-  const sockets = servers[1].server.fetchSockets();
-  if (process.env.WITH_REDIS) assert.equal((await sockets).length, 1);
-  else await assert.rejects(sockets, /PUBSUB is not supported/);
+  assert.equal((await servers[1].server.fetchSockets()).length, 1);
 }
 
 async function main() {

@@ -26,7 +26,6 @@ func missing() (all []Command) {
 		{"hexpire hpexpire hexpireat hpexpireat hpersist httl hpttl hexpiretime hpexpiretime", 0, "only a whole key can expire; use EXPIRE"},
 		{"ssubscribe sunsubscribe", ForSubscribers, notSharded},
 		{"spublish", 0, notSharded},
-		{"pubsub", 0, "a node knows only its own subscribers, so its answer would be incomplete"},
 		{"dump restore restore-asking migrate save bgsave bgrewriteaof", 0, useBackups},
 		{"lastsave", Inspects, useBackups},
 		{"flushall", NeverFails, "the keys are on many nodes, which cannot delete all of them in one step; delete the keys that SCAN finds"},

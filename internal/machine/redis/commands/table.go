@@ -202,11 +202,12 @@ func forListings() []Command {
 
 func forMessages() []Command {
 	return []Command{
-		{"publish", 3, NoKey, Barrier | Queues | InScripts | Publishes, Everywhere, "sends a message to the subscribers at all nodes, and counts those at this node", ""},
+		{"publish", 3, NoKey, Barrier | Queues | InScripts | Publishes, Everywhere, "sends a message to the subscribers at all nodes, and counts them", ""},
 		{"subscribe", -2, NoKey, ForSubscribers | Subscribes, Everywhere, "receives the messages of the given channels", ""},
 		{"psubscribe", -2, NoKey, ForSubscribers | Subscribes, Everywhere, "receives the messages of the channels that match the given patterns", ""},
 		{"unsubscribe", -1, NoKey, ForSubscribers, Everywhere, "ends SUBSCRIBE", ""},
 		{"punsubscribe", -1, NoKey, ForSubscribers, Everywhere, "ends PSUBSCRIBE", ""},
+		{"pubsub", -2, NoKey, 0, Everywhere, "describes the subscribers at all nodes: CHANNELS, NUMSUB, NUMPAT, SHARDCHANNELS and SHARDNUMSUB", ""},
 	}
 }
 

@@ -102,7 +102,7 @@ func otherUsages() []usage {
 		{"select", "database"},
 		{"wait", "copies timeout-ms"},
 		{"info", "[section ...]"},
-		{"script client sentinel config acl cluster memory slowlog", "subcommand [argument ...]"},
+		{"script client sentinel config acl cluster memory slowlog pubsub", "subcommand [argument ...]"},
 		{"command", "[subcommand] [argument ...]"},
 	}
 }

@@ -919,6 +919,10 @@ type Envelope struct {
 	//	*Envelope_Published
 	//	*Envelope_ScriptAsk
 	//	*Envelope_ScriptReply
+	//	*Envelope_Subscribers
+	//	*Envelope_SubscribersReply
+	//	*Envelope_ClientsAsk
+	//	*Envelope_ClientsReply
 	Message       isEnvelope_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1524,6 +1528,42 @@ func (x *Envelope) GetScriptReply() *ScriptReply {
 	return nil
 }
 
+func (x *Envelope) GetSubscribers() *Subscribers {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_Subscribers); ok {
+			return x.Subscribers
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetSubscribersReply() *SubscribersReply {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_SubscribersReply); ok {
+			return x.SubscribersReply
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetClientsAsk() *ClientsAsk {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_ClientsAsk); ok {
+			return x.ClientsAsk
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetClientsReply() *ClientsReply {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_ClientsReply); ok {
+			return x.ClientsReply
+		}
+	}
+	return nil
+}
+
 type isEnvelope_Message interface {
 	isEnvelope_Message()
 }
@@ -1744,6 +1784,22 @@ type Envelope_ScriptReply struct {
 	ScriptReply *ScriptReply `protobuf:"bytes,93,opt,name=script_reply,json=scriptReply,proto3,oneof"`
 }
 
+type Envelope_Subscribers struct {
+	Subscribers *Subscribers `protobuf:"bytes,94,opt,name=subscribers,proto3,oneof"`
+}
+
+type Envelope_SubscribersReply struct {
+	SubscribersReply *SubscribersReply `protobuf:"bytes,95,opt,name=subscribers_reply,json=subscribersReply,proto3,oneof"`
+}
+
+type Envelope_ClientsAsk struct {
+	ClientsAsk *ClientsAsk `protobuf:"bytes,96,opt,name=clients_ask,json=clientsAsk,proto3,oneof"`
+}
+
+type Envelope_ClientsReply struct {
+	ClientsReply *ClientsReply `protobuf:"bytes,97,opt,name=clients_reply,json=clientsReply,proto3,oneof"`
+}
+
 func (*Envelope_Apply) isEnvelope_Message() {}
 
 func (*Envelope_Applied) isEnvelope_Message() {}
@@ -1852,6 +1908,14 @@ func (*Envelope_ScriptAsk) isEnvelope_Message() {}
 
 func (*Envelope_ScriptReply) isEnvelope_Message() {}
 
+func (*Envelope_Subscribers) isEnvelope_Message() {}
+
+func (*Envelope_SubscribersReply) isEnvelope_Message() {}
+
+func (*Envelope_ClientsAsk) isEnvelope_Message() {}
+
+func (*Envelope_ClientsReply) isEnvelope_Message() {}
+
 // Published carries the messages that clients of Redis have published at the sender. It has no reply.
 type Published struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1934,6 +1998,244 @@ func (x *Published) GetMore() bool {
 	return false
 }
 
+// Subscribers updates the receiver's copy of the numbers of the sender's Redis subscribers. It needs format 23.
+type Subscribers struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number grows with each update of the sender's process, from 1.
+	Number uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// After is the number of the update that the copy must have last. It means nothing with replaces.
+	After uint64 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`
+	// Replaces says that the receiver first empties its copy.
+	Replaces bool `protobuf:"varint,3,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	// Counts has three varints for each channel or pattern: 1 for a pattern and 0 for a channel, its subscribers, and the length
+	// of its name, which follows.
+	Counts        []byte `protobuf:"bytes,4,opt,name=counts,proto3" json:"counts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Subscribers) Reset() {
+	*x = Subscribers{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Subscribers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Subscribers) ProtoMessage() {}
+
+func (x *Subscribers) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Subscribers.ProtoReflect.Descriptor instead.
+func (*Subscribers) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Subscribers) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Subscribers) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *Subscribers) GetReplaces() bool {
+	if x != nil {
+		return x.Replaces
+	}
+	return false
+}
+
+func (x *Subscribers) GetCounts() []byte {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+// SubscribersReply answers a Subscribers.
+type SubscribersReply struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Number uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// Lost says that the sender lacks the copy that the update continues.
+	Lost          bool `protobuf:"varint,2,opt,name=lost,proto3" json:"lost,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SubscribersReply) Reset() {
+	*x = SubscribersReply{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SubscribersReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SubscribersReply) ProtoMessage() {}
+
+func (x *SubscribersReply) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SubscribersReply.ProtoReflect.Descriptor instead.
+func (*SubscribersReply) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *SubscribersReply) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *SubscribersReply) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
+}
+
+// ClientsAsk asks for the receiver's lines of the Redis command CLIENT LIST. It needs format 23.
+type ClientsAsk struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// User is the name of the client's user, whom the sender has authenticated. It is empty if the sender has no users.
+	User string `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	// After leaves out the connections up to this ID.
+	After         uint64 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientsAsk) Reset() {
+	*x = ClientsAsk{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientsAsk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientsAsk) ProtoMessage() {}
+
+func (x *ClientsAsk) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientsAsk.ProtoReflect.Descriptor instead.
+func (*ClientsAsk) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ClientsAsk) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *ClientsAsk) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+// ClientsReply answers a ClientsAsk.
+type ClientsReply struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Lines has up to 1 MiB, in the order of the IDs.
+	Lines []byte `protobuf:"bytes,1,opt,name=lines,proto3" json:"lines,omitempty"`
+	// Next is the after of the next request, or 0 if there are no further lines.
+	Next          uint64 `protobuf:"varint,2,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientsReply) Reset() {
+	*x = ClientsReply{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientsReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientsReply) ProtoMessage() {}
+
+func (x *ClientsReply) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientsReply.ProtoReflect.Descriptor instead.
+func (*ClientsReply) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ClientsReply) GetLines() []byte {
+	if x != nil {
+		return x.Lines
+	}
+	return nil
+}
+
+func (x *ClientsReply) GetNext() uint64 {
+	if x != nil {
+		return x.Next
+	}
+	return 0
+}
+
 // ScriptAsk asks for a Redis script in the receiver's own cache.
 type ScriptAsk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1945,7 +2247,7 @@ type ScriptAsk struct {
 
 func (x *ScriptAsk) Reset() {
 	*x = ScriptAsk{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[5]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1957,7 +2259,7 @@ func (x *ScriptAsk) String() string {
 func (*ScriptAsk) ProtoMessage() {}
 
 func (x *ScriptAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[5]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1970,7 +2272,7 @@ func (x *ScriptAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScriptAsk.ProtoReflect.Descriptor instead.
 func (*ScriptAsk) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ScriptAsk) GetSha() []byte {
@@ -1994,7 +2296,7 @@ type ScriptReply struct {
 
 func (x *ScriptReply) Reset() {
 	*x = ScriptReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[6]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2006,7 +2308,7 @@ func (x *ScriptReply) String() string {
 func (*ScriptReply) ProtoMessage() {}
 
 func (x *ScriptReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[6]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2019,7 +2321,7 @@ func (x *ScriptReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScriptReply.ProtoReflect.Descriptor instead.
 func (*ScriptReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ScriptReply) GetFound() bool {
@@ -2057,7 +2359,7 @@ type RowRange struct {
 
 func (x *RowRange) Reset() {
 	*x = RowRange{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[7]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2069,7 +2371,7 @@ func (x *RowRange) String() string {
 func (*RowRange) ProtoMessage() {}
 
 func (x *RowRange) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[7]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2082,7 +2384,7 @@ func (x *RowRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowRange.ProtoReflect.Descriptor instead.
 func (*RowRange) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RowRange) GetCollection() []byte {
@@ -2142,7 +2444,7 @@ type Follow struct {
 
 func (x *Follow) Reset() {
 	*x = Follow{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2154,7 +2456,7 @@ func (x *Follow) String() string {
 func (*Follow) ProtoMessage() {}
 
 func (x *Follow) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2167,7 +2469,7 @@ func (x *Follow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Follow.ProtoReflect.Descriptor instead.
 func (*Follow) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Follow) GetCollection() []byte {
@@ -2289,7 +2591,7 @@ type Followed struct {
 
 func (x *Followed) Reset() {
 	*x = Followed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2301,7 +2603,7 @@ func (x *Followed) String() string {
 func (*Followed) ProtoMessage() {}
 
 func (x *Followed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2314,7 +2616,7 @@ func (x *Followed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Followed.ProtoReflect.Descriptor instead.
 func (*Followed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Followed) GetItems() []*Item {
@@ -2420,7 +2722,7 @@ type RowMark struct {
 
 func (x *RowMark) Reset() {
 	*x = RowMark{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2432,7 +2734,7 @@ func (x *RowMark) String() string {
 func (*RowMark) ProtoMessage() {}
 
 func (x *RowMark) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2445,7 +2747,7 @@ func (x *RowMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowMark.ProtoReflect.Descriptor instead.
 func (*RowMark) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RowMark) GetSortKey() []byte {
@@ -2479,7 +2781,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +2793,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2504,7 +2806,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Lease) GetTopic() uint64 {
@@ -2524,7 +2826,7 @@ type Changed struct {
 
 func (x *Changed) Reset() {
 	*x = Changed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2536,7 +2838,7 @@ func (x *Changed) String() string {
 func (*Changed) ProtoMessage() {}
 
 func (x *Changed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2549,7 +2851,7 @@ func (x *Changed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Changed.ProtoReflect.Descriptor instead.
 func (*Changed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Changed) GetTopic() uint64 {
@@ -2574,7 +2876,7 @@ type Relay struct {
 
 func (x *Relay) Reset() {
 	*x = Relay{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2586,7 +2888,7 @@ func (x *Relay) String() string {
 func (*Relay) ProtoMessage() {}
 
 func (x *Relay) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2599,7 +2901,7 @@ func (x *Relay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relay.ProtoReflect.Descriptor instead.
 func (*Relay) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Relay) GetKey() []byte {
@@ -2639,7 +2941,7 @@ type Relayed struct {
 
 func (x *Relayed) Reset() {
 	*x = Relayed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2651,7 +2953,7 @@ func (x *Relayed) String() string {
 func (*Relayed) ProtoMessage() {}
 
 func (x *Relayed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2664,7 +2966,7 @@ func (x *Relayed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relayed.ProtoReflect.Descriptor instead.
 func (*Relayed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 // TreeCompare asks which of the sender's hashes differ from the receiver's.
@@ -2685,7 +2987,7 @@ type TreeCompare struct {
 
 func (x *TreeCompare) Reset() {
 	*x = TreeCompare{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2697,7 +2999,7 @@ func (x *TreeCompare) String() string {
 func (*TreeCompare) ProtoMessage() {}
 
 func (x *TreeCompare) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2710,7 +3012,7 @@ func (x *TreeCompare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TreeCompare.ProtoReflect.Descriptor instead.
 func (*TreeCompare) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TreeCompare) GetFormat() uint32 {
@@ -2756,7 +3058,7 @@ type TreeDiffer struct {
 
 func (x *TreeDiffer) Reset() {
 	*x = TreeDiffer{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2768,7 +3070,7 @@ func (x *TreeDiffer) String() string {
 func (*TreeDiffer) ProtoMessage() {}
 
 func (x *TreeDiffer) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2781,7 +3083,7 @@ func (x *TreeDiffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TreeDiffer.ProtoReflect.Descriptor instead.
 func (*TreeDiffer) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TreeDiffer) GetDiffer() []uint32 {
@@ -2823,7 +3125,7 @@ type Barrier struct {
 
 func (x *Barrier) Reset() {
 	*x = Barrier{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2835,7 +3137,7 @@ func (x *Barrier) String() string {
 func (*Barrier) ProtoMessage() {}
 
 func (x *Barrier) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2848,7 +3150,7 @@ func (x *Barrier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Barrier.ProtoReflect.Descriptor instead.
 func (*Barrier) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Barrier) GetTarget() string {
@@ -2913,7 +3215,7 @@ type BarrierReply struct {
 
 func (x *BarrierReply) Reset() {
 	*x = BarrierReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2925,7 +3227,7 @@ func (x *BarrierReply) String() string {
 func (*BarrierReply) ProtoMessage() {}
 
 func (x *BarrierReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2938,7 +3240,7 @@ func (x *BarrierReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BarrierReply.ProtoReflect.Descriptor instead.
 func (*BarrierReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *BarrierReply) GetShards() uint32 {
@@ -2981,7 +3283,7 @@ type CellsAsk struct {
 
 func (x *CellsAsk) Reset() {
 	*x = CellsAsk{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2993,7 +3295,7 @@ func (x *CellsAsk) String() string {
 func (*CellsAsk) ProtoMessage() {}
 
 func (x *CellsAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3006,7 +3308,7 @@ func (x *CellsAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CellsAsk.ProtoReflect.Descriptor instead.
 func (*CellsAsk) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CellsAsk) GetLeaves() []uint32 {
@@ -3036,7 +3338,7 @@ type CellsReply struct {
 
 func (x *CellsReply) Reset() {
 	*x = CellsReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3048,7 +3350,7 @@ func (x *CellsReply) String() string {
 func (*CellsReply) ProtoMessage() {}
 
 func (x *CellsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3061,7 +3363,7 @@ func (x *CellsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CellsReply.ProtoReflect.Descriptor instead.
 func (*CellsReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CellsReply) GetDepth() uint32 {
@@ -3093,7 +3395,7 @@ type BucketAsk struct {
 
 func (x *BucketAsk) Reset() {
 	*x = BucketAsk{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3105,7 +3407,7 @@ func (x *BucketAsk) String() string {
 func (*BucketAsk) ProtoMessage() {}
 
 func (x *BucketAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3118,7 +3420,7 @@ func (x *BucketAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketAsk.ProtoReflect.Descriptor instead.
 func (*BucketAsk) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *BucketAsk) GetLeaves() []uint32 {
@@ -3156,7 +3458,7 @@ type BucketReply struct {
 
 func (x *BucketReply) Reset() {
 	*x = BucketReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3168,7 +3470,7 @@ func (x *BucketReply) String() string {
 func (*BucketReply) ProtoMessage() {}
 
 func (x *BucketReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3181,7 +3483,7 @@ func (x *BucketReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketReply.ProtoReflect.Descriptor instead.
 func (*BucketReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *BucketReply) GetKeys() []*KeyHash {
@@ -3216,7 +3518,7 @@ type KeyHash struct {
 
 func (x *KeyHash) Reset() {
 	*x = KeyHash{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3228,7 +3530,7 @@ func (x *KeyHash) String() string {
 func (*KeyHash) ProtoMessage() {}
 
 func (x *KeyHash) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3241,7 +3543,7 @@ func (x *KeyHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyHash.ProtoReflect.Descriptor instead.
 func (*KeyHash) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *KeyHash) GetKey() []byte {
@@ -3277,7 +3579,7 @@ type Apply struct {
 
 func (x *Apply) Reset() {
 	*x = Apply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3289,7 +3591,7 @@ func (x *Apply) String() string {
 func (*Apply) ProtoMessage() {}
 
 func (x *Apply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3302,7 +3604,7 @@ func (x *Apply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Apply.ProtoReflect.Descriptor instead.
 func (*Apply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Apply) GetKey() []byte {
@@ -3353,7 +3655,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3365,7 +3667,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3378,7 +3680,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Applied) GetUnfilled() bool {
@@ -3407,7 +3709,7 @@ type Hint struct {
 
 func (x *Hint) Reset() {
 	*x = Hint{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3419,7 +3721,7 @@ func (x *Hint) String() string {
 func (*Hint) ProtoMessage() {}
 
 func (x *Hint) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3432,7 +3734,7 @@ func (x *Hint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hint.ProtoReflect.Descriptor instead.
 func (*Hint) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Hint) GetKey() []byte {
@@ -3465,7 +3767,7 @@ type Hinted struct {
 
 func (x *Hinted) Reset() {
 	*x = Hinted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3477,7 +3779,7 @@ func (x *Hinted) String() string {
 func (*Hinted) ProtoMessage() {}
 
 func (x *Hinted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3490,7 +3792,7 @@ func (x *Hinted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hinted.ProtoReflect.Descriptor instead.
 func (*Hinted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 // Read asks a replica for its own sibling set of a key.
@@ -3517,7 +3819,7 @@ type Read struct {
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3529,7 +3831,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3542,7 +3844,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Read) GetKey() []byte {
@@ -3631,7 +3933,7 @@ type ReadReply struct {
 
 func (x *ReadReply) Reset() {
 	*x = ReadReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3643,7 +3945,7 @@ func (x *ReadReply) String() string {
 func (*ReadReply) ProtoMessage() {}
 
 func (x *ReadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3656,7 +3958,7 @@ func (x *ReadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadReply.ProtoReflect.Descriptor instead.
 func (*ReadReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReadReply) GetSet() []byte {
@@ -3768,7 +4070,7 @@ type Forward struct {
 
 func (x *Forward) Reset() {
 	*x = Forward{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3780,7 +4082,7 @@ func (x *Forward) String() string {
 func (*Forward) ProtoMessage() {}
 
 func (x *Forward) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3793,7 +4095,7 @@ func (x *Forward) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forward.ProtoReflect.Descriptor instead.
 func (*Forward) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Forward) GetStart() uint64 {
@@ -3894,7 +4196,7 @@ type Forwarded struct {
 
 func (x *Forwarded) Reset() {
 	*x = Forwarded{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3906,7 +4208,7 @@ func (x *Forwarded) String() string {
 func (*Forwarded) ProtoMessage() {}
 
 func (x *Forwarded) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3919,7 +4221,7 @@ func (x *Forwarded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forwarded.ProtoReflect.Descriptor instead.
 func (*Forwarded) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Forwarded) GetResult() *Result {
@@ -3964,7 +4266,7 @@ type Pull struct {
 
 func (x *Pull) Reset() {
 	*x = Pull{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3976,7 +4278,7 @@ func (x *Pull) String() string {
 func (*Pull) ProtoMessage() {}
 
 func (x *Pull) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3989,7 +4291,7 @@ func (x *Pull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pull.ProtoReflect.Descriptor instead.
 func (*Pull) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Pull) GetLayoutNumber() uint64 {
@@ -4062,7 +4364,7 @@ type PullReply struct {
 
 func (x *PullReply) Reset() {
 	*x = PullReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4074,7 +4376,7 @@ func (x *PullReply) String() string {
 func (*PullReply) ProtoMessage() {}
 
 func (x *PullReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4087,7 +4389,7 @@ func (x *PullReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullReply.ProtoReflect.Descriptor instead.
 func (*PullReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PullReply) GetItems() []*Item {
@@ -4142,7 +4444,7 @@ type Slice struct {
 
 func (x *Slice) Reset() {
 	*x = Slice{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4154,7 +4456,7 @@ func (x *Slice) String() string {
 func (*Slice) ProtoMessage() {}
 
 func (x *Slice) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4167,7 +4469,7 @@ func (x *Slice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slice.ProtoReflect.Descriptor instead.
 func (*Slice) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Slice) GetItems() []*Item {
@@ -4188,7 +4490,7 @@ type Item struct {
 
 func (x *Item) Reset() {
 	*x = Item{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4200,7 +4502,7 @@ func (x *Item) String() string {
 func (*Item) ProtoMessage() {}
 
 func (x *Item) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4213,7 +4515,7 @@ func (x *Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Item.ProtoReflect.Descriptor instead.
 func (*Item) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Item) GetKey() []byte {
@@ -4256,7 +4558,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4268,7 +4570,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4281,7 +4583,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *List) GetAfter() []byte {
@@ -4368,7 +4670,7 @@ type Listed struct {
 
 func (x *Listed) Reset() {
 	*x = Listed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4380,7 +4682,7 @@ func (x *Listed) String() string {
 func (*Listed) ProtoMessage() {}
 
 func (x *Listed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4393,7 +4695,7 @@ func (x *Listed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listed.ProtoReflect.Descriptor instead.
 func (*Listed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Listed) GetItems() []*Item {
@@ -4460,7 +4762,7 @@ type Track struct {
 
 func (x *Track) Reset() {
 	*x = Track{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4472,7 +4774,7 @@ func (x *Track) String() string {
 func (*Track) ProtoMessage() {}
 
 func (x *Track) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4485,7 +4787,7 @@ func (x *Track) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Track.ProtoReflect.Descriptor instead.
 func (*Track) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Track) GetRound() uint64 {
@@ -4556,7 +4858,7 @@ type Tracked struct {
 
 func (x *Tracked) Reset() {
 	*x = Tracked{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4568,7 +4870,7 @@ func (x *Tracked) String() string {
 func (*Tracked) ProtoMessage() {}
 
 func (x *Tracked) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4581,7 +4883,7 @@ func (x *Tracked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tracked.ProtoReflect.Descriptor instead.
 func (*Tracked) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Tracked) GetSerial() uint64 {
@@ -4638,7 +4940,7 @@ type Confirm struct {
 
 func (x *Confirm) Reset() {
 	*x = Confirm{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4650,7 +4952,7 @@ func (x *Confirm) String() string {
 func (*Confirm) ProtoMessage() {}
 
 func (x *Confirm) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4663,7 +4965,7 @@ func (x *Confirm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirm.ProtoReflect.Descriptor instead.
 func (*Confirm) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Confirm) GetRound() uint64 {
@@ -4714,7 +5016,7 @@ type KeyDigest struct {
 
 func (x *KeyDigest) Reset() {
 	*x = KeyDigest{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4726,7 +5028,7 @@ func (x *KeyDigest) String() string {
 func (*KeyDigest) ProtoMessage() {}
 
 func (x *KeyDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4739,7 +5041,7 @@ func (x *KeyDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDigest.ProtoReflect.Descriptor instead.
 func (*KeyDigest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *KeyDigest) GetKey() []byte {
@@ -4774,7 +5076,7 @@ type Confirmed struct {
 
 func (x *Confirmed) Reset() {
 	*x = Confirmed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4786,7 +5088,7 @@ func (x *Confirmed) String() string {
 func (*Confirmed) ProtoMessage() {}
 
 func (x *Confirmed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4799,7 +5101,7 @@ func (x *Confirmed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmed.ProtoReflect.Descriptor instead.
 func (*Confirmed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Confirmed) GetExcept() []uint32 {
@@ -4821,7 +5123,7 @@ type Forget struct {
 
 func (x *Forget) Reset() {
 	*x = Forget{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4833,7 +5135,7 @@ func (x *Forget) String() string {
 func (*Forget) ProtoMessage() {}
 
 func (x *Forget) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4846,7 +5148,7 @@ func (x *Forget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forget.ProtoReflect.Descriptor instead.
 func (*Forget) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Forget) GetRound() uint64 {
@@ -4881,7 +5183,7 @@ type Forgotten struct {
 
 func (x *Forgotten) Reset() {
 	*x = Forgotten{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4893,7 +5195,7 @@ func (x *Forgotten) String() string {
 func (*Forgotten) ProtoMessage() {}
 
 func (x *Forgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4906,7 +5208,7 @@ func (x *Forgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forgotten.ProtoReflect.Descriptor instead.
 func (*Forgotten) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Forgotten) GetExcept() []uint32 {
@@ -4929,7 +5231,7 @@ type Poll struct {
 
 func (x *Poll) Reset() {
 	*x = Poll{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4941,7 +5243,7 @@ func (x *Poll) String() string {
 func (*Poll) ProtoMessage() {}
 
 func (x *Poll) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4954,7 +5256,7 @@ func (x *Poll) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Poll.ProtoReflect.Descriptor instead.
 func (*Poll) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Poll) GetMembers() uint64 {
@@ -4995,7 +5297,7 @@ type Polled struct {
 
 func (x *Polled) Reset() {
 	*x = Polled{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5007,7 +5309,7 @@ func (x *Polled) String() string {
 func (*Polled) ProtoMessage() {}
 
 func (x *Polled) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5020,7 +5322,7 @@ func (x *Polled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Polled.ProtoReflect.Descriptor instead.
 func (*Polled) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Polled) GetCopies() []*Item {
@@ -5062,7 +5364,7 @@ type Trim struct {
 
 func (x *Trim) Reset() {
 	*x = Trim{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5074,7 +5376,7 @@ func (x *Trim) String() string {
 func (*Trim) ProtoMessage() {}
 
 func (x *Trim) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5087,7 +5389,7 @@ func (x *Trim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trim.ProtoReflect.Descriptor instead.
 func (*Trim) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Trim) GetMembers() uint64 {
@@ -5132,7 +5434,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5144,7 +5446,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5157,7 +5459,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Propose) GetDatabase() uint32 {
@@ -5258,7 +5560,7 @@ type ProposedStep struct {
 
 func (x *ProposedStep) Reset() {
 	*x = ProposedStep{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5270,7 +5572,7 @@ func (x *ProposedStep) String() string {
 func (*ProposedStep) ProtoMessage() {}
 
 func (x *ProposedStep) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5283,7 +5585,7 @@ func (x *ProposedStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedStep.ProtoReflect.Descriptor instead.
 func (*ProposedStep) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ProposedStep) GetKind() uint32 {
@@ -5374,7 +5676,7 @@ type ProposedWrite struct {
 
 func (x *ProposedWrite) Reset() {
 	*x = ProposedWrite{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5386,7 +5688,7 @@ func (x *ProposedWrite) String() string {
 func (*ProposedWrite) ProtoMessage() {}
 
 func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5399,7 +5701,7 @@ func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedWrite.ProtoReflect.Descriptor instead.
 func (*ProposedWrite) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ProposedWrite) GetCondition() WriteIf {
@@ -5464,7 +5766,7 @@ type ProposedValue struct {
 
 func (x *ProposedValue) Reset() {
 	*x = ProposedValue{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5476,7 +5778,7 @@ func (x *ProposedValue) String() string {
 func (*ProposedValue) ProtoMessage() {}
 
 func (x *ProposedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5489,7 +5791,7 @@ func (x *ProposedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedValue.ProtoReflect.Descriptor instead.
 func (*ProposedValue) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ProposedValue) GetType() uint32 {
@@ -5583,7 +5885,7 @@ type Proposed struct {
 
 func (x *Proposed) Reset() {
 	*x = Proposed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5595,7 +5897,7 @@ func (x *Proposed) String() string {
 func (*Proposed) ProtoMessage() {}
 
 func (x *Proposed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5608,7 +5910,7 @@ func (x *Proposed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposed.ProtoReflect.Descriptor instead.
 func (*Proposed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Proposed) GetCode() Code {
@@ -5671,7 +5973,7 @@ type Postponed struct {
 
 func (x *Postponed) Reset() {
 	*x = Postponed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5683,7 +5985,7 @@ func (x *Postponed) String() string {
 func (*Postponed) ProtoMessage() {}
 
 func (x *Postponed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5696,7 +5998,7 @@ func (x *Postponed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Postponed.ProtoReflect.Descriptor instead.
 func (*Postponed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Postponed) GetBytes() uint32 {
@@ -5718,7 +6020,7 @@ type GuardName struct {
 
 func (x *GuardName) Reset() {
 	*x = GuardName{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5730,7 +6032,7 @@ func (x *GuardName) String() string {
 func (*GuardName) ProtoMessage() {}
 
 func (x *GuardName) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5743,7 +6045,7 @@ func (x *GuardName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardName.ProtoReflect.Descriptor instead.
 func (*GuardName) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *GuardName) GetNumber() uint64 {
@@ -5787,7 +6089,7 @@ type Prepare struct {
 
 func (x *Prepare) Reset() {
 	*x = Prepare{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5799,7 +6101,7 @@ func (x *Prepare) String() string {
 func (*Prepare) ProtoMessage() {}
 
 func (x *Prepare) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5812,7 +6114,7 @@ func (x *Prepare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepare.ProtoReflect.Descriptor instead.
 func (*Prepare) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Prepare) GetGuard() *GuardName {
@@ -5918,7 +6220,7 @@ type Prepared struct {
 
 func (x *Prepared) Reset() {
 	*x = Prepared{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5930,7 +6232,7 @@ func (x *Prepared) String() string {
 func (*Prepared) ProtoMessage() {}
 
 func (x *Prepared) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5943,7 +6245,7 @@ func (x *Prepared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepared.ProtoReflect.Descriptor instead.
 func (*Prepared) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Prepared) GetDisk() uint64 {
@@ -6072,7 +6374,7 @@ type Accept struct {
 
 func (x *Accept) Reset() {
 	*x = Accept{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6084,7 +6386,7 @@ func (x *Accept) String() string {
 func (*Accept) ProtoMessage() {}
 
 func (x *Accept) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6097,7 +6399,7 @@ func (x *Accept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accept.ProtoReflect.Descriptor instead.
 func (*Accept) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Accept) GetGuard() *GuardName {
@@ -6221,7 +6523,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6233,7 +6535,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6246,7 +6548,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Accepted) GetDisk() uint64 {
@@ -6305,7 +6607,7 @@ type Erase struct {
 
 func (x *Erase) Reset() {
 	*x = Erase{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6317,7 +6619,7 @@ func (x *Erase) String() string {
 func (*Erase) ProtoMessage() {}
 
 func (x *Erase) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6330,7 +6632,7 @@ func (x *Erase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erase.ProtoReflect.Descriptor instead.
 func (*Erase) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Erase) GetGuard() *GuardName {
@@ -6389,7 +6691,7 @@ type Scan struct {
 
 func (x *Scan) Reset() {
 	*x = Scan{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6401,7 +6703,7 @@ func (x *Scan) String() string {
 func (*Scan) ProtoMessage() {}
 
 func (x *Scan) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6414,7 +6716,7 @@ func (x *Scan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scan.ProtoReflect.Descriptor instead.
 func (*Scan) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Scan) GetGuard() *GuardName {
@@ -6525,7 +6827,7 @@ type Scanned struct {
 
 func (x *Scanned) Reset() {
 	*x = Scanned{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6537,7 +6839,7 @@ func (x *Scanned) String() string {
 func (*Scanned) ProtoMessage() {}
 
 func (x *Scanned) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6550,7 +6852,7 @@ func (x *Scanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scanned.ProtoReflect.Descriptor instead.
 func (*Scanned) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Scanned) GetDisk() uint64 {
@@ -6641,7 +6943,7 @@ type AcceptedState struct {
 
 func (x *AcceptedState) Reset() {
 	*x = AcceptedState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6653,7 +6955,7 @@ func (x *AcceptedState) String() string {
 func (*AcceptedState) ProtoMessage() {}
 
 func (x *AcceptedState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6666,7 +6968,7 @@ func (x *AcceptedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptedState.ProtoReflect.Descriptor instead.
 func (*AcceptedState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *AcceptedState) GetDatabase() uint32 {
@@ -6725,7 +7027,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6737,7 +7039,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6750,7 +7052,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Vote) GetBallot() *Ballot {
@@ -6794,7 +7096,7 @@ type Voted struct {
 
 func (x *Voted) Reset() {
 	*x = Voted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6806,7 +7108,7 @@ func (x *Voted) String() string {
 func (*Voted) ProtoMessage() {}
 
 func (x *Voted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6819,7 +7121,7 @@ func (x *Voted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voted.ProtoReflect.Descriptor instead.
 func (*Voted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Voted) GetBallot() *Ballot {
@@ -6882,7 +7184,7 @@ type Ballot struct {
 
 func (x *Ballot) Reset() {
 	*x = Ballot{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6894,7 +7196,7 @@ func (x *Ballot) String() string {
 func (*Ballot) ProtoMessage() {}
 
 func (x *Ballot) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6907,7 +7209,7 @@ func (x *Ballot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ballot.ProtoReflect.Descriptor instead.
 func (*Ballot) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Ballot) GetRound() uint64 {
@@ -6940,7 +7242,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6952,7 +7254,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6965,7 +7267,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Refused) GetWhy() Refusal {
@@ -7006,7 +7308,7 @@ type Gossip struct {
 
 func (x *Gossip) Reset() {
 	*x = Gossip{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7018,7 +7320,7 @@ func (x *Gossip) String() string {
 func (*Gossip) ProtoMessage() {}
 
 func (x *Gossip) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7031,7 +7333,7 @@ func (x *Gossip) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gossip.ProtoReflect.Descriptor instead.
 func (*Gossip) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Gossip) GetState() *GossipState {
@@ -7051,7 +7353,7 @@ type GossipReply struct {
 
 func (x *GossipReply) Reset() {
 	*x = GossipReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7063,7 +7365,7 @@ func (x *GossipReply) String() string {
 func (*GossipReply) ProtoMessage() {}
 
 func (x *GossipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7076,7 +7378,7 @@ func (x *GossipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipReply.ProtoReflect.Descriptor instead.
 func (*GossipReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{68}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *GossipReply) GetState() *GossipState {
@@ -7143,7 +7445,7 @@ type GossipState struct {
 
 func (x *GossipState) Reset() {
 	*x = GossipState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7155,7 +7457,7 @@ func (x *GossipState) String() string {
 func (*GossipState) ProtoMessage() {}
 
 func (x *GossipState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7168,7 +7470,7 @@ func (x *GossipState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipState.ProtoReflect.Descriptor instead.
 func (*GossipState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{69}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *GossipState) GetCluster() uint64 {
@@ -7350,7 +7652,7 @@ type SiteVersion struct {
 
 func (x *SiteVersion) Reset() {
 	*x = SiteVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7362,7 +7664,7 @@ func (x *SiteVersion) String() string {
 func (*SiteVersion) ProtoMessage() {}
 
 func (x *SiteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7375,7 +7677,7 @@ func (x *SiteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteVersion.ProtoReflect.Descriptor instead.
 func (*SiteVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{70}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SiteVersion) GetName() string {
@@ -7438,7 +7740,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7450,7 +7752,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7463,7 +7765,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{71}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Bucket) GetIndex() uint32 {
@@ -7508,7 +7810,7 @@ type RecordVersion struct {
 
 func (x *RecordVersion) Reset() {
 	*x = RecordVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7520,7 +7822,7 @@ func (x *RecordVersion) String() string {
 func (*RecordVersion) ProtoMessage() {}
 
 func (x *RecordVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7533,7 +7835,7 @@ func (x *RecordVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordVersion.ProtoReflect.Descriptor instead.
 func (*RecordVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{72}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RecordVersion) GetMember() uint64 {
@@ -7641,7 +7943,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7653,7 +7955,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7666,7 +7968,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{73}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Member) GetId() string {
@@ -7964,7 +8266,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7976,7 +8278,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7989,7 +8291,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{74}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Fill) GetPartitions() uint32 {
@@ -8074,7 +8376,7 @@ type Options struct {
 
 func (x *Options) Reset() {
 	*x = Options{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8086,7 +8388,7 @@ func (x *Options) String() string {
 func (*Options) ProtoMessage() {}
 
 func (x *Options) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8099,7 +8401,7 @@ func (x *Options) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Options.ProtoReflect.Descriptor instead.
 func (*Options) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{75}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Options) GetR() uint32 {
@@ -8201,7 +8503,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8213,7 +8515,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8226,7 +8528,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{76}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Result) GetCode() Code {
@@ -8314,7 +8616,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"PartAnswer\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\x06R\amessage\x12\x18\n" +
-	"\arefused\x18\x02 \x01(\bR\arefused\"\x97\x17\n" +
+	"\arefused\x18\x02 \x01(\bR\arefused\"\x99\x19\n" +
 	"\bEnvelope\x12\x10\n" +
 	"\x03req\x18\x01 \x01(\x06R\x03req\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12#\n" +
@@ -8388,14 +8690,34 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\tpublished\x18Z \x01(\v2\x14.dynamo.v1.PublishedH\x00R\tpublished\x125\n" +
 	"\n" +
 	"script_ask\x18\\ \x01(\v2\x14.dynamo.v1.ScriptAskH\x00R\tscriptAsk\x12;\n" +
-	"\fscript_reply\x18] \x01(\v2\x16.dynamo.v1.ScriptReplyH\x00R\vscriptReplyB\t\n" +
+	"\fscript_reply\x18] \x01(\v2\x16.dynamo.v1.ScriptReplyH\x00R\vscriptReply\x12:\n" +
+	"\vsubscribers\x18^ \x01(\v2\x16.dynamo.v1.SubscribersH\x00R\vsubscribers\x12J\n" +
+	"\x11subscribers_reply\x18_ \x01(\v2\x1b.dynamo.v1.SubscribersReplyH\x00R\x10subscribersReply\x128\n" +
+	"\vclients_ask\x18` \x01(\v2\x15.dynamo.v1.ClientsAskH\x00R\n" +
+	"clientsAsk\x12>\n" +
+	"\rclients_reply\x18a \x01(\v2\x17.dynamo.v1.ClientsReplyH\x00R\fclientsReplyB\t\n" +
 	"\amessageJ\x04\bA\x10BJ\x04\bB\x10C\"\x81\x01\n" +
 	"\tPublished\x12\x16\n" +
 	"\x06before\x18\x01 \x01(\x04R\x06before\x12\x14\n" +
 	"\x05quiet\x18\x02 \x01(\x04R\x05quiet\x12\x1a\n" +
 	"\bmessages\x18\x03 \x01(\fR\bmessages\x12\x16\n" +
 	"\x06offset\x18\x04 \x01(\rR\x06offset\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\bR\x04more\"\x1d\n" +
+	"\x04more\x18\x05 \x01(\bR\x04more\"o\n" +
+	"\vSubscribers\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\x04R\x05after\x12\x1a\n" +
+	"\breplaces\x18\x03 \x01(\bR\breplaces\x12\x16\n" +
+	"\x06counts\x18\x04 \x01(\fR\x06counts\">\n" +
+	"\x10SubscribersReply\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
+	"\x04lost\x18\x02 \x01(\bR\x04lost\"6\n" +
+	"\n" +
+	"ClientsAsk\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\x04R\x05after\"8\n" +
+	"\fClientsReply\x12\x14\n" +
+	"\x05lines\x18\x01 \x01(\fR\x05lines\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\x04R\x04next\"\x1d\n" +
 	"\tScriptAsk\x12\x10\n" +
 	"\x03sha\x18\x01 \x01(\fR\x03sha\"M\n" +
 	"\vScriptReply\x12\x14\n" +
@@ -9031,209 +9353,217 @@ func file_dynamo_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 77)
+var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 81)
 var file_dynamo_v1_peer_proto_goTypes = []any{
-	(Phase)(0),            // 0: dynamo.v1.Phase
-	(State)(0),            // 1: dynamo.v1.State
-	(Op)(0),               // 2: dynamo.v1.Op
-	(Quorum)(0),           // 3: dynamo.v1.Quorum
-	(Code)(0),             // 4: dynamo.v1.Code
-	(Outcome)(0),          // 5: dynamo.v1.Outcome
-	(Refusal)(0),          // 6: dynamo.v1.Refusal
-	(Repeat)(0),           // 7: dynamo.v1.Repeat
-	(WriteIf)(0),          // 8: dynamo.v1.WriteIf
-	(*Batch)(nil),         // 9: dynamo.v1.Batch
-	(*Part)(nil),          // 10: dynamo.v1.Part
-	(*PartAnswer)(nil),    // 11: dynamo.v1.PartAnswer
-	(*Envelope)(nil),      // 12: dynamo.v1.Envelope
-	(*Published)(nil),     // 13: dynamo.v1.Published
-	(*ScriptAsk)(nil),     // 14: dynamo.v1.ScriptAsk
-	(*ScriptReply)(nil),   // 15: dynamo.v1.ScriptReply
-	(*RowRange)(nil),      // 16: dynamo.v1.RowRange
-	(*Follow)(nil),        // 17: dynamo.v1.Follow
-	(*Followed)(nil),      // 18: dynamo.v1.Followed
-	(*RowMark)(nil),       // 19: dynamo.v1.RowMark
-	(*Lease)(nil),         // 20: dynamo.v1.Lease
-	(*Changed)(nil),       // 21: dynamo.v1.Changed
-	(*Relay)(nil),         // 22: dynamo.v1.Relay
-	(*Relayed)(nil),       // 23: dynamo.v1.Relayed
-	(*TreeCompare)(nil),   // 24: dynamo.v1.TreeCompare
-	(*TreeDiffer)(nil),    // 25: dynamo.v1.TreeDiffer
-	(*Barrier)(nil),       // 26: dynamo.v1.Barrier
-	(*BarrierReply)(nil),  // 27: dynamo.v1.BarrierReply
-	(*CellsAsk)(nil),      // 28: dynamo.v1.CellsAsk
-	(*CellsReply)(nil),    // 29: dynamo.v1.CellsReply
-	(*BucketAsk)(nil),     // 30: dynamo.v1.BucketAsk
-	(*BucketReply)(nil),   // 31: dynamo.v1.BucketReply
-	(*KeyHash)(nil),       // 32: dynamo.v1.KeyHash
-	(*Apply)(nil),         // 33: dynamo.v1.Apply
-	(*Applied)(nil),       // 34: dynamo.v1.Applied
-	(*Hint)(nil),          // 35: dynamo.v1.Hint
-	(*Hinted)(nil),        // 36: dynamo.v1.Hinted
-	(*Read)(nil),          // 37: dynamo.v1.Read
-	(*ReadReply)(nil),     // 38: dynamo.v1.ReadReply
-	(*Forward)(nil),       // 39: dynamo.v1.Forward
-	(*Forwarded)(nil),     // 40: dynamo.v1.Forwarded
-	(*Pull)(nil),          // 41: dynamo.v1.Pull
-	(*PullReply)(nil),     // 42: dynamo.v1.PullReply
-	(*Slice)(nil),         // 43: dynamo.v1.Slice
-	(*Item)(nil),          // 44: dynamo.v1.Item
-	(*List)(nil),          // 45: dynamo.v1.List
-	(*Listed)(nil),        // 46: dynamo.v1.Listed
-	(*Track)(nil),         // 47: dynamo.v1.Track
-	(*Tracked)(nil),       // 48: dynamo.v1.Tracked
-	(*Confirm)(nil),       // 49: dynamo.v1.Confirm
-	(*KeyDigest)(nil),     // 50: dynamo.v1.KeyDigest
-	(*Confirmed)(nil),     // 51: dynamo.v1.Confirmed
-	(*Forget)(nil),        // 52: dynamo.v1.Forget
-	(*Forgotten)(nil),     // 53: dynamo.v1.Forgotten
-	(*Poll)(nil),          // 54: dynamo.v1.Poll
-	(*Polled)(nil),        // 55: dynamo.v1.Polled
-	(*Trim)(nil),          // 56: dynamo.v1.Trim
-	(*Propose)(nil),       // 57: dynamo.v1.Propose
-	(*ProposedStep)(nil),  // 58: dynamo.v1.ProposedStep
-	(*ProposedWrite)(nil), // 59: dynamo.v1.ProposedWrite
-	(*ProposedValue)(nil), // 60: dynamo.v1.ProposedValue
-	(*Proposed)(nil),      // 61: dynamo.v1.Proposed
-	(*Postponed)(nil),     // 62: dynamo.v1.Postponed
-	(*GuardName)(nil),     // 63: dynamo.v1.GuardName
-	(*Prepare)(nil),       // 64: dynamo.v1.Prepare
-	(*Prepared)(nil),      // 65: dynamo.v1.Prepared
-	(*Accept)(nil),        // 66: dynamo.v1.Accept
-	(*Accepted)(nil),      // 67: dynamo.v1.Accepted
-	(*Erase)(nil),         // 68: dynamo.v1.Erase
-	(*Scan)(nil),          // 69: dynamo.v1.Scan
-	(*Scanned)(nil),       // 70: dynamo.v1.Scanned
-	(*AcceptedState)(nil), // 71: dynamo.v1.AcceptedState
-	(*Vote)(nil),          // 72: dynamo.v1.Vote
-	(*Voted)(nil),         // 73: dynamo.v1.Voted
-	(*Ballot)(nil),        // 74: dynamo.v1.Ballot
-	(*Refused)(nil),       // 75: dynamo.v1.Refused
-	(*Gossip)(nil),        // 76: dynamo.v1.Gossip
-	(*GossipReply)(nil),   // 77: dynamo.v1.GossipReply
-	(*GossipState)(nil),   // 78: dynamo.v1.GossipState
-	(*SiteVersion)(nil),   // 79: dynamo.v1.SiteVersion
-	(*Bucket)(nil),        // 80: dynamo.v1.Bucket
-	(*RecordVersion)(nil), // 81: dynamo.v1.RecordVersion
-	(*Member)(nil),        // 82: dynamo.v1.Member
-	(*Fill)(nil),          // 83: dynamo.v1.Fill
-	(*Options)(nil),       // 84: dynamo.v1.Options
-	(*Result)(nil),        // 85: dynamo.v1.Result
+	(Phase)(0),               // 0: dynamo.v1.Phase
+	(State)(0),               // 1: dynamo.v1.State
+	(Op)(0),                  // 2: dynamo.v1.Op
+	(Quorum)(0),              // 3: dynamo.v1.Quorum
+	(Code)(0),                // 4: dynamo.v1.Code
+	(Outcome)(0),             // 5: dynamo.v1.Outcome
+	(Refusal)(0),             // 6: dynamo.v1.Refusal
+	(Repeat)(0),              // 7: dynamo.v1.Repeat
+	(WriteIf)(0),             // 8: dynamo.v1.WriteIf
+	(*Batch)(nil),            // 9: dynamo.v1.Batch
+	(*Part)(nil),             // 10: dynamo.v1.Part
+	(*PartAnswer)(nil),       // 11: dynamo.v1.PartAnswer
+	(*Envelope)(nil),         // 12: dynamo.v1.Envelope
+	(*Published)(nil),        // 13: dynamo.v1.Published
+	(*Subscribers)(nil),      // 14: dynamo.v1.Subscribers
+	(*SubscribersReply)(nil), // 15: dynamo.v1.SubscribersReply
+	(*ClientsAsk)(nil),       // 16: dynamo.v1.ClientsAsk
+	(*ClientsReply)(nil),     // 17: dynamo.v1.ClientsReply
+	(*ScriptAsk)(nil),        // 18: dynamo.v1.ScriptAsk
+	(*ScriptReply)(nil),      // 19: dynamo.v1.ScriptReply
+	(*RowRange)(nil),         // 20: dynamo.v1.RowRange
+	(*Follow)(nil),           // 21: dynamo.v1.Follow
+	(*Followed)(nil),         // 22: dynamo.v1.Followed
+	(*RowMark)(nil),          // 23: dynamo.v1.RowMark
+	(*Lease)(nil),            // 24: dynamo.v1.Lease
+	(*Changed)(nil),          // 25: dynamo.v1.Changed
+	(*Relay)(nil),            // 26: dynamo.v1.Relay
+	(*Relayed)(nil),          // 27: dynamo.v1.Relayed
+	(*TreeCompare)(nil),      // 28: dynamo.v1.TreeCompare
+	(*TreeDiffer)(nil),       // 29: dynamo.v1.TreeDiffer
+	(*Barrier)(nil),          // 30: dynamo.v1.Barrier
+	(*BarrierReply)(nil),     // 31: dynamo.v1.BarrierReply
+	(*CellsAsk)(nil),         // 32: dynamo.v1.CellsAsk
+	(*CellsReply)(nil),       // 33: dynamo.v1.CellsReply
+	(*BucketAsk)(nil),        // 34: dynamo.v1.BucketAsk
+	(*BucketReply)(nil),      // 35: dynamo.v1.BucketReply
+	(*KeyHash)(nil),          // 36: dynamo.v1.KeyHash
+	(*Apply)(nil),            // 37: dynamo.v1.Apply
+	(*Applied)(nil),          // 38: dynamo.v1.Applied
+	(*Hint)(nil),             // 39: dynamo.v1.Hint
+	(*Hinted)(nil),           // 40: dynamo.v1.Hinted
+	(*Read)(nil),             // 41: dynamo.v1.Read
+	(*ReadReply)(nil),        // 42: dynamo.v1.ReadReply
+	(*Forward)(nil),          // 43: dynamo.v1.Forward
+	(*Forwarded)(nil),        // 44: dynamo.v1.Forwarded
+	(*Pull)(nil),             // 45: dynamo.v1.Pull
+	(*PullReply)(nil),        // 46: dynamo.v1.PullReply
+	(*Slice)(nil),            // 47: dynamo.v1.Slice
+	(*Item)(nil),             // 48: dynamo.v1.Item
+	(*List)(nil),             // 49: dynamo.v1.List
+	(*Listed)(nil),           // 50: dynamo.v1.Listed
+	(*Track)(nil),            // 51: dynamo.v1.Track
+	(*Tracked)(nil),          // 52: dynamo.v1.Tracked
+	(*Confirm)(nil),          // 53: dynamo.v1.Confirm
+	(*KeyDigest)(nil),        // 54: dynamo.v1.KeyDigest
+	(*Confirmed)(nil),        // 55: dynamo.v1.Confirmed
+	(*Forget)(nil),           // 56: dynamo.v1.Forget
+	(*Forgotten)(nil),        // 57: dynamo.v1.Forgotten
+	(*Poll)(nil),             // 58: dynamo.v1.Poll
+	(*Polled)(nil),           // 59: dynamo.v1.Polled
+	(*Trim)(nil),             // 60: dynamo.v1.Trim
+	(*Propose)(nil),          // 61: dynamo.v1.Propose
+	(*ProposedStep)(nil),     // 62: dynamo.v1.ProposedStep
+	(*ProposedWrite)(nil),    // 63: dynamo.v1.ProposedWrite
+	(*ProposedValue)(nil),    // 64: dynamo.v1.ProposedValue
+	(*Proposed)(nil),         // 65: dynamo.v1.Proposed
+	(*Postponed)(nil),        // 66: dynamo.v1.Postponed
+	(*GuardName)(nil),        // 67: dynamo.v1.GuardName
+	(*Prepare)(nil),          // 68: dynamo.v1.Prepare
+	(*Prepared)(nil),         // 69: dynamo.v1.Prepared
+	(*Accept)(nil),           // 70: dynamo.v1.Accept
+	(*Accepted)(nil),         // 71: dynamo.v1.Accepted
+	(*Erase)(nil),            // 72: dynamo.v1.Erase
+	(*Scan)(nil),             // 73: dynamo.v1.Scan
+	(*Scanned)(nil),          // 74: dynamo.v1.Scanned
+	(*AcceptedState)(nil),    // 75: dynamo.v1.AcceptedState
+	(*Vote)(nil),             // 76: dynamo.v1.Vote
+	(*Voted)(nil),            // 77: dynamo.v1.Voted
+	(*Ballot)(nil),           // 78: dynamo.v1.Ballot
+	(*Refused)(nil),          // 79: dynamo.v1.Refused
+	(*Gossip)(nil),           // 80: dynamo.v1.Gossip
+	(*GossipReply)(nil),      // 81: dynamo.v1.GossipReply
+	(*GossipState)(nil),      // 82: dynamo.v1.GossipState
+	(*SiteVersion)(nil),      // 83: dynamo.v1.SiteVersion
+	(*Bucket)(nil),           // 84: dynamo.v1.Bucket
+	(*RecordVersion)(nil),    // 85: dynamo.v1.RecordVersion
+	(*Member)(nil),           // 86: dynamo.v1.Member
+	(*Fill)(nil),             // 87: dynamo.v1.Fill
+	(*Options)(nil),          // 88: dynamo.v1.Options
+	(*Result)(nil),           // 89: dynamo.v1.Result
 }
 var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	12,  // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
 	10,  // 1: dynamo.v1.Batch.part:type_name -> dynamo.v1.Part
 	11,  // 2: dynamo.v1.Batch.answer:type_name -> dynamo.v1.PartAnswer
 	0,   // 3: dynamo.v1.Envelope.phase:type_name -> dynamo.v1.Phase
-	33,  // 4: dynamo.v1.Envelope.apply:type_name -> dynamo.v1.Apply
-	34,  // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
-	37,  // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
-	38,  // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
-	75,  // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
-	39,  // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
-	40,  // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
-	76,  // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
-	77,  // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
-	41,  // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
-	42,  // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
-	24,  // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
-	25,  // 16: dynamo.v1.Envelope.tree_differ:type_name -> dynamo.v1.TreeDiffer
-	30,  // 17: dynamo.v1.Envelope.bucket_ask:type_name -> dynamo.v1.BucketAsk
-	31,  // 18: dynamo.v1.Envelope.bucket_reply:type_name -> dynamo.v1.BucketReply
-	35,  // 19: dynamo.v1.Envelope.hint:type_name -> dynamo.v1.Hint
-	36,  // 20: dynamo.v1.Envelope.hinted:type_name -> dynamo.v1.Hinted
-	47,  // 21: dynamo.v1.Envelope.track:type_name -> dynamo.v1.Track
-	48,  // 22: dynamo.v1.Envelope.tracked:type_name -> dynamo.v1.Tracked
-	49,  // 23: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
-	51,  // 24: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
-	52,  // 25: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
-	53,  // 26: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
-	54,  // 27: dynamo.v1.Envelope.poll:type_name -> dynamo.v1.Poll
-	55,  // 28: dynamo.v1.Envelope.polled:type_name -> dynamo.v1.Polled
-	56,  // 29: dynamo.v1.Envelope.trim:type_name -> dynamo.v1.Trim
-	72,  // 30: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
-	73,  // 31: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
-	45,  // 32: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
-	46,  // 33: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
-	22,  // 34: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
-	23,  // 35: dynamo.v1.Envelope.relayed:type_name -> dynamo.v1.Relayed
-	26,  // 36: dynamo.v1.Envelope.barrier:type_name -> dynamo.v1.Barrier
-	27,  // 37: dynamo.v1.Envelope.barrier_reply:type_name -> dynamo.v1.BarrierReply
-	57,  // 38: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
-	61,  // 39: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
-	64,  // 40: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
-	65,  // 41: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
-	66,  // 42: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
-	67,  // 43: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
-	68,  // 44: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
-	69,  // 45: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
-	70,  // 46: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
-	62,  // 47: dynamo.v1.Envelope.postponed:type_name -> dynamo.v1.Postponed
-	28,  // 48: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
-	29,  // 49: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
-	43,  // 50: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
-	17,  // 51: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
-	18,  // 52: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
-	20,  // 53: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
-	21,  // 54: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
+	37,  // 4: dynamo.v1.Envelope.apply:type_name -> dynamo.v1.Apply
+	38,  // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
+	41,  // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
+	42,  // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
+	79,  // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
+	43,  // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
+	44,  // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
+	80,  // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
+	81,  // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
+	45,  // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
+	46,  // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
+	28,  // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
+	29,  // 16: dynamo.v1.Envelope.tree_differ:type_name -> dynamo.v1.TreeDiffer
+	34,  // 17: dynamo.v1.Envelope.bucket_ask:type_name -> dynamo.v1.BucketAsk
+	35,  // 18: dynamo.v1.Envelope.bucket_reply:type_name -> dynamo.v1.BucketReply
+	39,  // 19: dynamo.v1.Envelope.hint:type_name -> dynamo.v1.Hint
+	40,  // 20: dynamo.v1.Envelope.hinted:type_name -> dynamo.v1.Hinted
+	51,  // 21: dynamo.v1.Envelope.track:type_name -> dynamo.v1.Track
+	52,  // 22: dynamo.v1.Envelope.tracked:type_name -> dynamo.v1.Tracked
+	53,  // 23: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
+	55,  // 24: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
+	56,  // 25: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
+	57,  // 26: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
+	58,  // 27: dynamo.v1.Envelope.poll:type_name -> dynamo.v1.Poll
+	59,  // 28: dynamo.v1.Envelope.polled:type_name -> dynamo.v1.Polled
+	60,  // 29: dynamo.v1.Envelope.trim:type_name -> dynamo.v1.Trim
+	76,  // 30: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
+	77,  // 31: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
+	49,  // 32: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
+	50,  // 33: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
+	26,  // 34: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
+	27,  // 35: dynamo.v1.Envelope.relayed:type_name -> dynamo.v1.Relayed
+	30,  // 36: dynamo.v1.Envelope.barrier:type_name -> dynamo.v1.Barrier
+	31,  // 37: dynamo.v1.Envelope.barrier_reply:type_name -> dynamo.v1.BarrierReply
+	61,  // 38: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
+	65,  // 39: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
+	68,  // 40: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
+	69,  // 41: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
+	70,  // 42: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
+	71,  // 43: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
+	72,  // 44: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
+	73,  // 45: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
+	74,  // 46: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
+	66,  // 47: dynamo.v1.Envelope.postponed:type_name -> dynamo.v1.Postponed
+	32,  // 48: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
+	33,  // 49: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
+	47,  // 50: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
+	21,  // 51: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
+	22,  // 52: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
+	24,  // 53: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
+	25,  // 54: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
 	13,  // 55: dynamo.v1.Envelope.published:type_name -> dynamo.v1.Published
-	14,  // 56: dynamo.v1.Envelope.script_ask:type_name -> dynamo.v1.ScriptAsk
-	15,  // 57: dynamo.v1.Envelope.script_reply:type_name -> dynamo.v1.ScriptReply
-	44,  // 58: dynamo.v1.Follow.repairs:type_name -> dynamo.v1.Item
-	44,  // 59: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
-	19,  // 60: dynamo.v1.Followed.marks:type_name -> dynamo.v1.RowMark
-	32,  // 61: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
-	2,   // 62: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
-	84,  // 63: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
-	85,  // 64: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
-	44,  // 65: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
-	44,  // 66: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
-	16,  // 67: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
-	44,  // 68: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
-	50,  // 69: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
-	50,  // 70: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
-	50,  // 71: dynamo.v1.Poll.keys:type_name -> dynamo.v1.KeyDigest
-	44,  // 72: dynamo.v1.Polled.copies:type_name -> dynamo.v1.Item
-	50,  // 73: dynamo.v1.Trim.keys:type_name -> dynamo.v1.KeyDigest
-	59,  // 74: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
-	58,  // 75: dynamo.v1.Propose.step:type_name -> dynamo.v1.ProposedStep
-	8,   // 76: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
-	60,  // 77: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
-	4,   // 78: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
-	60,  // 79: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
-	63,  // 80: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
-	63,  // 81: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
-	63,  // 82: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
-	63,  // 83: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
-	71,  // 84: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
-	29,  // 85: dynamo.v1.Scanned.cells:type_name -> dynamo.v1.CellsReply
-	74,  // 86: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
-	74,  // 87: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
-	74,  // 88: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
-	74,  // 89: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
-	6,   // 90: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
-	78,  // 91: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
-	78,  // 92: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
-	82,  // 93: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
-	0,   // 94: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
-	80,  // 95: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
-	81,  // 96: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
-	79,  // 97: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
-	0,   // 98: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
-	1,   // 99: dynamo.v1.Member.state:type_name -> dynamo.v1.State
-	0,   // 100: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
-	83,  // 101: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
-	3,   // 102: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
-	7,   // 103: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
-	4,   // 104: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
-	5,   // 105: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
-	9,   // 106: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
-	9,   // 107: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
-	107, // [107:108] is the sub-list for method output_type
-	106, // [106:107] is the sub-list for method input_type
-	106, // [106:106] is the sub-list for extension type_name
-	106, // [106:106] is the sub-list for extension extendee
-	0,   // [0:106] is the sub-list for field type_name
+	18,  // 56: dynamo.v1.Envelope.script_ask:type_name -> dynamo.v1.ScriptAsk
+	19,  // 57: dynamo.v1.Envelope.script_reply:type_name -> dynamo.v1.ScriptReply
+	14,  // 58: dynamo.v1.Envelope.subscribers:type_name -> dynamo.v1.Subscribers
+	15,  // 59: dynamo.v1.Envelope.subscribers_reply:type_name -> dynamo.v1.SubscribersReply
+	16,  // 60: dynamo.v1.Envelope.clients_ask:type_name -> dynamo.v1.ClientsAsk
+	17,  // 61: dynamo.v1.Envelope.clients_reply:type_name -> dynamo.v1.ClientsReply
+	48,  // 62: dynamo.v1.Follow.repairs:type_name -> dynamo.v1.Item
+	48,  // 63: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
+	23,  // 64: dynamo.v1.Followed.marks:type_name -> dynamo.v1.RowMark
+	36,  // 65: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
+	2,   // 66: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
+	88,  // 67: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
+	89,  // 68: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
+	48,  // 69: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
+	48,  // 70: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
+	20,  // 71: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
+	48,  // 72: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
+	54,  // 73: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
+	54,  // 74: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
+	54,  // 75: dynamo.v1.Poll.keys:type_name -> dynamo.v1.KeyDigest
+	48,  // 76: dynamo.v1.Polled.copies:type_name -> dynamo.v1.Item
+	54,  // 77: dynamo.v1.Trim.keys:type_name -> dynamo.v1.KeyDigest
+	63,  // 78: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
+	62,  // 79: dynamo.v1.Propose.step:type_name -> dynamo.v1.ProposedStep
+	8,   // 80: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
+	64,  // 81: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
+	4,   // 82: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
+	64,  // 83: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
+	67,  // 84: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
+	67,  // 85: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
+	67,  // 86: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
+	67,  // 87: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
+	75,  // 88: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
+	33,  // 89: dynamo.v1.Scanned.cells:type_name -> dynamo.v1.CellsReply
+	78,  // 90: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
+	78,  // 91: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
+	78,  // 92: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
+	78,  // 93: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
+	6,   // 94: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
+	82,  // 95: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
+	82,  // 96: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
+	86,  // 97: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
+	0,   // 98: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
+	84,  // 99: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
+	85,  // 100: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
+	83,  // 101: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
+	0,   // 102: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
+	1,   // 103: dynamo.v1.Member.state:type_name -> dynamo.v1.State
+	0,   // 104: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
+	87,  // 105: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
+	3,   // 106: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
+	7,   // 107: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
+	4,   // 108: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
+	5,   // 109: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
+	9,   // 110: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
+	9,   // 111: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
+	111, // [111:112] is the sub-list for method output_type
+	110, // [110:111] is the sub-list for method input_type
+	110, // [110:110] is the sub-list for extension type_name
+	110, // [110:110] is the sub-list for extension extendee
+	0,   // [0:110] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_peer_proto_init() }
@@ -9296,15 +9626,19 @@ func file_dynamo_v1_peer_proto_init() {
 		(*Envelope_Published)(nil),
 		(*Envelope_ScriptAsk)(nil),
 		(*Envelope_ScriptReply)(nil),
+		(*Envelope_Subscribers)(nil),
+		(*Envelope_SubscribersReply)(nil),
+		(*Envelope_ClientsAsk)(nil),
+		(*Envelope_ClientsReply)(nil),
 	}
-	file_dynamo_v1_peer_proto_msgTypes[30].OneofWrappers = []any{}
+	file_dynamo_v1_peer_proto_msgTypes[34].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_peer_proto_rawDesc), len(file_dynamo_v1_peer_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   77,
+			NumMessages:   81,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

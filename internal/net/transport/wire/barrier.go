@@ -53,7 +53,7 @@ func barrierMessage(in *peerpb.Envelope) (m core.Message, reply bool, err error)
 	case *peerpb.Envelope_ScriptReply:
 		return asReply(scriptReply(in.ScriptReply))
 	}
-	return watchMessage(in)
+	return redisClientsMessage(in)
 }
 
 func barrier(in *peerpb.Barrier) (core.Message, error) {

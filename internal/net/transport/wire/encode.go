@@ -172,6 +172,8 @@ func (c *Encoder) rareMessage(out *peerpb.Envelope, m core.Message) {
 		out.Message = &peerpb.Envelope_Published{Published: encodePublished(m)}
 	case *core.ScriptAsk, *core.ScriptReply:
 		encodeScript(out, m)
+	case *core.Subscribers, *core.SubscribersReply, *core.ClientsAsk, *core.ClientsReply:
+		encodeRedisClients(out, m)
 	case *core.Vote:
 		out.Message = &peerpb.Envelope_Vote{Vote: encodeVote(&m.Question)}
 	case *core.Voted:

@@ -500,12 +500,14 @@ func isReply(t rapid.TB, m core.Message) bool {
 	switch m.(type) {
 	case *core.Apply, *core.Slice, *core.Relay, *core.Hint, *core.Read, *core.Forward, *core.Pull, *core.Gossip, *core.TreeCompare, *core.BucketAsk,
 		*core.CellsAsk, *core.Confirm, *core.Forget, *core.Vote, *core.List, *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan,
-		*core.Follow, *core.Lease, *core.Changed, *core.Track, *core.Poll, *core.Trim, *core.Barrier, *core.Published, *core.ScriptAsk:
+		*core.Follow, *core.Lease, *core.Changed, *core.Track, *core.Poll, *core.Trim, *core.Barrier, *core.Published, *core.ScriptAsk,
+		*core.Subscribers, *core.ClientsAsk:
 		return false
 	case *core.Applied, *core.Relayed, *core.Hinted, *core.ReadReply, *core.Forwarded, *core.PullReply, *core.Refused, *core.GossipReply,
 		*core.TreeDiffer, *core.CellsReply, *core.BucketReply, *core.Confirmed, *core.Forgotten, *core.Voted, *core.Listed,
 		*core.Postponed, *core.Polled,
-		*core.Proposed, *core.Prepared, *core.Accepted, *core.Scanned, *core.Followed, *core.Tracked, *core.BarrierReply, *core.ScriptReply:
+		*core.Proposed, *core.Prepared, *core.Accepted, *core.Scanned, *core.Followed, *core.Tracked, *core.BarrierReply, *core.ScriptReply,
+		*core.SubscribersReply, *core.ClientsReply:
 		return true
 	}
 	t.Fatalf("is %T a reply?", m)
@@ -619,6 +621,10 @@ func samples(tb testing.TB) []core.Message {
 		&core.Changed{Topic: 7},
 		&core.ScriptAsk{SHA: [20]byte{1, 19: 2}},
 		&core.ScriptReply{Found: true, Source: []byte("return 1"), Age: time.Second},
+		&core.Subscribers{Number: 2, After: 1, Replaces: true, Counts: []core.SubscriberCount{{Name: "n*", IsPattern: true, Count: 3}}},
+		&core.SubscribersReply{Number: 2, Lost: true},
+		&core.ClientsAsk{User: "ann", After: 7},
+		&core.ClientsReply{Lines: []byte("id=8\n"), Next: 8},
 	}, guardedSamples()...)
 }
 

@@ -132,7 +132,7 @@ func messageSize(m core.Message) int {
 	case *core.Voted:
 		return 3*ballotBytes + 2*varintBytes + decisionsSize(&m.Answer.Value) + decisionsSize(&m.Answer.Decided)
 	}
-	return treeSize(m) + guardedSize(m) + watchSize(m) + barrierSize(m) + scriptSize(m)
+	return treeSize(m) + guardedSize(m) + watchSize(m) + barrierSize(m) + scriptSize(m) + redisClientsSize(m)
 }
 
 func optionalClockSize(c *version.Clock) int {

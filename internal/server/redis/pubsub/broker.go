@@ -43,15 +43,17 @@ type Stats struct {
 
 // Broker has the subscribers of a node. It is safe for concurrent use.
 type Broker struct {
-	peers    Peers
-	logger   *slog.Logger
-	stop     context.CancelFunc
-	running  sync.WaitGroup
-	canSend  signal
-	canFlush signal
+	peers       Peers
+	logger      *slog.Logger
+	stop        context.CancelFunc
+	running     sync.WaitGroup
+	canSend     signal
+	canFlush    signal
+	canExchange signal
 
 	mu        sync.Mutex // guards the fields below
 	index     *index
+	exchange  *exchange
 	outbox    outbox
 	unflushed map[Subscriber]bool
 	stats     Stats
@@ -71,9 +73,13 @@ func (s signal) raise() {
 func NewBroker(peers Peers, logger *slog.Logger) *Broker {
 	ctx, stop := context.WithCancel(context.Background())
 	b := &Broker{
-		peers: peers, logger: logger, stop: stop, canSend: make(signal, 1), canFlush: make(signal, 1),
-		index: newIndex(), unflushed: map[Subscriber]bool{},
+		peers: peers, logger: logger, stop: stop, canSend: make(signal, 1), canFlush: make(signal, 1), canExchange: make(signal, 1),
+		exchange: newExchange(), unflushed: map[Subscriber]bool{},
 	}
+	b.index = newIndex(func(t topic, difference int) {
+		b.exchange.add(t, difference)
+		b.canExchange.raise()
+	})
 	b.running.Go(func() { b.send(ctx) })
 	b.running.Go(func() { b.receive(ctx) })
 	b.running.Go(func() { b.flush(ctx) })
@@ -92,6 +98,11 @@ func (b *Broker) Subscribe(s Subscriber, kind Kind, names []string, confirm func
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if err := b.index.checkSpace(s, kind, names); err != nil {
+		return err
+	}
+	// A cluster that is full of subscriptions must still announce its switches.
+	forMessages := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return s.IsForEvents(kind, name) })
+	if err := b.exchange.census.checkSpace(b.exchange.own, kind, forMessages); err != nil {
 		return err
 	}
 	for _, name := range names {
@@ -138,14 +149,21 @@ func (b *Broker) Names(s Subscriber, kind Kind) []string {
 	return b.index.names(s, kind)
 }
 
-// Admit returns the number of this node's subscriptions that match a channel. ok is false if too many messages wait for other nodes.
+// CountSubscriptions returns the numbers of a subscriber's channels and patterns.
+func (b *Broker) CountSubscriptions(s Subscriber) (channels, patterns int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if own := b.index.bySubscriber[s]; own != nil {
+		return len(own.names[Channel]), len(own.names[Pattern])
+	}
+	return 0, 0
+}
+
+// Admit returns the number of subscriptions at all nodes that match a channel. ok is false if too many messages wait for other nodes.
 func (b *Broker) Admit(channel []byte) (receivers int, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for range b.index.receivers(channel) {
-		receivers++
-	}
-	return receivers, !b.outbox.isFull()
+	return b.exchange.census.receivers(channel), !b.outbox.isFull()
 }
 
 // Publish queues messages that Admit has allowed, for this node's subscribers and for all other nodes. It

@@ -155,7 +155,7 @@ func TestSubscriptionsAreLimited(t *testing.T) {
 		}
 		b.Remove(one)
 		b.Remove(other)
-		if got, want := fmt.Sprint(b.index), fmt.Sprint(newIndex()); got != want {
+		if got, want := fmt.Sprint(b.index, b.exchange.census), fmt.Sprint(newIndex(b.index.changed), newCensus()); got != want {
 			t.Errorf("the index keeps %.200s", got)
 		}
 	})

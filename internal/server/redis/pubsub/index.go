@@ -29,6 +29,7 @@ const (
 // subscriptions has those of one subscriber.
 type subscriptions struct {
 	since time.Duration // Mono of the first one
+	// names is true for the subscriptions that receive what clients publish, and false for those that receive only events.
 	names [kinds]map[string]bool
 }
 
@@ -38,10 +39,14 @@ type index struct {
 	byName       [kinds]map[string]map[Subscriber]bool
 	bytes        int        // of all subscriptions
 	patterns     patternSet // the keys of byName[Pattern]
+	// changed gets each change of the number of subscribers that receive what clients publish.
+	changed func(t topic, difference int)
 }
 
-func newIndex() *index {
-	return &index{bySubscriber: map[Subscriber]*subscriptions{}, byName: [kinds]map[string]map[Subscriber]bool{{}, {}}, patterns: newPatternSet()}
+func newIndex(changed func(t topic, difference int)) *index {
+	return &index{
+		bySubscriber: map[Subscriber]*subscriptions{}, byName: [kinds]map[string]map[Subscriber]bool{{}, {}}, patterns: newPatternSet(), changed: changed,
+	}
 }
 
 // checkSpace returns an error unless all names can be added.
@@ -80,7 +85,11 @@ func (x *index) add(now time.Duration, s Subscriber, kind Kind, name string) {
 			x.patterns.add(name)
 		}
 	}
-	x.bySubscriber[s].names[kind][name] = true
+	isForMessages := !s.IsForEvents(kind, name)
+	if isForMessages {
+		x.changed(topic{kind, name}, 1)
+	}
+	x.bySubscriber[s].names[kind][name] = isForMessages
 	x.byName[kind][name][s] = true
 	x.bytes += subscriptionBytes + len(name)
 }
@@ -88,6 +97,9 @@ func (x *index) add(now time.Duration, s Subscriber, kind Kind, name string) {
 func (x *index) remove(s Subscriber, kind Kind, name string) {
 	if !x.byName[kind][name][s] {
 		return
+	}
+	if x.bySubscriber[s].names[kind][name] {
+		x.changed(topic{kind, name}, -1)
 	}
 	x.bytes -= subscriptionBytes + len(name)
 	delete(x.bySubscriber[s].names[kind], name)
@@ -130,8 +142,8 @@ func (x *index) names(s Subscriber, kind Kind) []string {
 // wantsMessages reports whether a subscriber receives anything that clients publish.
 func (x *index) wantsMessages(s Subscriber) bool {
 	for kind := range kinds {
-		for name := range x.bySubscriber[s].names[kind] {
-			if !s.IsForEvents(kind, name) {
+		for _, isForMessages := range x.bySubscriber[s].names[kind] {
+			if isForMessages {
 				return true
 			}
 		}
