@@ -25,6 +25,7 @@ type ownerRole struct {
 	records records
 	trees   *forest.Forest
 	indexer indexer
+	counts  keyCounts
 	scans   []waitingScan
 	damaged uint64 // see core.GuardedReport
 	copier  copier
@@ -42,7 +43,7 @@ type ownerRole struct {
 func newOwnerRole(c Config, store kvstore.Store, cache Cache) ownerRole {
 	return ownerRole{
 		records: newRecords(store, cache, c.Shards), clock: voteClock{heard: map[id.Node]uint64{}},
-		repeatedHolds: map[string]repeatedHold{},
+		repeatedHolds: map[string]repeatedHold{}, counts: keyCounts{},
 	}
 }
 
@@ -359,6 +360,9 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 	if q.Parts != 0 {
 		answer.Cells, answer.Depth = m.sums(e.Partition, q.Spans, int(q.Parts))
 	}
+	if q.Counts && votes {
+		answer.Count = m.countKeys(e.Partition, q.Database, t)
+	}
 	ranges, limit := m.planScan(e.Partition, q)
 	answer.Through = m.records.scanRanges(ranges, limit, out, func(key kvstore.GuardedKey, r keystate.Record) {
 		r.Promised = max(r.Promised, t.PromiseFor(key))
@@ -378,7 +382,7 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 
 // planScan returns the records that the answer to a Scan needs.
 func (m *Machine) planScan(p ring.Partition, q *core.Scan) (ranges []kvstore.KeyRange, limit kvstore.Limit) {
-	if q.Parts != 0 {
+	if q.Parts != 0 || q.Counts {
 		return nil, limit
 	}
 	spans := q.Spans

@@ -33,6 +33,8 @@
 //	clock.go        the clock by which its values age, and the numbers of its votes
 //	page.go         a part of a partition from several owners, for the files below
 //	list.go         a client's list of keys
+//	count.go        it asks for their number instead, if the client needs no more
+//	keycount.go     an owner keeps these numbers
 //	seal.go         it outbids the failed writes whose keys it cannot know
 //	copy.go         a new owner copies its partitions
 //	sealcopy.go     it keeps their seals

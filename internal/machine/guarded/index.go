@@ -1,6 +1,8 @@
 package guarded
 
 import (
+	"bytes"
+	"maps"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
@@ -32,7 +34,7 @@ func (m *Machine) newForest(store kvstore.Store) *forest.Forest {
 	c := &m.config
 	return forest.New(forest.Config{
 		Kind: kvstore.GuardedTrees, Start: c.Start, Shard: c.Shard, Shards: c.Shards, JournalBytes: c.JournalBytes, SmallTreeKeys: c.SmallTreeKeys,
-		MinDepth: 1, Scan: m.indexRecords,
+		MinDepth: 1, Scan: m.indexRecords, OnWrong: func(p ring.Partition, _ *core.Out) { delete(m.counts, p) },
 	}, store)
 }
 
@@ -41,6 +43,7 @@ func (m *Machine) planTrees() {
 	if g := m.view.Guard; g != nil {
 		self := decision.Disk{Node: m.config.Self, Instance: m.view.Acceptor}
 		m.trees.SetPartitions(g.Partitions(), func(p ring.Partition) bool { return g.Owns(self, p) })
+		maps.DeleteFunc(m.counts, func(p ring.Partition, _ *partitionCount) bool { return int(p) >= g.Partitions() || !g.Owns(self, p) })
 	}
 }
 
@@ -48,6 +51,7 @@ func (m *Machine) planTrees() {
 func (m *Machine) putRecord(key kvstore.GuardedKey, old []byte, r *keystate.Record, out *core.Out) uint64 {
 	after := r.Index()
 	m.updateIndexes(key, r.Indexed, after, out)
+	m.counts.update(m.partitionOf(key), key, r.Since, old, r.State)
 	r.Indexed = after
 	m.dropTenurePromise(key, r.Promised, out)
 	batch := m.records.replace(key, old, r.Encode(), out)
@@ -58,6 +62,7 @@ func (m *Machine) putRecord(key kvstore.GuardedKey, old []byte, r *keystate.Reco
 // removeRecord removes a record that was loaded.
 func (m *Machine) removeRecord(key kvstore.GuardedKey, r *keystate.Record, out *core.Out) {
 	m.updateIndexes(key, r.Indexed, keystate.Indexed{}, out)
+	m.counts.update(m.partitionOf(key), key, r.Since, r.State, nil)
 	m.records.replace(key, r.State, nil, out)
 	delete(m.repeatedHolds, string(key.Data()))
 }
@@ -82,9 +87,12 @@ func (m *Machine) moveEntry(key kvstore.GuardedKey, from, to keystate.DueTime, o
 	}
 }
 
-// indexRecords is the forest.Scan of guarded keys. It also adds the records to the due index.
+// indexRecords is the forest.Scan of guarded keys. It also adds the records to the due index, and counts them.
 func (m *Machine) indexRecords(from, to []byte, limit kvstore.Limit, out *core.Out) (found []forest.Record, next []byte) {
-	hasEntries := m.trees.TrustedTree(m.trees.PartitionAt(kvstore.DataPosition(from))) != nil
+	p := m.trees.PartitionAt(kvstore.DataPosition(from))
+	hasEntries := m.trees.TrustedTree(p) != nil
+	first, _ := kvstore.GuardedRange(m.trees.Span(p))
+	count := m.counts.continueScan(p, from, bytes.Equal(from, first))
 	next = m.records.scanLatest(from, to, limit, out, func(key kvstore.GuardedKey, r keystate.Record) {
 		x := r.Index()
 		found = append(found, forest.Record{Key: key.Data(), Hash: x.Hash(key), Bytes: len(r.State)})
@@ -92,7 +100,13 @@ func (m *Machine) indexRecords(from, to []byte, limit kvstore.Limit, out *core.O
 		if !hasEntries {
 			m.moveEntry(key, keystate.DueTime{}, x.Due, out)
 		}
+		if count != nil {
+			count.replace(key, r.Since, nil, r.State)
+		}
 	})
+	if count != nil {
+		count.cursor = next
+	}
 	return found, next
 }
 
@@ -100,13 +114,16 @@ func (m *Machine) indexRecords(from, to []byte, limit kvstore.Limit, out *core.O
 func (o *ownerRole) repairIndexes(d core.Damage, out *core.Out) {
 	if d.More {
 		o.trees.DistrustAll(out)
+		clear(o.counts)
 	}
 	for _, key := range d.Keys {
 		switch p, _, isEntry := kvstore.ParseGuardedDueKey(key); {
 		case isEntry && o.trees.InShard(p): // if its record has changed, the sweeper removes it again
 			out.Writes = append(out.Writes, kvstore.Write{Key: key})
 		case kvstore.IsGuardedKey(key):
-			o.trees.Distrust(o.trees.PartitionAt(kvstore.DataPosition(key)), out)
+			damaged := o.trees.PartitionAt(kvstore.DataPosition(key))
+			o.trees.Distrust(damaged, out)
+			delete(o.counts, damaged)
 		default:
 			o.trees.HandleLostJournal(key, out)
 		}

@@ -26,6 +26,9 @@ type listing struct {
 	awaitsRest bool                   // a majority has answered the scan, and the other owners get a moment
 	// asksFew says that the scan has asked only a majority, and only this node for values. If they disagree, the next one asks all owners.
 	asksFew bool
+
+	awaitsCounts bool // the scan has asked for counts; see count.go
+	hasCounted   bool // a scan has done so, and no further one does
 }
 
 // list starts an OpGuardedList.
@@ -68,6 +71,7 @@ func (l *listing) scan(now core.Now, out *core.Out) {
 	l.items = nil
 	l.reads = 0
 	l.asksFew = false
+	l.awaitsCounts = false
 	switch g := m.view.Guard; {
 	case now.Mono >= q.Deadline:
 		l.end(clientop.Result{Code: contract.CodeTimeout}, out)
@@ -76,6 +80,8 @@ func (l *listing) scan(now core.Now, out *core.Out) {
 	case g == nil:
 		m.askForGuard(now, out)
 		m.wakeAt(&l.ticket, min(now.Mono+lastPause, q.Deadline))
+	case l.mayCount():
+		l.askForCounts(now, out)
 	default:
 		question := &core.Scan{Guard: g.Name, After: l.after, Database: q.Guarded.Database, ListOptions: q.List.Bounded()}
 		m.listVoters(now, &l.poll, g.Live)
@@ -136,6 +142,8 @@ func (m *Machine) askForGuard(now core.Now, out *core.Out) {
 
 func (l *listing) settle(now core.Now, out *core.Out) {
 	switch {
+	case l.awaitsCounts:
+		l.settleCounts(now, out)
 	case l.asksFew:
 		l.settleFew(now, out)
 	case l.majority(hasVoted):

@@ -21,6 +21,7 @@ type page struct {
 	after    kvstore.GuardedKey
 	states   map[id.Node][]core.AcceptedState // of each answer, in the order of their keys
 	sums     []treeSums                       // of each answer of another node
+	counts   map[id.Node]core.KeyCount        // of the answers that have one
 	through  kvstore.GuardedKey               // the last key that all answers cover; zero: the rest of the partition
 	lost     core.Ballot                      // the highest core.Scanned.LostPromise
 }
@@ -31,6 +32,7 @@ func (p *page) reset(after kvstore.GuardedKey) {
 	p.states = map[id.Node][]core.AcceptedState{}
 	p.through = kvstore.GuardedKey{}
 	p.sums = nil
+	p.counts = map[id.Node]core.KeyCount{}
 	p.lost = 0
 }
 
@@ -63,6 +65,9 @@ func (p *page) take(e *core.Envelope, out *core.Out) {
 		v.lostPromise, v.sealed = a.LostPromise != 0, a.Sealed
 		p.lost = max(p.lost, a.LostPromise)
 		p.states[e.From] = a.States
+		if a.Count != nil {
+			p.counts[e.From] = *a.Count
+		}
 		if e.From != p.m.config.Self {
 			p.sums = append(p.sums, treeSums{a.Cells, a.Depth})
 		}

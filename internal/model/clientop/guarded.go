@@ -130,6 +130,8 @@ type Guarded struct {
 	// ForDelete says that the caller of an OpGuardedList deletes all keys of the result. So the list reads no key whose state is open,
 	// but includes it, with a meaningless value.
 	ForDelete bool
+	// MayCount says that the caller of an OpGuardedList needs only the number of keys. See GuardedPage.Counted.
+	MayCount bool
 	// After is the key behind which an OpGuardedList continues in the partition of Request.Range; zero: from the beginning.
 	// Request.List has the other options.
 	After kvstore.GuardedKey
@@ -146,6 +148,11 @@ type GuardedPage struct {
 	Items   []GuardedItem
 	Through kvstore.GuardedKey // the last key that the page covers; it need not be among the items, nor in their database
 	Done    bool               // the partition has no more keys
+
+	// Counted says that the page has the number of the partition's Keys in place of Items. The number has each write that was
+	// acknowledged before the request. It includes the expired keys that the owners have not removed yet.
+	Counted bool
+	Keys    uint64
 }
 
 // GuardedItem is a guarded key with its value. The value has its data only with ListOptions.Data.

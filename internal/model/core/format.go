@@ -17,3 +17,6 @@ const FormatLostHints Format = 22
 
 // FormatRedisClients is the format from which nodes tell each other about their Redis subscribers and connections.
 const FormatRedisClients Format = 23
+
+// FormatKeyCounts is the format from which owners answer a Scan with Counts.
+const FormatKeyCounts Format = 23

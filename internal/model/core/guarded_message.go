@@ -165,6 +165,8 @@ type (
 		// stores it as Prepared.Sealed.
 		Outbids Ballot
 		Seals   bool
+		// Counts asks for Scanned.Count instead of states. It needs FormatKeyCounts.
+		Counts bool
 	}
 	// Scanned answers a Scan, with at most clientop.MaxListKeys states. Without clientop.ListOptions.Data they lack the data of their values.
 	Scanned struct {
@@ -175,6 +177,8 @@ type (
 		// Cells has the sums that Scan.Parts asks for. It is empty if the owner's tree is not ready, or has no such small cells.
 		Cells []TreeCell
 		Depth uint8 // of that tree
+		// Count answers Scan.Counts. It is nil if the keys must be listed.
+		Count *KeyCount
 		// LostPromise is at least each promise of the owner in the partition which States does not show; 0: there is none.
 		LostPromise Ballot
 		// Sealed, Start and Clock are as in Prepared.
@@ -183,6 +187,12 @@ type (
 		Clock  time.Duration
 	}
 )
+
+// KeyCount describes the keys of one database in a partition that have a value at an owner, even an expired one.
+type KeyCount struct {
+	Keys uint64
+	Hash TreeHash // the sum of their hashes in the hash tree
+}
 
 // MaxSpanParts limits Scan.Parts.
 const MaxSpanParts = MaxTreeCells / MaxBucketLeaves

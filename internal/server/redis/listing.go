@@ -315,13 +315,22 @@ func keys(c *call, args [][]byte) {
 	})
 }
 
-// dbsize counts the keys, because the nodes only estimate how many they store.
+// dbsize adds up the counts of the partitions. It lists ordinary keys, and the guarded partitions whose owners disagree.
 func dbsize(c *call, _ [][]byte) {
 	c.list(nil, func(l *listing) {
-		n := 0
-		if l.all(func(page [][]byte) bool { n += len(page); return true }) {
-			c.reply = func(_ *call, w *writer) { w.integer(int64(n)) }
+		n := int64(0)
+		for q := (rules.KeysQuery{MayCount: true}); ; {
+			page, ok := l.page(q)
+			if !ok {
+				return
+			}
+			n += int64(page.Counted) + int64(len(page.Keys))
+			if page.Cursor == "" {
+				break
+			}
+			q.Cursor = page.Cursor
 		}
+		c.reply = func(_ *call, w *writer) { w.integer(n) }
 	})
 }
 

@@ -62,6 +62,8 @@ type KeysQuery struct {
 	Private bool
 	// ForDelete is as in clientop.Guarded.
 	ForDelete bool
+	// MayCount says that the caller needs only the number of keys. See KeysPage.Counted.
+	MayCount bool
 }
 
 // Op returns the operation of the query's requests.
@@ -81,6 +83,8 @@ type KeysPage struct {
 	Keys     [][]byte
 	Contents []Content // one for each key, if the query has asked for values
 	Cursor   string    // for the next page; empty: this is the last one
+	// Counted is the number of further keys, from partitions whose owners have counted them. It may include expired keys.
+	Counted uint64
 }
 
 // SizeAt returns the bytes of a key and its content.
@@ -278,6 +282,7 @@ func (w *walk) ahead(all room, read int) int {
 // add adds the keys of a stretch to the page. If they do not all fit, the stretch ends with the last one
 // that does, or at the beginning of its partition.
 func (w *walk) add(out *KeysPage, s *stretch) {
+	out.Counted += s.Counted
 	for i, key := range s.Keys {
 		size := s.SizeAt(i)
 		if w.room.isFull() || w.query.Values && size > w.room.bytes && len(out.Keys) > 0 {
@@ -373,7 +378,7 @@ func (w *walk) readOrdinary(ctx context.Context, q *clientop.Request, s *stretch
 
 // readGuarded is readOrdinary for guarded keys.
 func (w *walk) readGuarded(ctx context.Context, q *clientop.Request, s *stretch) {
-	q.Guarded = &clientop.Guarded{Database: w.query.Database, ForDelete: w.query.ForDelete}
+	q.Guarded = &clientop.Guarded{Database: w.query.Database, ForDelete: w.query.ForDelete, MayCount: w.query.MayCount}
 	if !s.after.IsZero() {
 		q.Guarded.After = kvstore.NewGuardedKey(s.database, s.after)
 	}
@@ -381,6 +386,7 @@ func (w *walk) readGuarded(ctx context.Context, q *clientop.Request, s *stretch)
 		return
 	}
 	page := s.result.GuardedPage
+	s.Counted += page.Keys
 	for i := range page.Items {
 		if s.Keys = append(s.Keys, page.Items[i].Key.Bytes()); w.query.Values {
 			s.Contents = append(s.Contents, guardedContentOf(&page.Items[i].Value))

@@ -20,6 +20,7 @@ func TestSeededBugs(t *testing.T) {
 		"":             func(p *sim.Plan) *sim.Plan { return p },
 		"absentees":    (*sim.Plan).WithAbsentees,
 		"caches":       withCaches,
+		"counts":       withCounts,
 		"damage":       func(p *sim.Plan) *sim.Plan { return p.WithDamage().WithGuarded() },
 		"disruptions":  func(p *sim.Plan) *sim.Plan { return disruptedPlan(p.Seed, 3) },
 		"five-owners":  func(p *sim.Plan) *sim.Plan { return disruptedPlan(p.Seed, 5) },

@@ -27,6 +27,7 @@ type GuardedPlan struct {
 	// CacheLimits are the usual limits of the nodes; see WithCaches.
 	CacheLimits core.CacheLimits
 	LargeValues bool // see WithLargeValues
+	Counts      bool // see WithCounts
 }
 
 // GuardedStats counts what has happened to guarded keys.
@@ -35,6 +36,7 @@ type GuardedStats struct {
 	TookEffect                uint64 // writes with an unknown outcome that an owner has accepted
 	Refused                   uint64 // for lack of a majority
 	Lists                     uint64 // whose results were judged
+	Counts                    uint64 // that were judged; the others became lists
 	Answers                   uint64
 	Undisturbed               uint64 // answers that no fault has touched, which must be successful
 	Locks, Renewals           uint64 // that clients have got
@@ -52,10 +54,10 @@ type GuardedStats struct {
 
 // String lists the counts.
 func (s *GuardedStats) String() string {
-	return fmt.Sprintf("%d reads, %d lists, %d writes won, %d lost, %d unknown (%d accepted by an owner), %d requests without a majority, %d of %d answers undisturbed; "+
+	return fmt.Sprintf("%d reads, %d lists, %d counts, %d writes won, %d lost, %d unknown (%d accepted by an owner), %d requests without a majority, %d of %d answers undisturbed; "+
 		"%d locks (%d after one had expired), %d renewals; %d rounds (%d short, and %d that fell back), %d conflicts, %d repeats; %d guards, %d keys copied, %d erased; "+
 		"%d disks renewed, %d old copies that a peer could prove; %d evictions, %d delayed writes; %d incidents; %d seals; large values %+v",
-		s.Reads, s.Lists, s.Won, s.Lost, s.Unknown, s.TookEffect, s.Refused, s.Undisturbed, s.Answers, s.Locks, s.Expired, s.Renewals,
+		s.Reads, s.Lists, s.Counts, s.Won, s.Lost, s.Unknown, s.TookEffect, s.Refused, s.Undisturbed, s.Answers, s.Locks, s.Expired, s.Renewals,
 		s.Work.Rounds, s.Work.Short, s.Work.FellBack, s.Work.Conflicts, s.Work.Repeated, s.Guards, s.Work.Copied, s.Work.Erased, s.Renewed, s.ProvenCopies,
 		s.Evictions, s.Delayed, s.Incidents, s.Seals, s.LargeValues)
 }
@@ -97,6 +99,7 @@ type guardedRun struct {
 	hot     []*guardedKey // of all disruptions so far
 	clients []*guardedClient
 	lockers []*locker
+	counter *counter
 	redis   *redisRun
 	lock    *guardedKey                // in use; it is also the last of keys
 	calls   []*guardedCall             // by the ID of the request
@@ -154,6 +157,7 @@ type guardedCall struct {
 	began, deadline time.Duration
 	ended           time.Duration // 0: the client still waits
 	onlyExpiry      bool          // the write keeps the value
+	mayCount        bool          // the list needs only the number of keys
 	answered        bool
 	failed          bool                  // the node has answered without a result
 	copies          map[*core.Propose]int // how often each message with the write has arrived, minus 1
@@ -177,6 +181,7 @@ func newGuardedRun(w *world) *guardedRun {
 		g.clients = append(g.clients, &guardedClient{rng: core.Stream(w.plan.Seed, "sim/guarded/"+strconv.Itoa(i)), seen: map[*guardedKey]clientop.GuardedValue{}})
 	}
 	g.addLockers()
+	g.counter = newCounter(g)
 	g.redis = newRedisRun(w, g.send, &g.stats.Redis)
 	for i := range w.plan.Guarded.Keys + 1 {
 		g.keys = append(g.keys, g.newKey(i))
@@ -198,7 +203,7 @@ func (g *guardedRun) replaceKeys(isAffected func(kvstore.Key) bool) {
 			g.keys[i] = g.newKey(i)
 		}
 	}
-	for _, k := range g.hot {
+	for _, k := range slices.Concat(g.hot, g.counter.keys) {
 		if k.retiredAt == 0 && isAffected(k.name) {
 			k.retiredAt = g.w.now
 		}
@@ -225,6 +230,7 @@ func (g *guardedRun) startBurst(b Burst) {
 		}
 	}
 	g.startLockers(b)
+	g.counter.startBurst(b)
 	g.redis.startBurst(b)
 }
 
@@ -324,6 +330,7 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 		g.large.pad(&q.Guarded.Write.Value, call.key == g.lock)
 		if call.op == clientop.OpGuardedList {
 			q.Range, q.List = &clientop.Range{First: q.Key.Position()}, &clientop.ListOptions{Data: true}
+			q.Guarded.MayCount = call.mayCount
 		}
 		w.input(p, w.shardOf(p, q.Position()), q)
 	})

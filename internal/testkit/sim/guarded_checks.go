@@ -335,7 +335,7 @@ func (g *guardedRun) checkEnd() {
 	}
 	g.checkCopies()
 	g.checkCaches()
-	keys := slices.Concat(g.retired, g.keys, g.hot)
+	keys := slices.Concat(g.retired, g.keys, g.hot, g.counter.keys)
 	for _, op := range []clientop.Op{clientop.OpGuardedGet, clientop.OpGuardedWrite} {
 		for _, k := range keys {
 			if !g.mustSucceed(k, op) {

@@ -26,6 +26,16 @@ func TestEvictions(t *testing.T) {
 	}
 }
 
+func withCounts(p *sim.Plan) *sim.Plan { return p.WithGuarded().WithCounts() }
+
+// TestCounts runs clusters with a client that counts guarded keys.
+func TestCounts(t *testing.T) {
+	long.Only(t)
+	if s := runFeature(t, 2, withCounts).Guarded; s.Counts == 0 {
+		t.Errorf("too little has happened: %v", &s)
+	}
+}
+
 // disruptedPlan returns a plan of two minutes whose guarded keys have so many owners, and whose only faults are disruptions.
 func disruptedPlan(seed uint64, owners int) *sim.Plan {
 	for candidate := seed << 16; ; candidate++ {
@@ -56,7 +66,7 @@ func TestDisruptions(t *testing.T) {
 func checkGuardedCoverage(t *testing.T, s *sim.GuardedStats) {
 	t.Helper()
 	for what, n := range map[string]uint64{
-		"reads": s.Reads, "lists": s.Lists, "wins": s.Won, "losses": s.Lost, "unknown outcomes that were accepted": s.TookEffect,
+		"reads": s.Reads, "lists": s.Lists, "counts": s.Counts, "wins": s.Won, "losses": s.Lost, "unknown outcomes that were accepted": s.TookEffect,
 		"refusals": s.Refused, "short rounds": s.Work.Short, "short rounds that fell back": s.Work.FellBack,
 		"conflicts": s.Work.Conflicts, "repeats": s.Work.Repeated,
 		"copied keys": s.Work.Copied, "erased keys": s.Work.Erased, "renewed disks": s.Renewed,

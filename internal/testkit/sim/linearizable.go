@@ -162,14 +162,14 @@ func (g *guardedRun) versionsOf(k *guardedKey, numbers ...uint64) (versions []wr
 	return versions
 }
 
-// seen returns what the result of a call says about its key, or nil. The page of a list may end before the key.
+// seen returns what the result of a call says about its key, or nil. The page of a list may end before the key, or be a count.
 func (c *guardedCall) seen() *clientop.GuardedValue {
 	page := c.result.GuardedPage
 	if page == nil {
 		return c.result.Guarded
 	}
 	key := c.key.key()
-	if !page.Done && key.Compare(page.Through) > 0 {
+	if page.Counted || !page.Done && key.Compare(page.Through) > 0 {
 		return nil
 	}
 	if i := slices.IndexFunc(page.Items, func(it clientop.GuardedItem) bool { return it.Key.Compare(key) == 0 }); i >= 0 {

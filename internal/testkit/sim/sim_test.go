@@ -126,6 +126,7 @@ func newPlan(seed uint64) *sim.Plan {
 		{*cachesFlag, 0.5, plan.WithCaches},
 		{*disruptionsFlag, 0.7, plan.WithDisruptions},
 		{*largeValuesFlag, 0.5, plan.WithLargeValues},
+		{*guardedFlag, 0.5, plan.WithCounts},
 	} {
 		if rng.Float64() < feature.share || feature.always {
 			feature.add()

@@ -195,7 +195,7 @@ func forListings() []Command {
 	return []Command{
 		{"scan", -2, NoKey, Lists, Everywhere, "some keys; with MATCH, COUNT and TYPE", ""},
 		{"keys", 2, NoKey, Lists, Everywhere, "all keys that match a pattern", ""},
-		{"dbsize", 1, NoKey, Lists, Everywhere, "the number of keys, which are counted one by one", ""},
+		{"dbsize", 1, NoKey, Lists, Everywhere, "the number of keys; database 100 counts them one by one", ""},
 		{"randomkey", 1, NoKey, Lists, Everywhere, "any key", ""},
 	}
 }

@@ -6683,8 +6683,10 @@ type Scan struct {
 	Parts uint32 `protobuf:"varint,10,opt,name=parts,proto3" json:"parts,omitempty"`
 	// Outbids, unless it is 0, first asks for a promise above this ballot for all keys of the partition.
 	// With seals, the owner also stores it as its seal. Both need the format 22.
-	Outbids       uint64 `protobuf:"varint,11,opt,name=outbids,proto3" json:"outbids,omitempty"`
-	Seals         bool   `protobuf:"varint,12,opt,name=seals,proto3" json:"seals,omitempty"`
+	Outbids uint64 `protobuf:"varint,11,opt,name=outbids,proto3" json:"outbids,omitempty"`
+	Seals   bool   `protobuf:"varint,12,opt,name=seals,proto3" json:"seals,omitempty"`
+	// Counts asks for the number of the database's keys in the partition, instead of states. It needs the format 23.
+	Counts        bool `protobuf:"varint,13,opt,name=counts,proto3" json:"counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6803,6 +6805,13 @@ func (x *Scan) GetSeals() bool {
 	return false
 }
 
+func (x *Scan) GetCounts() bool {
+	if x != nil {
+		return x.Counts
+	}
+	return false
+}
+
 // Scanned answers a Scan.
 type Scanned struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -6818,9 +6827,11 @@ type Scanned struct {
 	// Lost_promise is at least each promise of the owner in the partition which the states do not show, or 0.
 	LostPromise uint64 `protobuf:"varint,7,opt,name=lost_promise,json=lostPromise,proto3" json:"lost_promise,omitempty"`
 	// Start, clock and sealed are the same as in Prepared.
-	Start         uint64 `protobuf:"fixed64,8,opt,name=start,proto3" json:"start,omitempty"`
-	Clock         uint64 `protobuf:"varint,9,opt,name=clock,proto3" json:"clock,omitempty"`
-	Sealed        uint64 `protobuf:"varint,10,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	Start  uint64 `protobuf:"fixed64,8,opt,name=start,proto3" json:"start,omitempty"`
+	Clock  uint64 `protobuf:"varint,9,opt,name=clock,proto3" json:"clock,omitempty"`
+	Sealed uint64 `protobuf:"varint,10,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	// Count answers a scan with counts. It is absent if the keys must be listed.
+	Count         *KeyCount `protobuf:"bytes,11,opt,name=count,proto3" json:"count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6925,6 +6936,67 @@ func (x *Scanned) GetSealed() uint64 {
 	return 0
 }
 
+func (x *Scanned) GetCount() *KeyCount {
+	if x != nil {
+		return x.Count
+	}
+	return nil
+}
+
+// KeyCount describes the keys of one database in a partition that have a value at an owner.
+type KeyCount struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Keys  uint64                 `protobuf:"varint,1,opt,name=keys,proto3" json:"keys,omitempty"`
+	// Hash is the sum of their hashes in the hash tree, in 16 bytes. It is empty if that is 0.
+	Hash          []byte `protobuf:"bytes,2,opt,name=hash,proto3" json:"hash,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyCount) Reset() {
+	*x = KeyCount{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyCount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyCount) ProtoMessage() {}
+
+func (x *KeyCount) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyCount.ProtoReflect.Descriptor instead.
+func (*KeyCount) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
+}
+
+func (x *KeyCount) GetKeys() uint64 {
+	if x != nil {
+		return x.Keys
+	}
+	return 0
+}
+
+func (x *KeyCount) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
 // AcceptedState is the latest state of a guarded key that an owner has accepted.
 type AcceptedState struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -6943,7 +7015,7 @@ type AcceptedState struct {
 
 func (x *AcceptedState) Reset() {
 	*x = AcceptedState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6955,7 +7027,7 @@ func (x *AcceptedState) String() string {
 func (*AcceptedState) ProtoMessage() {}
 
 func (x *AcceptedState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6968,7 +7040,7 @@ func (x *AcceptedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptedState.ProtoReflect.Descriptor instead.
 func (*AcceptedState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *AcceptedState) GetDatabase() uint32 {
@@ -7027,7 +7099,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7039,7 +7111,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7052,7 +7124,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Vote) GetBallot() *Ballot {
@@ -7096,7 +7168,7 @@ type Voted struct {
 
 func (x *Voted) Reset() {
 	*x = Voted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7108,7 +7180,7 @@ func (x *Voted) String() string {
 func (*Voted) ProtoMessage() {}
 
 func (x *Voted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7121,7 +7193,7 @@ func (x *Voted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voted.ProtoReflect.Descriptor instead.
 func (*Voted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{68}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Voted) GetBallot() *Ballot {
@@ -7184,7 +7256,7 @@ type Ballot struct {
 
 func (x *Ballot) Reset() {
 	*x = Ballot{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7196,7 +7268,7 @@ func (x *Ballot) String() string {
 func (*Ballot) ProtoMessage() {}
 
 func (x *Ballot) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7209,7 +7281,7 @@ func (x *Ballot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ballot.ProtoReflect.Descriptor instead.
 func (*Ballot) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{69}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Ballot) GetRound() uint64 {
@@ -7242,7 +7314,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7254,7 +7326,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7267,7 +7339,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{70}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Refused) GetWhy() Refusal {
@@ -7308,7 +7380,7 @@ type Gossip struct {
 
 func (x *Gossip) Reset() {
 	*x = Gossip{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7320,7 +7392,7 @@ func (x *Gossip) String() string {
 func (*Gossip) ProtoMessage() {}
 
 func (x *Gossip) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7333,7 +7405,7 @@ func (x *Gossip) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gossip.ProtoReflect.Descriptor instead.
 func (*Gossip) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{71}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Gossip) GetState() *GossipState {
@@ -7353,7 +7425,7 @@ type GossipReply struct {
 
 func (x *GossipReply) Reset() {
 	*x = GossipReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7365,7 +7437,7 @@ func (x *GossipReply) String() string {
 func (*GossipReply) ProtoMessage() {}
 
 func (x *GossipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7378,7 +7450,7 @@ func (x *GossipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipReply.ProtoReflect.Descriptor instead.
 func (*GossipReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{72}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *GossipReply) GetState() *GossipState {
@@ -7445,7 +7517,7 @@ type GossipState struct {
 
 func (x *GossipState) Reset() {
 	*x = GossipState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7457,7 +7529,7 @@ func (x *GossipState) String() string {
 func (*GossipState) ProtoMessage() {}
 
 func (x *GossipState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7470,7 +7542,7 @@ func (x *GossipState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipState.ProtoReflect.Descriptor instead.
 func (*GossipState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{73}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *GossipState) GetCluster() uint64 {
@@ -7652,7 +7724,7 @@ type SiteVersion struct {
 
 func (x *SiteVersion) Reset() {
 	*x = SiteVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7664,7 +7736,7 @@ func (x *SiteVersion) String() string {
 func (*SiteVersion) ProtoMessage() {}
 
 func (x *SiteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7677,7 +7749,7 @@ func (x *SiteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteVersion.ProtoReflect.Descriptor instead.
 func (*SiteVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{74}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SiteVersion) GetName() string {
@@ -7740,7 +7812,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7752,7 +7824,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7765,7 +7837,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{75}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Bucket) GetIndex() uint32 {
@@ -7810,7 +7882,7 @@ type RecordVersion struct {
 
 func (x *RecordVersion) Reset() {
 	*x = RecordVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7822,7 +7894,7 @@ func (x *RecordVersion) String() string {
 func (*RecordVersion) ProtoMessage() {}
 
 func (x *RecordVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7835,7 +7907,7 @@ func (x *RecordVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordVersion.ProtoReflect.Descriptor instead.
 func (*RecordVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{76}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RecordVersion) GetMember() uint64 {
@@ -7943,7 +8015,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[77]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7955,7 +8027,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[77]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7968,7 +8040,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{77}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Member) GetId() string {
@@ -8266,7 +8338,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[78]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8278,7 +8350,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[78]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8291,7 +8363,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{78}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Fill) GetPartitions() uint32 {
@@ -8376,7 +8448,7 @@ type Options struct {
 
 func (x *Options) Reset() {
 	*x = Options{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[79]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8388,7 +8460,7 @@ func (x *Options) String() string {
 func (*Options) ProtoMessage() {}
 
 func (x *Options) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[79]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8401,7 +8473,7 @@ func (x *Options) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Options.ProtoReflect.Descriptor instead.
 func (*Options) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{79}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Options) GetR() uint32 {
@@ -8503,7 +8575,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[80]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8515,7 +8587,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[80]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8528,7 +8600,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{80}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Result) GetCode() Code {
@@ -9068,7 +9140,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\fR\x03key\x12\x16\n" +
-	"\x06ballot\x18\x04 \x01(\x04R\x06ballot\"\xbd\x02\n" +
+	"\x06ballot\x18\x04 \x01(\x04R\x06ballot\"\xd5\x02\n" +
 	"\x04Scan\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12%\n" +
 	"\x0eafter_database\x18\x02 \x01(\rR\rafterDatabase\x12\x14\n" +
@@ -9082,7 +9154,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05parts\x18\n" +
 	" \x01(\rR\x05parts\x12\x18\n" +
 	"\aoutbids\x18\v \x01(\x04R\aoutbids\x12\x14\n" +
-	"\x05seals\x18\f \x01(\bR\x05seals\"\xbc\x02\n" +
+	"\x05seals\x18\f \x01(\bR\x05seals\x12\x16\n" +
+	"\x06counts\x18\r \x01(\bR\x06counts\"\xe7\x02\n" +
 	"\aScanned\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x120\n" +
 	"\x06states\x18\x02 \x03(\v2\x18.dynamo.v1.AcceptedStateR\x06states\x12)\n" +
@@ -9094,7 +9167,11 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05start\x18\b \x01(\x06R\x05start\x12\x14\n" +
 	"\x05clock\x18\t \x01(\x04R\x05clock\x12\x16\n" +
 	"\x06sealed\x18\n" +
-	" \x01(\x04R\x06sealed\"\x9b\x01\n" +
+	" \x01(\x04R\x06sealed\x12)\n" +
+	"\x05count\x18\v \x01(\v2\x13.dynamo.v1.KeyCountR\x05count\"2\n" +
+	"\bKeyCount\x12\x12\n" +
+	"\x04keys\x18\x01 \x01(\x04R\x04keys\x12\x12\n" +
+	"\x04hash\x18\x02 \x01(\fR\x04hash\"\x9b\x01\n" +
 	"\rAcceptedState\x12\x1a\n" +
 	"\bdatabase\x18\x01 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x16\n" +
@@ -9353,7 +9430,7 @@ func file_dynamo_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 81)
+var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 82)
 var file_dynamo_v1_peer_proto_goTypes = []any{
 	(Phase)(0),               // 0: dynamo.v1.Phase
 	(State)(0),               // 1: dynamo.v1.State
@@ -9430,21 +9507,22 @@ var file_dynamo_v1_peer_proto_goTypes = []any{
 	(*Erase)(nil),            // 72: dynamo.v1.Erase
 	(*Scan)(nil),             // 73: dynamo.v1.Scan
 	(*Scanned)(nil),          // 74: dynamo.v1.Scanned
-	(*AcceptedState)(nil),    // 75: dynamo.v1.AcceptedState
-	(*Vote)(nil),             // 76: dynamo.v1.Vote
-	(*Voted)(nil),            // 77: dynamo.v1.Voted
-	(*Ballot)(nil),           // 78: dynamo.v1.Ballot
-	(*Refused)(nil),          // 79: dynamo.v1.Refused
-	(*Gossip)(nil),           // 80: dynamo.v1.Gossip
-	(*GossipReply)(nil),      // 81: dynamo.v1.GossipReply
-	(*GossipState)(nil),      // 82: dynamo.v1.GossipState
-	(*SiteVersion)(nil),      // 83: dynamo.v1.SiteVersion
-	(*Bucket)(nil),           // 84: dynamo.v1.Bucket
-	(*RecordVersion)(nil),    // 85: dynamo.v1.RecordVersion
-	(*Member)(nil),           // 86: dynamo.v1.Member
-	(*Fill)(nil),             // 87: dynamo.v1.Fill
-	(*Options)(nil),          // 88: dynamo.v1.Options
-	(*Result)(nil),           // 89: dynamo.v1.Result
+	(*KeyCount)(nil),         // 75: dynamo.v1.KeyCount
+	(*AcceptedState)(nil),    // 76: dynamo.v1.AcceptedState
+	(*Vote)(nil),             // 77: dynamo.v1.Vote
+	(*Voted)(nil),            // 78: dynamo.v1.Voted
+	(*Ballot)(nil),           // 79: dynamo.v1.Ballot
+	(*Refused)(nil),          // 80: dynamo.v1.Refused
+	(*Gossip)(nil),           // 81: dynamo.v1.Gossip
+	(*GossipReply)(nil),      // 82: dynamo.v1.GossipReply
+	(*GossipState)(nil),      // 83: dynamo.v1.GossipState
+	(*SiteVersion)(nil),      // 84: dynamo.v1.SiteVersion
+	(*Bucket)(nil),           // 85: dynamo.v1.Bucket
+	(*RecordVersion)(nil),    // 86: dynamo.v1.RecordVersion
+	(*Member)(nil),           // 87: dynamo.v1.Member
+	(*Fill)(nil),             // 88: dynamo.v1.Fill
+	(*Options)(nil),          // 89: dynamo.v1.Options
+	(*Result)(nil),           // 90: dynamo.v1.Result
 }
 var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	12,  // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
@@ -9455,11 +9533,11 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	38,  // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
 	41,  // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
 	42,  // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
-	79,  // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
+	80,  // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
 	43,  // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
 	44,  // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
-	80,  // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
-	81,  // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
+	81,  // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
+	82,  // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
 	45,  // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
 	46,  // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
 	28,  // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
@@ -9477,8 +9555,8 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	58,  // 27: dynamo.v1.Envelope.poll:type_name -> dynamo.v1.Poll
 	59,  // 28: dynamo.v1.Envelope.polled:type_name -> dynamo.v1.Polled
 	60,  // 29: dynamo.v1.Envelope.trim:type_name -> dynamo.v1.Trim
-	76,  // 30: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
-	77,  // 31: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
+	77,  // 30: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
+	78,  // 31: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
 	49,  // 32: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
 	50,  // 33: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
 	26,  // 34: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
@@ -9514,8 +9592,8 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	23,  // 64: dynamo.v1.Followed.marks:type_name -> dynamo.v1.RowMark
 	36,  // 65: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
 	2,   // 66: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
-	88,  // 67: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
-	89,  // 68: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
+	89,  // 67: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
+	90,  // 68: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
 	48,  // 69: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
 	48,  // 70: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
 	20,  // 71: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
@@ -9535,35 +9613,36 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	67,  // 85: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
 	67,  // 86: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
 	67,  // 87: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
-	75,  // 88: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
+	76,  // 88: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
 	33,  // 89: dynamo.v1.Scanned.cells:type_name -> dynamo.v1.CellsReply
-	78,  // 90: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
-	78,  // 91: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
-	78,  // 92: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
-	78,  // 93: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
-	6,   // 94: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
-	82,  // 95: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
-	82,  // 96: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
-	86,  // 97: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
-	0,   // 98: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
-	84,  // 99: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
-	85,  // 100: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
-	83,  // 101: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
-	0,   // 102: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
-	1,   // 103: dynamo.v1.Member.state:type_name -> dynamo.v1.State
-	0,   // 104: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
-	87,  // 105: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
-	3,   // 106: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
-	7,   // 107: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
-	4,   // 108: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
-	5,   // 109: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
-	9,   // 110: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
-	9,   // 111: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
-	111, // [111:112] is the sub-list for method output_type
-	110, // [110:111] is the sub-list for method input_type
-	110, // [110:110] is the sub-list for extension type_name
-	110, // [110:110] is the sub-list for extension extendee
-	0,   // [0:110] is the sub-list for field type_name
+	75,  // 90: dynamo.v1.Scanned.count:type_name -> dynamo.v1.KeyCount
+	79,  // 91: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
+	79,  // 92: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
+	79,  // 93: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
+	79,  // 94: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
+	6,   // 95: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
+	83,  // 96: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
+	83,  // 97: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
+	87,  // 98: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
+	0,   // 99: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
+	85,  // 100: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
+	86,  // 101: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
+	84,  // 102: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
+	0,   // 103: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
+	1,   // 104: dynamo.v1.Member.state:type_name -> dynamo.v1.State
+	0,   // 105: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
+	88,  // 106: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
+	3,   // 107: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
+	7,   // 108: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
+	4,   // 109: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
+	5,   // 110: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
+	9,   // 111: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
+	9,   // 112: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
+	112, // [112:113] is the sub-list for method output_type
+	111, // [111:112] is the sub-list for method input_type
+	111, // [111:111] is the sub-list for extension type_name
+	111, // [111:111] is the sub-list for extension extendee
+	0,   // [0:111] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_peer_proto_init() }
@@ -9638,7 +9717,7 @@ func file_dynamo_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_peer_proto_rawDesc), len(file_dynamo_v1_peer_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   81,
+			NumMessages:   82,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -57,9 +57,12 @@ func guardedSize(m core.Message) int {
 		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + varintBytes
 	case *core.Scan:
 		spans := fieldBytes + 2*varintBytes*len(m.Spans)
-		return guardBytes + guardedKeyBytes + len(m.After.Bytes()) + 3*flagBytes + 2*varintBytes + fieldBytes + len(m.Prefix) + spans
+		return guardBytes + guardedKeyBytes + len(m.After.Bytes()) + 4*flagBytes + 2*varintBytes + fieldBytes + len(m.Prefix) + spans
 	case *core.Scanned:
 		size := 2*fixedBytes + varintBytes + guardedKeyBytes + len(m.Through.Bytes()) + 3*flagBytes + 2*fieldBytes + len(m.Cells)*merkle.CellBytes
+		if m.Count != nil {
+			size += 2*fieldBytes + varintBytes + treeHashBytes
+		}
 		for _, s := range m.States {
 			size += 2*fieldBytes + guardedKeyBytes + len(s.Key.Bytes()) + 2*varintBytes + flagBytes + len(s.State)
 		}
@@ -113,7 +116,7 @@ func encodeGuarded(out *peerpb.Envelope, m core.Message) {
 		out.Message = &peerpb.Envelope_Scan{Scan: &peerpb.Scan{
 			Guard: encodeGuard(m.Guard), AfterDatabase: uint32(m.After.Database()), After: m.After.Bytes(), Database: uint32(m.Database),
 			Prefix: m.Prefix, Data: m.Data, Keys: uint32(limit.Keys), Bytes: uint32(limit.Bytes),
-			Spans: encodeTreeSpans(m.Spans), Parts: uint32(m.Parts), Outbids: uint64(m.Outbids), Seals: m.Seals,
+			Spans: encodeTreeSpans(m.Spans), Parts: uint32(m.Parts), Outbids: uint64(m.Outbids), Seals: m.Seals, Counts: m.Counts,
 		}}
 	case *core.Scanned:
 		out.Message = &peerpb.Envelope_Scanned{Scanned: encodeScanned(m)}
@@ -161,6 +164,9 @@ func encodeScanned(m *core.Scanned) *peerpb.Scanned {
 		Disk: m.Disk, States: make([]*peerpb.AcceptedState, len(m.States)),
 		ThroughDatabase: uint32(m.Through.Database()), Through: m.Through.Bytes(), Done: m.Done,
 		LostPromise: uint64(m.LostPromise), Sealed: uint64(m.Sealed), Start: m.Start, Clock: uint64(m.Clock),
+	}
+	if m.Count != nil {
+		out.Count = &peerpb.KeyCount{Keys: m.Count.Keys, Hash: encodeRoot(m.Count.Hash)}
 	}
 	if m.Depth != 0 {
 		out.Cells = encodeCellsReply(&core.CellsReply{Depth: m.Depth, Cells: m.Cells}).CellsReply
@@ -348,7 +354,7 @@ func guardedScan(in *peerpb.Scan) (core.Message, error) {
 	spans, spansErr := treeSpans(in.Spans)
 	m := &core.Scan{
 		Guard: name, After: key, Database: kvstore.Database(in.Database), ListOptions: options, Spans: spans, Parts: uint8(in.Parts),
-		Outbids: core.Ballot(in.Outbids), Seals: in.Seals,
+		Outbids: core.Ballot(in.Outbids), Seals: in.Seals, Counts: in.Counts,
 	}
 	return m, cmp.Or(guardErr, keyErr, optionsErr, spansErr, checkBallots(in.Outbids))
 }
@@ -370,6 +376,13 @@ func scanned(in *peerpb.Scanned) (core.Message, error) {
 	m := &core.Scanned{
 		Disk: in.Disk, States: states, Through: through, Done: in.Done, Start: in.Start, Clock: nanoseconds(in.Clock),
 		LostPromise: core.Ballot(in.LostPromise), Sealed: core.Ballot(in.Sealed),
+	}
+	if in.Count != nil {
+		hash, err := rootOf(in.Count.Hash)
+		if err != nil {
+			return nil, err
+		}
+		m.Count = &core.KeyCount{Keys: in.Count.Keys, Hash: hash}
 	}
 	if in.Cells.GetDepth() != 0 {
 		tree, err := cellsReply(in.Cells)

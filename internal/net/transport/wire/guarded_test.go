@@ -128,11 +128,12 @@ func guardedSamples() []core.Message {
 		&core.Erase{Guard: guard, Key: key, Ballot: 1},
 		&core.Scan{
 			Guard: guard, After: key, Database: 3, Prefix: []byte("k"), Limit: kvstore.Limit{Keys: 5, Bytes: 6}, Data: true,
-			Spans: []core.TreeSpan{{First: 1, Last: 2}}, Parts: 2, Outbids: 7, Seals: true,
+			Spans: []core.TreeSpan{{First: 1, Last: 2}}, Parts: 2, Outbids: 7, Seals: true, Counts: true,
 		},
 		&core.Scanned{
 			Disk: 1, States: []core.AcceptedState{{Key: key, Ballot: 2, State: state, Lived: 3, Pending: true}}, Through: key, Done: true,
 			Cells: []core.TreeCell{{Sum: 1, Weighted: 2}}, Depth: 1, LostPromise: 7, Sealed: 6, Start: 4, Clock: 5,
+			Count: &core.KeyCount{Keys: 8, Hash: core.TreeHash{9, 10}},
 		},
 	}
 }

@@ -162,6 +162,32 @@
     - in: machine/guarded.ownerRole.scannedBatch
       start: return 0
 
+- name: count-one-owner
+  mistake: The count of any owner is the answer.
+  search: {plans: counts, seeds: 100, checkers: [count], first: [1]}
+  edits:
+    - in: machine/guarded.listing.isAgreed
+      start: return true
+
+- name: count-without-hashes
+  mistake: Owners agree on a count if their numbers are equal.
+  edits:
+    - in: machine/guarded.ownerRole.countKeys
+      after: sum :=
+      code: sum.hash = merkle.Hash{}
+
+- name: count-despite-holds
+  mistake: An owner counts its keys, although a transaction holds some.
+  edits:
+    - in: machine/guarded.ownerRole.countKeys
+      skip: if sum.holds > 0
+
+- name: count-void-records
+  mistake: An owner counts the records of an earlier tenure.
+  edits:
+    - in: machine/guarded.partitionCount.countsOnlyVoidRecords
+      start: return false
+
 - name: guarded-copy-decides
   mistake: The copy of an undecided state counts as a vote for it.
   edits:
