@@ -56,7 +56,7 @@ func TestManyClientsComeInPages(t *testing.T) {
 		const clients = 5000
 		for range clients - 1 {
 			here, there := net.Pipe()
-			defer func() { _ = here.Close() }()
+			b.t.Cleanup(func() { _ = here.Close() })
 			go b.server.serve(there, func() {})
 		}
 		synctest.Wait()
