@@ -49,7 +49,7 @@ func TestMessagesReachAllNodesInOrder(t *testing.T) {
 		c, reader := connectGuarded(t, nodes[0]), connectGuarded(t, nodes[1])
 		near, far := connect(t, nodes[0].Addr()).subscribe("news"), connect(t, nodes[1].Addr()).subscribe("news")
 		largest := strings.Repeat("x", exec.MaxMessageBytes)
-		c.want(":1", "PUBLISH", "news", largest)
+		c.want(":2", "PUBLISH", "news", largest)
 		const messages = 100
 		for i := range messages {
 			c.send(encode("SET", strconv.Itoa(i), "v") + encode("PUBLISH", "news", strconv.Itoa(i)))
