@@ -248,8 +248,8 @@ func TestTopFindsExpensiveCommands(t *testing.T) {
 	for name, job := range map[string]struct{ setup, command string }{
 		"script":       {"PING", "SELECT 1; EVAL string.rep('a',1e5):gsub('.','b') 1 report"},
 		"message":      {"PING", "PUBLISH news " + strings.Repeat("m", 500_000)},
-		"list":         {"MSET" + keys.String(), "DBSIZE"},
-		"guarded list": {"SELECT 2; MSET" + keys.String(), "SELECT 2; DBSIZE"},
+		"list":         {"SELECT 100; MSET" + keys.String(), "SELECT 100; DBSIZE"},
+		"guarded list": {"SELECT 2; MSET" + keys.String(), "SELECT 3; RANDOMKEY"}, // it passes all keys of database 2
 	} {
 		n := startSharedNode(t)
 		for _, commands := range []string{
