@@ -18,8 +18,8 @@ func TestLibraries(t *testing.T) {
 	for _, p := range []clientProgram{
 		{path: "libraries/python.py"},
 		{path: "libraries/Libraries.java"},
-		{"libraries/node.js", []string{"PUBSUB" + noCommand}},
 		{path: "libraries/php.php"},
+		{path: "libraries/node.js"},
 	} {
 		t.Run(filepath.Base(p.path), p.compare)
 	}

@@ -22,3 +22,9 @@ const (
 	// FormatFromRedis is the format from which the values of database 1 record whether a Redis client has written them.
 	FormatFromRedis Format = 23
 )
+
+// FormatRedisClients is the format from which nodes tell each other about their Redis subscribers and connections.
+const FormatRedisClients Format = 23
+
+// FormatKeyCounts is the format from which owners answer a Scan with Counts.
+const FormatKeyCounts Format = 23

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/pubsub"
@@ -27,21 +28,22 @@ type Options struct {
 	Backend     rules.Pipeline
 	Runner      *runner.Runner // of the node; it executes the commands for guarded keys, and transactions and scripts
 	Peers       pubsub.Peers
+	Cluster     Cluster      // nil: PUBLISH, PUBSUB and CLIENT LIST know only the clients of this node
 	ScriptPeers script.Peers // nil: scripts are not fetched from other nodes
 	Sentinel    SentinelOptions
 	Pollers     *poll.Group // read the connections, and must then process the Backend's queues; nil: a goroutine reads each
 	Limits      rules.Limits
-	Budget      *rules.Budget     // the node's memory for requests; may be nil
-	Tracer      rules.Tracer      // nil: no traces
-	Top         *top.Recorder     // counts the commands, and has the slow ones; may be nil
-	Users       *users.Guard      // nil: clients may do everything
-	Connections rules.Connections // may be nil
-	Version     string            // of the program
-	InMemory    bool              // the node keeps no data on its disk
-	MaxMemory   int64             // for the data of such a node, in bytes; 0: no limit
-	StoredBytes func() int64      // how much of MaxMemory is taken
-	StoredKeys  func() []uint64   // estimates the keys that this node stores, by database; nil: they are not known
-	SincePause  rules.SincePause  // may be nil
+	Budget      *rules.Budget                  // the node's memory for requests; may be nil
+	Tracer      rules.Tracer                   // nil: no traces
+	Top         *top.Recorder                  // counts the commands, and has the slow ones; may be nil
+	Users       *users.Guard                   // nil: clients may do everything
+	Connections rules.Connections              // may be nil
+	Version     string                         // of the program
+	InMemory    bool                           // the node keeps no data on its disk
+	MaxMemory   int64                          // for the data of such a node, in bytes; 0: no limit
+	StoredBytes func() int64                   // how much of MaxMemory is taken
+	StoredKeys  func() []telemetry.KeyEstimate // estimates the keys that this node stores, by database; nil: they are not known
+	SincePause  rules.SincePause               // may be nil
 	Logger      *slog.Logger
 	MaxClients  int // the connections that the node accepts, for INFO
 	// Database0 returns what clients get as database 0, if the node knows that; nil: ordinary keys. All other options have the
@@ -81,9 +83,9 @@ type Server struct {
 	sentinelConns *frame.Server       // of the Sentinel port
 	sentinelTable map[string]*command // its commands
 
-	stop       context.CancelFunc // ends watchRights, failover.run and fetcher.Serve, and closes stopped
+	stop       context.CancelFunc // ends the goroutines that New has started, and closes stopped
 	stopped    <-chan struct{}    // ends the pauses of commands that try again
-	background sync.WaitGroup     // watchRights, failover.run, fetcher.Serve, and the goroutines that close connections
+	background sync.WaitGroup     // the goroutines that New has started, and those that close connections
 }
 
 // New returns a Server.
@@ -105,6 +107,11 @@ func New(o Options) *Server {
 	s.sentinelConns = frame.NewAsyncServer(func(conn net.Conn, ended func()) { s.serveAt(true, conn, ended) })
 	s.sentinelTable = s.catalogue.newSentinelTable()
 	s.broker = pubsub.NewBroker(o.Peers, o.Logger)
+	s.lastID.Store(randomClientID())
+	if o.Cluster != nil {
+		s.background.Go(func() { s.broker.Exchange(ctx, o.Cluster) })
+		s.background.Go(func() { o.Cluster.AnswerClientsAsks(ctx, s.answerClientsAsk) })
+	}
 	s.failover = &failover{server: s}
 	if o.Sentinel.Gossip != nil {
 		s.background.Go(func() { s.failover.run(ctx) })

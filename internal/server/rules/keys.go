@@ -64,6 +64,8 @@ type KeysQuery struct {
 	ForDelete bool
 	// OnlyFromRedis leaves out the guarded values that no Redis client has written.
 	OnlyFromRedis bool
+	// MayCount says that the caller needs only the number of keys. See KeysPage.Counted.
+	MayCount bool
 }
 
 // Op returns the operation of the query's requests.
@@ -84,6 +86,8 @@ type KeysPage struct {
 	Contents []Content // one for each key, if the query has asked for values
 	Cursor   string    // for the next page; empty: this is the last one
 	LeftOut  bool      // KeysQuery.OnlyFromRedis has left out a key
+	// Counted is the number of further keys, from partitions whose owners have counted them. It may include expired keys.
+	Counted uint64
 }
 
 // SizeAt returns the bytes of a key and its content.
@@ -282,6 +286,7 @@ func (w *walk) ahead(all room, read int) int {
 // that does, or at the beginning of its partition.
 func (w *walk) add(out *KeysPage, s *stretch) {
 	out.LeftOut = out.LeftOut || s.LeftOut
+	out.Counted += s.Counted
 	for i, key := range s.Keys {
 		size := s.SizeAt(i)
 		if w.room.isFull() || w.query.Values && size > w.room.bytes && len(out.Keys) > 0 {
@@ -377,7 +382,7 @@ func (w *walk) readOrdinary(ctx context.Context, q *clientop.Request, s *stretch
 
 // readGuarded is readOrdinary for guarded keys.
 func (w *walk) readGuarded(ctx context.Context, q *clientop.Request, s *stretch) {
-	q.Guarded = &clientop.Guarded{Database: w.query.Database, ForDelete: w.query.ForDelete}
+	q.Guarded = &clientop.Guarded{Database: w.query.Database, ForDelete: w.query.ForDelete, MayCount: w.query.MayCount}
 	if !s.after.IsZero() {
 		q.Guarded.After = kvstore.NewGuardedKey(s.database, s.after)
 	}
@@ -385,6 +390,7 @@ func (w *walk) readGuarded(ctx context.Context, q *clientop.Request, s *stretch)
 		return
 	}
 	page := s.result.GuardedPage
+	s.Counted += page.Keys
 	for i := range page.Items {
 		if w.query.OnlyFromRedis && !page.Items[i].Value.FromRedis {
 			s.LeftOut = true

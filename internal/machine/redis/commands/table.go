@@ -195,18 +195,19 @@ func forListings() []Command {
 	return []Command{
 		{"scan", -2, NoKey, Lists, Everywhere, "some keys; with MATCH, COUNT and TYPE", ""},
 		{"keys", 2, NoKey, Lists, Everywhere, "all keys that match a pattern", ""},
-		{"dbsize", 1, NoKey, Lists, Everywhere, "the number of keys, which are counted one by one", ""},
+		{"dbsize", 1, NoKey, Lists, Everywhere, "the number of keys; database 100 counts them one by one", ""},
 		{"randomkey", 1, NoKey, Lists, Everywhere, "any key", ""},
 	}
 }
 
 func forMessages() []Command {
 	return []Command{
-		{"publish", 3, NoKey, Barrier | Queues | InScripts | Publishes, Everywhere, "sends a message to the subscribers at all nodes, and counts those at this node", ""},
+		{"publish", 3, NoKey, Barrier | Queues | InScripts | Publishes, Everywhere, "sends a message to the subscribers at all nodes, and counts them", ""},
 		{"subscribe", -2, NoKey, ForSubscribers | Subscribes, Everywhere, "receives the messages of the given channels", ""},
 		{"psubscribe", -2, NoKey, ForSubscribers | Subscribes, Everywhere, "receives the messages of the channels that match the given patterns", ""},
 		{"unsubscribe", -1, NoKey, ForSubscribers, Everywhere, "ends SUBSCRIBE", ""},
 		{"punsubscribe", -1, NoKey, ForSubscribers, Everywhere, "ends PSUBSCRIBE", ""},
+		{"pubsub", -2, NoKey, 0, Everywhere, "describes the subscribers at all nodes: CHANNELS, NUMSUB, NUMPAT, SHARDCHANNELS and SHARDNUMSUB", ""},
 	}
 }
 
