@@ -84,6 +84,8 @@ type clock struct {
 	read    atomic.Int64 // Mono of a reading, at most beatInterval/2 before the latest one
 	resumed atomic.Int64 // see core.Now
 	paused  atomic.Int64 // see core.Now
+
+	resumptions chan struct{} // gets a signal when resumed has changed; capacity 1
 }
 
 // clockOffsets are differences between clocks.
@@ -100,7 +102,7 @@ func newClock(clocks Clocks) *clock {
 	if clocks.Now == nil {
 		clocks = systemClocks()
 	}
-	c := &clock{clocks: clocks}
+	c := &clock{clocks: clocks, resumptions: make(chan struct{}, 1)}
 	wall, awake, boot := c.readAll()
 	c.offsets.Store(&clockOffsets{wall: wall - awake, boot: boot - awake, mono: -awake})
 	return c
@@ -117,6 +119,10 @@ func (c *clock) now() core.Now {
 	if since := mono - time.Duration(c.read.Load()); since > beatInterval/2 {
 		if since >= core.MinStandstill {
 			c.resumed.Store(int64(mono)) // first, so that no reading after the standstill misses it
+			select {
+			case c.resumptions <- struct{}{}:
+			default:
+			}
 		}
 		if since >= core.MinPause {
 			c.paused.Store(int64(mono))

@@ -330,6 +330,18 @@ func (r *Runtime) SincePause() time.Duration {
 	return now.Mono - now.Paused
 }
 
+// Resumptions returns a channel that gets a signal after each standstill of this process. Only one goroutine may receive from it.
+func (r *Runtime) Resumptions() <-chan struct{} { return r.clock.resumptions }
+
+// LatestStandstill returns core.Now.Resumed and the time since then, or zeros. It may miss a standstill that has only just ended.
+func (r *Runtime) LatestStandstill() (resumed, since time.Duration) {
+	resumed = time.Duration(r.clock.resumed.Load())
+	if resumed == 0 {
+		return 0, 0 // the usual case needs no clock
+	}
+	return resumed, r.clock.mono() - resumed
+}
+
 // Status returns the status that Control had after its latest drain, with the present state of the disk. The caller must not
 // modify it.
 func (r *Runtime) Status() telemetry.ClusterStatus {

@@ -34,13 +34,14 @@ func (b backend) Do(ctx context.Context, q *clientop.Request, timeout time.Durat
 	sender := cmp.Or(top.SenderOf(ctx), b.library)
 	q.Connection = sender.Connection()
 	q.Origin = rules.OriginOf(ctx)
+	rules.LatestStandstill(b.LatestStandstill).StampCall(q)
 	q.WithCounts = true
 	request := top.Begin(sender, q)
 	began := time.Now()
 	result := b.increments.Do(ctx, q, timeout)
 	result.Measured.Took = time.Since(began) // the runtime has not measured it if the caller has given up
 	b.top.End(&request, &result)
-	result.Code = rules.ClientCode(q, result.Code)
+	result.Code = rules.ClientCode(q, &result)
 	return result
 }
 

@@ -108,6 +108,7 @@ func (s *Service) startParts(addr string, forRedis redisAddrs, seeds []string) (
 	p.routines.Go(func() { p.Top.Run(ctx) })
 	s.serve(p, listener)
 	s.serveRedisPorts(p, redisPorts)
+	p.routines.Go(func() { p.reportStandstills(ctx) })
 	volatile := s.options.Storage.Engine == "memory" && s.options.Runtime.Node.Expect > 1
 	p.routines.Go(func() { p.logRefill(ctx, s.logger, volatile) })
 	p.routines.Go(func() { s.watchAside(ctx) })
@@ -259,7 +260,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
 		Peers: p.Runtime, StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions, Unordered: o.RedisUnordered,
 		Database0: p.Runtime.Database0, MaxClients: connections.Clients, Sentinel: s.sentinelOptions(p), ScriptPeers: p.Runtime,
-		Budget: budget, StoredBytes: p.storedBytes, SincePause: p.Runtime.SincePause,
+		Budget: budget, StoredBytes: p.storedBytes, SincePause: p.Runtime.SincePause, LatestStandstill: p.Runtime.LatestStandstill,
 	})
 	p.http = httpapi.New(httpapi.Options{
 		Backend: p.backend, Top: p.Top, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
@@ -277,6 +278,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	p.grpc = grpcapi.New(grpcapi.Options{
 		Backend: p.backend, Top: p.Top, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
 		Stopping: p.leaving, Connections: p.Mux, Clock: p.Runtime.Mono, Watches: p.watches, Budget: budget, SincePause: p.Runtime.SincePause,
+		LatestStandstill: p.Runtime.LatestStandstill,
 	})
 	p.run("gRPC", func() error { return p.Peers.GRPC.Serve(p.Mux.HTTP2(), p.grpc.Register) })
 	p.run("client frames", func() error { return p.grpc.ServeFrames(p.Mux.ClientFrames()) })
@@ -316,6 +318,19 @@ func (p *Parts) sync(ctx context.Context) {
 	}
 }
 
+// reportStandstills tells the connections of each standstill until ctx ends.
+func (p *Parts) reportStandstills(ctx context.Context) {
+	for {
+		select {
+		case <-p.Runtime.Resumptions():
+			resumed, since := p.Runtime.LatestStandstill()
+			p.Mux.NoteStall(poll.Stall{End: resumed, Since: since})
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 // stop stops everything. It first ends the requests of clients, and then those of peers. Then it stops the runtime, the
 // servers and the storage. Further calls do nothing.
 func (p *Parts) stop() error {
@@ -349,7 +364,7 @@ func (p *Parts) stop() error {
 	return errors.Join(err, p.Engine.Close())
 }
 
-// announceStop tells load balancers and clients that the node stops. It waits for
+// announceStop tells load balancers and clients that the node stops; Sentinel clients get their replies first. It waits for
 // Options.StopDelay, unless no client has ever connected. Then it closes the ports, and waits until
 // the clients that it has accepted have left, for up to LeaveTime. Peers keep their connections.
 func (p *Parts) announceStop() {

@@ -100,7 +100,9 @@ func isAlike(a, b *clientop.Request) bool {
 	// get a number that has wrapped around.
 	sameSign := (changeOf(a).Number < 0) == (changeOf(b).Number < 0)
 	sameOptions := a.Options == b.Options && a.Deadline-a.Arrived == b.Deadline-b.Arrived
-	return sameCounter && sameSign && sameOptions
+	// An increment that has waited during a standstill is refused, and must not take a new one with it.
+	sameSide := a.ArrivedAfter == b.ArrivedAfter
+	return sameCounter && sameSign && sameOptions && sameSide
 }
 
 // combine returns the request that executes some increments, or nil if all their clients have given up.

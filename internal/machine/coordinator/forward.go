@@ -428,12 +428,14 @@ func (f *forwarding) fail() outcome {
 	return finishWith(f.r.withoutVotes(code))
 }
 
-func (f *forwarding) expire(core.Now, *core.Out) outcome {
+func (f *forwarding) expire(now core.Now, _ *core.Out) outcome {
 	switch {
 	case f.held != nil && !f.isSuperseded(f.held):
 		return finishWith(*f.held)
 	case f.r.refusals.searching:
 		return finishWith(f.r.withoutVotes(contract.CodeStale))
+	case f.r.IsStalled(now.Mono, now.Resumed, now.Paused):
+		return finishWith(clientop.StalledResult())
 	}
 	return finishWith(f.r.withoutVotes(contract.CodeTimeout))
 }

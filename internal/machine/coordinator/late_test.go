@@ -51,6 +51,21 @@ func TestStandstillRefusesOnlyWritesThatMayHaveWaited(t *testing.T) {
 	}
 }
 
+func TestWriteThatHasArrivedAfterAStandstillIsExecuted(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.now.Resumed = b.now.Mono
+	waited, later := b.put(true), b.put(true)
+	waited.ArrivedAfter, later.ArrivedAfter = b.now.Resumed-1, b.now.Resumed // the first one is from after an earlier standstill
+	b.submit(waited)
+	if got := b.result(); !got.IsStalled() {
+		t.Errorf("the write that has waited gets %+v", got)
+	}
+	b.submit(later)
+	if got := b.values(later.Key); got != "[v]" {
+		t.Errorf("the key has %s", got)
+	}
+}
+
 func TestRepeatNeedsOnlyWNodes(t *testing.T) {
 	b := newBench(t, "a", 3)
 	r := b.put(true)

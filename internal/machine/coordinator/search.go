@@ -209,7 +209,10 @@ func (s *searching) relayout(now core.Now, out *core.Out) outcome {
 }
 
 // lateResult returns the result of a write that may no longer begin.
-func (r *request) lateResult() clientop.Result {
+func (r *request) lateResult(now core.Now) clientop.Result {
+	if r.IsStalled(now.Mono, now.Resumed, now.Paused) {
+		return clientop.StalledResult()
+	}
 	if r.from == nil && r.found.searches > 0 {
 		// The search has used up the time. A forwarded write reports that in its refusal, so that its sender can try again.
 		return clientop.NotExecuted(contract.CodeStale)

@@ -164,7 +164,7 @@ func (r *request) route(now core.Now, out *core.Out) outcome {
 	case r.Op == clientop.OpGet:
 		return r.afterHolders(now, read)
 	case r.IsLate(now.Mono, now.Resumed):
-		return finishWith(r.lateResult())
+		return finishWith(r.lateResult(now))
 	case !owned && !r.standsIn:
 		return then(forward)
 	}

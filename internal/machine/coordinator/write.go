@@ -51,7 +51,7 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 	r.countVotesAs(quorum.Write)
 	switch {
 	case r.IsLate(now.Mono, now.Resumed), r.IsAbandoned(now.Mono, now.Paused):
-		return finishWith(r.lateResult())
+		return finishWith(r.lateResult(now))
 	case !r.mayFit():
 		return finishWith(clientop.NotExecuted(contract.CodeStorageFull))
 	case r.lacksConfirmedOwners():

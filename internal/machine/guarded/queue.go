@@ -37,8 +37,9 @@ func (r *request) admit(now core.Now, out *core.Out) {
 
 // begin asks the first node, unless the client may have given up.
 func (r *request) begin(now core.Now, out *core.Out) {
+	r.stalled = r.IsStalled(now.Mono, now.Resumed, now.Paused)
 	isLate := r.Op.IsWrite() && r.IsLate(now.Mono, now.Resumed)
-	if isLate || r.IsAbandoned(now.Mono, now.Paused) || r.Client != nil && !r.Client.Begins() {
+	if r.stalled || isLate || r.Client != nil && !r.Client.Begins() {
 		r.answer(contract.CodeTimeout, nil, out)
 		return
 	}

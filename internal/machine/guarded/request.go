@@ -70,6 +70,7 @@ type request struct {
 	proposed bool
 	// contended says that a proposer has let the request wait for other writes shortly before its deadline.
 	contended bool
+	stalled   bool // see clientop.Request.IsStalled
 	// triedHere says that this node has tried to answer the read itself, although another owner is the key's proposer.
 	triedHere bool
 	// checks says that the request is a create that only reads its key so far; see probablyLoses.
@@ -467,6 +468,7 @@ func (r *request) answer(code contract.Code, value *clientop.GuardedValue, out *
 			result.Code = codeOfUnknown(code)
 		}
 	}
+	result.Stalled = r.stalled
 	result.Contended = r.contended && result.Code == contract.CodeTimeout
 	m.finishAt(r.replyAt, r.Request, result, out)
 }

@@ -58,12 +58,15 @@ type Request struct {
 	Background bool          // it is part of a backup or restore, so it does not slow background work down
 	Connection Connection    // that has sent it
 	Arrived    time.Duration // Mono; when the shell received it, for metrics
-	Deadline   time.Duration // Mono; at most id.MaxMessageAge away
-	BeginBy    time.Duration // Mono after which a write must not begin; 0: its sender names no limit
-	Trace      *Trace        // nil if the request is not traced
-	Client     Client        // nil if the client cannot leave before the reply
-	Origin     Origin        // nil unless it has arrived over a connection of one client
-	Timing     Timing        // where its time has gone; nobody changes it after the reply
+	// ArrivedAfter is the core.Now.Resumed of a standstill during which the request has certainly not waited in a socket, or later.
+	// It is 0 if the shell knows no such time.
+	ArrivedAfter time.Duration
+	Deadline     time.Duration // Mono; at most id.MaxMessageAge away
+	BeginBy      time.Duration // Mono after which a write must not begin; 0: its sender names no limit
+	Trace        *Trace        // nil if the request is not traced
+	Client       Client        // nil if the client cannot leave before the reply
+	Origin       Origin        // nil unless it has arrived over a connection of one client
+	Timing       Timing        // where its time has gone; nobody changes it after the reply
 }
 
 // ID is a number by which the shell can recognize the reply to a request.

@@ -33,6 +33,8 @@ type Result struct {
 	Outcome Outcome // of a write
 	// Contended says that a request for a guarded key has timed out while it waited for a transaction or another write.
 	Contended bool
+	// Stalled is set by StalledResult. It does not travel between nodes.
+	Stalled bool
 	// Incomplete says that too few filled owners have answered a list or range, so that its Page may lack keys or have old
 	// values. Only a client that has asked for a sloppy quorum, its own R or Options.Partial gets such a page. After a get with
 	// Options.ForWrite, it says that what the get lacks may exist. The caller may write, but must otherwise fail with WithoutOwner.

@@ -62,6 +62,7 @@ const (
 	CodeClockTooLong
 	// CodeNotReady means that the node does not know yet which nodes store the key, its disk hangs, or its datacentre is leaving. A request
 	// that depends on a TTL also gets this code if it has waited in vain for the node to compare its clock with its peers.
+	// So does a write without a deadline that may have waited while the node stalled.
 	// Nothing was written. Ask another node.
 	CodeNotReady
 	// CodeStopped means that the node is stopping. Ask another node.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -17,6 +18,7 @@ type socket struct {
 	reads, writes transfer
 	mayWait       bool                         // for the read in progress
 	read, write   func(fd uintptr) (done bool) // created only once, because that allocates
+	waiting       *atomic.Bool                 // is set while Read waits and has taken no data; may be nil
 }
 
 // transfer is a read or write in progress.
@@ -41,7 +43,7 @@ func socketOf(c net.Conn) *socket {
 		return nil
 	}
 	s := &socket{conn: raw}
-	s.read = func(fd uintptr) bool { return s.reads.do(readNow, fd) || !s.mayWait }
+	s.read = s.tryRead
 	s.write = func(fd uintptr) bool {
 		s.writes.do(writeNow, fd)
 		return true
@@ -50,6 +52,30 @@ func socketOf(c net.Conn) *socket {
 }
 
 func (s *socket) raw() syscall.RawConn { return s.conn }
+
+// tryRead returns false if the read in progress has to wait.
+func (s *socket) tryRead(fd uintptr) (done bool) {
+	if s.waiting == nil || !s.mayWait {
+		return s.reads.do(readNow, fd) || !s.mayWait
+	}
+	s.waiting.Store(false) // before the socket becomes empty
+	done = s.reads.do(readNow, fd)
+	s.waiting.Store(!done)
+	return done
+}
+
+// peek returns up to n bytes that have arrived, and leaves them in the socket.
+func (s *socket) peek(n int) []byte {
+	t := transfer{b: make([]byte, n)}
+	peekNow := func(fd int, b []byte) (int, error) {
+		got, _, err := syscall.Recvfrom(fd, b, syscall.MSG_PEEK)
+		return got, err
+	}
+	if s.conn.Control(func(fd uintptr) { t.do(peekNow, fd) }) != nil || t.err != nil {
+		return nil
+	}
+	return t.b[:t.n]
+}
 
 // do calls read or write without waiting. It returns false if the caller has to wait.
 func (t *transfer) do(call func(fd int, b []byte) (int, error), fd uintptr) bool {

@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -24,7 +25,9 @@ func BelowTLS(c net.Conn) net.Conn {
 	if s == nil {
 		return c
 	}
-	return &records{Conn: c, socket: s}
+	r := &records{Conn: c, socket: s}
+	s.waiting = &r.waiting
+	return r
 }
 
 // readMode says what package tls gets when it reads.
@@ -43,20 +46,31 @@ type records struct {
 	socket *socket
 	mode   readMode // only the goroutine that receives uses it
 
+	preview preview     // see TLSReader
+	waiting atomic.Bool // Read waits for data
+
 	mu       sync.Mutex // guards the fields below; is never held while the socket blocks
 	buffered bool       // a Conn has the connection
 	held     bool       // that Conn will send unsent
 	unsent   []byte
 }
 
-// takeRecords returns the records below a connection with TLS, or nil.
+// takeRecords is recordsOf for a new Conn.
 func takeRecords(c net.Conn) *records {
+	r := recordsOf(c)
+	if r != nil {
+		r.mu.Lock()
+		r.buffered = true
+		r.mu.Unlock()
+	}
+	return r
+}
+
+// recordsOf returns the records below a connection with TLS, or nil.
+func recordsOf(c net.Conn) *records {
 	for {
 		switch outer := c.(type) {
 		case *records:
-			outer.mu.Lock()
-			outer.buffered = true
-			outer.mu.Unlock()
 			return outer
 		case interface{ NetConn() net.Conn }:
 			c = outer.NetConn()
@@ -71,10 +85,16 @@ func (r *records) NetConn() net.Conn { return r.Conn }
 
 // Read implements net.Conn.
 func (r *records) Read(b []byte) (n int, err error) {
+	if r.preview.isOn {
+		return r.readPreview(b)
+	}
 	switch r.mode {
 	case readWaits:
-		return r.Conn.Read(b)
+		r.skipPreviewed()
+		defer r.waiting.Store(false) // also after a timeout
+		return r.socket.Read(b)
 	case readsNow:
+		r.skipPreviewed()
 		if n, err = r.socket.readAtOnce(b); n < len(b) {
 			r.mode = readsNoMore
 		}

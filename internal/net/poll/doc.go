@@ -7,6 +7,8 @@
 //
 // Only Linux has pollers. Elsewhere Group.Watch returns nil, and each connection keeps its goroutine.
 //
+// After a stall of the process, IsClosedAndSilent and Arrivals ask the sockets what has happened meanwhile. They need Linux too.
+//
 // # Decisions
 //
 //   - A connection that must wait takes the goroutine of the poller with it. So there is one parser and one path for

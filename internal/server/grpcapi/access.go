@@ -36,7 +36,7 @@ func (g checked) RegisterService(d *grpc.ServiceDesc, impl any) {
 		handle, path := m.Handler, "/"+d.ServiceName+"/"+m.MethodName
 		m.Handler = func(impl any, ctx context.Context, decode func(any) error, outer grpc.UnaryServerInterceptor) (any, error) {
 			var request any
-			reply, err := handle(impl, g.service.withSender(ctx), func(message any) error {
+			reply, err := handle(impl, g.service.withSender(ctx, false), func(message any) error {
 				request = message
 				if err := g.service.readRequest(ctx, message, decode); err != nil {
 					return err
@@ -59,7 +59,7 @@ func (g checked) RegisterService(d *grpc.ServiceDesc, impl any) {
 			if !m.ClientStreams {
 				stream = singleRequest{stream, g.service}
 			}
-			return handle(impl, streamWithSender{stream, g.service.withSender(stream.Context())})
+			return handle(impl, streamWithSender{stream, g.service.withSender(stream.Context(), true)})
 		}
 	}
 	g.ServiceRegistrar.RegisterService(&all, impl)

@@ -69,12 +69,13 @@ func (s *Service) serveFrames(conn net.Conn) {
 	client := top.Client{Interface: top.Frames, Address: conn.RemoteAddr().String()}
 	ctx, cancel := context.WithCancel(top.WithClient(context.Background(), client))
 	defer cancel()
-	ctx = rules.WithOrigin(ctx, &rules.Origin{Conn: conn})
+	ctx = rules.WithOrigin(ctx, &rules.Origin{Conn: conn, IsStream: true})
 	over := &framed{Conn: frame.NewConn(conn, maxFrame), arriving: s.arriving, ctx: ctx, cancel: cancel}
 	if err := s.handshake(over); err != nil {
 		return
 	}
 	t := s.newSession(ctx, maxFramedReply, over, s.sessionOn(conn))
+	t.socket = conn
 	over.Writes = t.watchWrites(over, &over.arrival)
 	if s.Connections != nil {
 		t.from = conn.RemoteAddr()

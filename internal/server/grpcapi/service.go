@@ -48,6 +48,8 @@ type Options struct {
 	Connections rules.Connections
 	// SincePause may be nil.
 	SincePause rules.SincePause
+	// LatestStandstill may be nil.
+	LatestStandstill rules.LatestStandstill
 	// Clock returns the time on which the backend compares clientop.Request.BeginBy. nil means that clients do not get it.
 	Clock  func() time.Duration
 	Logger *slog.Logger

@@ -59,6 +59,7 @@ type session struct {
 	access   *users.Session  // says what the client may do; only the receiving goroutine uses it
 	client   *top.Sender     // for whom requests count; only the receiving goroutine uses it
 	origin   clientop.Origin
+	socket   net.Conn // if the session reads it itself; nil with gRPC, which reads ahead
 	sender   *frame.Sender
 	answered chan struct{}  // capacity 1; signals that running has decreased
 	held     atomic.Int64   // bytes reserved for all calls of the session
@@ -289,6 +290,7 @@ func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 	code := contract.CodeOK
 	if err == nil {
 		q.Connection, q.Origin = t.client.Connection(), t.origin
+		t.service.LatestStandstill.Stamp(t.socket, &q)
 		code = t.service.Backend.Refuses(q.Connection, q.Op, q.Key, timeout)
 	}
 	if code == contract.CodeOverloaded {
@@ -410,7 +412,7 @@ func (c *call) Take(reply *clientop.Reply) clientop.Flusher {
 func (c *call) complete(result clientop.Result) clientop.Flusher {
 	q := &c.request
 	r := rules.AsValue(q, result)
-	r.Code = rules.ClientCode(q, r.Code)
+	r.Code = rules.ClientCode(q, &r)
 	if !c.counts { // Backend.Do, which executes gets that wait, always adds them
 		r.Counts = ""
 	}

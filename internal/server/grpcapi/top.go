@@ -11,7 +11,7 @@ import (
 )
 
 // withSender returns the context of a gRPC call with its origin, in which its requests count for its client in /v1/top.
-func (s *Service) withSender(ctx context.Context) context.Context {
+func (s *Service) withSender(ctx context.Context, isStream bool) context.Context {
 	c := top.Client{Interface: top.GRPC}
 	if p, ok := peer.FromContext(ctx); ok {
 		c.Address = p.Addr.String()
@@ -19,7 +19,7 @@ func (s *Service) withSender(ctx context.Context) context.Context {
 	if s.Users != nil {
 		c.User = s.sessionOf(ctx).ClaimedName()
 	}
-	ctx = rules.WithOrigin(ctx, &rules.Origin{Conn: connOf(ctx), Done: ctx.Done()})
+	ctx = rules.WithOrigin(ctx, &rules.Origin{Conn: connOf(ctx), Done: ctx.Done(), IsStream: isStream})
 	return top.WithClient(ctx, c)
 }
 

@@ -96,7 +96,8 @@ func (a *Addition) resultOf(job *schedule.Result) clientop.Result {
 // addGuarded executes a clientop.OpGuardedAdd.
 func (e *Executor) addGuarded(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
 	// The requests of a batch serve several callers, so they do not carry the limits of this one.
-	if isLate := q.BeginBy != 0 && e.backend.Mono() > q.BeginBy; isLate {
+	now := e.backend.Mono()
+	if isLate := q.BeginBy != 0 && now > q.BeginBy; isLate {
 		return clientop.NotExecuted(contract.CodeTimeout)
 	}
 	timer := time.NewTimer(timeout)
@@ -105,6 +106,10 @@ func (e *Executor) addGuarded(ctx context.Context, q *clientop.Request, timeout 
 	a := NewAddition(q)
 	done := make(chan schedule.Result, 1)
 	job := &schedule.Job{Command: a.Command(), Database: q.Guarded.Database, Connection: q.Connection, Quick: true}
+	job.Origin, job.ArrivedAfter = q.Origin, q.ArrivedAfter
+	if q.BeginBy != 0 { // the check above shows that its client still waits
+		job.ArrivedAfter = now
+	}
 	job.Done = func(r schedule.Result) {
 		r.Measured = e.jobs.Measure(job)
 		done <- r

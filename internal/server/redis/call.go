@@ -34,7 +34,8 @@ type call struct {
 	running atomic.Int32
 	held    atomic.Int64 // bytes reserved from the memory of the server
 
-	observed observed
+	observed     observed
+	arrivedAfter time.Duration // see clientop.Request
 
 	// The order of calls depends on these fields. The goroutine that reads commands sets them.
 	database kvstore.Database
@@ -157,6 +158,7 @@ func (r *request) begin(q *clientop.Request) {
 	t, to := r.call.session, clientop.ResultReceiver(r)
 	s := t.server
 	q.Connection, q.Origin = r.call.connection(), t
+	q.ArrivedAfter = r.call.arrivedAfter
 	q.Options.FirstOwner = s.LocalConditions
 	if s.Tracer != nil {
 		var end func(clientop.Result)

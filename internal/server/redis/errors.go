@@ -31,6 +31,9 @@ func failureOf(op clientop.Op, r clientop.Result) string {
 	if op.IsWrite() && r.Outcome == clientop.Unknown {
 		return "ERR " + r.Code.String() + ": " + message
 	}
+	if r.IsStalled() {
+		return "TRYAGAIN " + message
+	}
 	switch r.Code {
 	case contract.CodeWrongType:
 		return syntax.ErrWrongType
@@ -51,7 +54,7 @@ func failureOf(op clientop.Op, r clientop.Result) string {
 
 // failureOfJob is failureOf for a job of package schedule. A timeout blames the owners only if they have caused it.
 func failureOfJob(op clientop.Op, r *schedule.Result) string {
-	if r.Code != contract.CodeTimeout || r.Delay == schedule.Owners {
+	if r.Code != contract.CodeTimeout || r.Delay == schedule.Owners || r.IsStalled() {
 		return failureOf(op, r.Result)
 	}
 	var line string

@@ -29,6 +29,7 @@ func (t *session) execute(args [][]byte) error {
 	}
 	c.running.Store(1) // until the handler has returned
 	c.pipelined = t.fresh || !t.in.isEmpty()
+	c.arrivedAfter = t.arrivedAfter(args)
 	line := t.check(c, args)
 	if line == "" && c.keys == 0 && !c.command.Has(commands.Quick) {
 		t.beforeWait() // it may check a secret, run a script or describe all connections
@@ -118,7 +119,7 @@ func (t *session) check(c *call, args [][]byte) string {
 	}
 	c.writes = c.writes || cmd.Has(commands.Writes|commands.Barrier)
 	if c.writes && t.isAbandoned() {
-		return failureOf(clientop.OpPut, clientop.NotExecuted(contract.CodeTimeout))
+		return failureOf(clientop.OpPut, clientop.StalledResult())
 	}
 	c.policy = t.policyOf(c)
 	return ""

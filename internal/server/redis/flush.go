@@ -180,7 +180,7 @@ func (c *call) deleteAll(ctx context.Context, backend rules.Backend, keys [][]by
 func (c *call) deleteGuarded(ctx context.Context, backend rules.Backend, key []byte) clientop.Result {
 	s := c.session.server
 	q := &clientop.Request{Op: clientop.OpGuardedWrite, Key: kvstore.NewKey(key), Guarded: &clientop.Guarded{Database: c.database}}
-	q.Connection = c.connection()
+	q.Connection, q.ArrivedAfter = c.connection(), c.arrivedAfter
 	q.Background = true
 	r := backend.Do(ctx, q, s.Limits.DefaultTimeout(q))
 	if r.Code == contract.CodeOK {

@@ -189,6 +189,7 @@ func (c *call) addJob(j *schedule.Job, done func(schedule.Result)) {
 func (c *call) expect(j *schedule.Job, done func(schedule.Result)) {
 	j.Database, j.Patient = c.database, c.pipelined || c.keys > 1
 	j.Connection, j.Origin = c.connection(), c.session
+	j.ArrivedAfter = c.arrivedAfter
 	var lookups exec.Lookups
 	j.Apply = lookups.Count(j.Apply)
 	j.Done = func(r schedule.Result) {

@@ -44,6 +44,8 @@ type Options struct {
 	SincePause  rules.SincePause  // may be nil
 	Logger      *slog.Logger
 	MaxClients  int // the connections that the node accepts, for INFO
+	// LatestStandstill may be nil.
+	LatestStandstill rules.LatestStandstill
 	// Database0 returns what clients get as database 0, if the node knows that; nil: ordinary keys. All other options have the
 	// numbers of the stored databases.
 	Database0 func() (meaning decision.Meaning, known bool)
@@ -118,7 +120,7 @@ func New(o Options) *Server {
 // Serve serves the connections that ln accepts, until Close or until ln is closed.
 func (s *Server) Serve(ln net.Listener) error { return s.conns.Serve(ln) }
 
-// Leave ends each connection as soon as none of its commands runs, because the node stops. It does not wait.
+// Leave ends each connection as soon as it has answered the commands that it has begun, because the node stops. It does not wait.
 func (s *Server) Leave() {
 	for _, t := range s.open.Leave() {
 		t.leave()

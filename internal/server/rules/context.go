@@ -35,11 +35,14 @@ func SetToken(q *clientop.Request, token string) error {
 
 // ClientCode returns the code that a client gets. A replica refuses a write whose context cannot say how much of a counter was read, but
 // machines cannot return contract.CodeInvalidContext.
-func ClientCode(q *clientop.Request, code contract.Code) contract.Code {
-	if code == contract.CodeRefused && q.Counts != "" {
+func ClientCode(q *clientop.Request, r *clientop.Result) contract.Code {
+	switch {
+	case r.Code == contract.CodeRefused && q.Counts != "":
 		return contract.CodeInvalidContext
+	case r.IsStalled(): // no time limit has passed, and clients retry after this code
+		return contract.CodeNotReady
 	}
-	return code
+	return r.Code
 }
 
 // ContextOf returns the context that a client gets with a result.

@@ -18,6 +18,9 @@ func Explain(op clientop.Op, r clientop.Result) string {
 
 // ExplainTo is Explain for a protocol with other advice for writes whose outcome is unknown.
 func ExplainTo(op clientop.Op, r clientop.Result, ifUnknown string) string {
+	if r.IsStalled() {
+		return "the node has stalled, and cannot rule out that the client gave up on this write meanwhile; nothing was written; send it again"
+	}
 	if op.IsGuarded() {
 		return explainGuarded(op, r, ifUnknown)
 	}

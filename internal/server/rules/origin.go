@@ -14,6 +14,8 @@ import (
 type Origin struct {
 	Conn net.Conn        // may be nil
 	Done <-chan struct{} // closed when the client cancels the call; may be nil
+	// IsStream says that requests may wait in memory while the server reads later ones. The socket then does not show their age.
+	IsStream bool
 }
 
 // IsClosedAndSilent implements clientop.Origin.

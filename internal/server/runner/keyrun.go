@@ -158,16 +158,8 @@ func (k *keyRun) take() bool {
 	}
 	k.watch.Start(r.mono(), arrived)
 	k.queue.Add(arrived...)
-	k.dropAbandoned()
+	k.runner.dropAbandoned(k.queue.DropAbandoned)
 	return true
-}
-
-// dropAbandoned calls DropAbandoned if the node has ever paused.
-func (k *keyRun) dropAbandoned() {
-	if since := k.runner.options.SincePause.Time(); since != core.Never {
-		now := k.runner.mono()
-		k.queue.DropAbandoned(now, now-since)
-	}
 }
 
 // FlushSoon implements schedule.Executor.

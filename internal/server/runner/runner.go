@@ -183,6 +183,7 @@ func (r *Runner) runTransaction(q *schedule.Transaction, watch *schedule.Stopwat
 			connection = jobs[0].Connection
 		}
 		watch.Start(r.mono(), q.Jobs())
+		r.dropAbandoned(q.DropAbandoned)
 		requests, timeout := q.Next(r.now) // without the lock, because it runs and ends jobs
 
 		r.mu.Lock()
@@ -207,6 +208,14 @@ func (r *Runner) runTransaction(q *schedule.Transaction, watch *schedule.Stopwat
 			r.pause(pause)
 			watch.Paused(r.mono(), results[0].Code)
 		}
+	}
+}
+
+// dropAbandoned calls the DropAbandoned of some jobs if the node has ever paused.
+func (r *Runner) dropAbandoned(drop func(now, paused time.Duration)) {
+	if since := r.options.SincePause.Time(); since != core.Never {
+		now := r.mono()
+		drop(now, now-since)
 	}
 }
 

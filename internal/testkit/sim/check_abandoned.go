@@ -26,9 +26,19 @@ func (w *workload) planAbandoning(a *attempt, arrives time.Duration) {
 // connect gives a request the connection of its attempt.
 func (w *workload) connect(r *clientop.Request, a *attempt) {
 	r.Origin = a
+	r.ArrivedAfter = w.arrivedAfter(a.node)
 	if o := a.operation; o.write != nil && a.done && a.node.paused != 0 && r.Arrived <= a.node.paused {
 		o.write.abandoned = true
 	}
+}
+
+// arrivedAfter returns clientop.Request.ArrivedAfter for a request that a process reads now. It reads those that have waited at the
+// very end of its standstill.
+func (w *world) arrivedAfter(p *process) time.Duration {
+	if w.now > p.stalledUntil {
+		return p.resumed
+	}
+	return 0
 }
 
 // IsClosedAndSilent implements clientop.Origin. A simulated node reads each request as soon as it runs, so none that it reads after the

@@ -499,6 +499,9 @@ func (r *redisRun) add(s redisServer, job *schedule.Job) {
 		return
 	}
 	job.Arrived = r.w.mono(s.p) - job.Spent
+	if job.Spent == 0 { // otherwise it runs again, or has waited in its pipeline
+		job.ArrivedAfter = r.w.arrivedAfter(s.p)
+	}
 	n, key := r.nodeOf(s), string(job.Key)
 	switch {
 	case job.NeedsTransaction():

@@ -5,8 +5,19 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
-	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
+
+// ArrivedAfter returns clientop.Request.ArrivedAfter for a request that has the writes of some jobs.
+func ArrivedAfter(jobs []*Job) time.Duration {
+	earliest := core.Never
+	for _, j := range jobs {
+		if !j.ReadOnly {
+			earliest = min(earliest, j.ArrivedAfter)
+		}
+	}
+	return earliest
+}
 
 // DropAbandoned ends the writes that have waited during a pause of the node, and whose clients have closed their connections; see
 // clientop.Request.IsAbandoned. paused is the Mono at which the pause ended. No request may be in flight.
@@ -24,6 +35,18 @@ func (q *backlog) DropAbandoned(now, paused time.Duration) {
 		if i < q.spared {
 			q.spared--
 		}
-		j.End(Result{Result: clientop.NotExecuted(contract.CodeTimeout)})
+		j.End(Result{Result: clientop.StalledResult()})
+	}
+}
+
+// DropAbandoned is as for a KeyQueue, but only before the attempt has begun. The other jobs go on in the next attempt.
+func (q *Transaction) DropAbandoned(now, paused time.Duration) {
+	if q.attempt.phase != beginning {
+		return
+	}
+	before := len(q.jobs)
+	q.backlog.DropAbandoned(now, paused)
+	if len(q.jobs) < before {
+		q.handOver()
 	}
 }

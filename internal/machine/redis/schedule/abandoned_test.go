@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // connection is the origin of a job.
@@ -36,5 +38,43 @@ func TestOnlyAbandonedWritesAreDropped(t *testing.T) {
 	}
 	if !slices.Equal(outcomes, []clientop.Outcome{clientop.NotWritten, clientop.NotWritten}) {
 		t.Errorf("the dropped jobs have the outcomes %v", outcomes)
+	}
+}
+
+func TestJobThatHasWaitedInAStandstillFailsAlone(t *testing.T) {
+	const resumed = time.Second
+	q := NewKeyQueue(Limits{Timeout: timeout, MaxBytes: 100}, 1, kvstore.NewKey("k"), newRandom())
+	var stalled []bool
+	for i, arrivedAfter := range []time.Duration{0, resumed} {
+		done := func(r Result) { stalled = append(stalled, r.IsStalled()) }
+		q.Add(&Job{Command: parse("set k v"), Connection: clientop.Connection(i), Arrived: resumed, ArrivedAfter: arrivedAfter, Done: done})
+	}
+	for r, _ := q.Next(at(resumed)); r != nil; r, _ = q.Next(at(resumed)) {
+		result := succeeded()
+		if r.IsStalled(resumed, resumed, resumed) {
+			result = clientop.StalledResult()
+		}
+		q.Finish(core.Now{Mono: resumed}, result)
+	}
+	if !slices.Equal(stalled, []bool{true, false}) {
+		t.Errorf("the jobs are refused: %v", stalled)
+	}
+}
+
+func TestAbandonedTransactionDoesNotBegin(t *testing.T) {
+	s := NewScheduler(Limits{Timeout: timeout, MaxBytes: 100}, newRandom())
+	var refused []bool
+	done := func(r Result) { refused = append(refused, r.IsStalled()) }
+	abandoned := &Job{Command: parse("rename a b"), Database: 1, Origin: connection{closed: true}, Done: done}
+	next := &Job{Command: parse("rename a b"), Database: 1, Origin: connection{}, Done: done}
+	q := s.Add(abandoned)[0]
+	s.Add(next)
+
+	q.DropAbandoned(1, 1)
+	if requests, _ := q.Next(at(1)); len(requests) > 0 || !slices.Equal(refused, []bool{true}) {
+		t.Errorf("the attempt sends %d requests, and these jobs are refused: %v", len(requests), refused)
+	}
+	if following := s.Release(q); len(following) != 1 || !slices.Equal(following[0].Jobs(), []*Job{next}) {
+		t.Errorf("%d attempts follow; want one for the other job", len(following))
 	}
 }

@@ -46,6 +46,10 @@ func blame(jobs []*Job, r *clientop.Result) (failing, spared []*Job) {
 	case r.Outcome == clientop.Unknown:
 		// The write may have taken effect, so a second run could apply a change twice.
 		mustFail = func(j *Job) bool { return !j.ReadOnly }
+	case r.Stalled:
+		// Jobs that have arrived after the standstill may share the request with one that has waited.
+		earliest := ArrivedAfter(jobs)
+		mustFail = func(j *Job) bool { return !j.ReadOnly && j.ArrivedAfter == earliest }
 	case r.Code == contract.CodeOverloaded:
 		// The request had the turn of its first job, and a node refuses the busiest connections first. The others get one more try.
 		mustFail = func(j *Job) bool { return j.Connection == jobs[0].Connection || j.refused }

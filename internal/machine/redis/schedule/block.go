@@ -55,7 +55,7 @@ func (u *keyUse) add(j *Job) {
 // newBlock returns an empty block for the database and connection of a job.
 func newBlock(first *Job) *block {
 	b := &block{positions: map[string]int{}}
-	b.job = Job{Database: first.Database, Connection: first.Connection, Origin: first.Origin, block: b}
+	b.job = Job{Database: first.Database, Connection: first.Connection, Origin: first.Origin, ArrivedAfter: first.ArrivedAfter, block: b}
 	b.job.ReadOnly, b.job.HeadOnly = true, true
 	return b
 }

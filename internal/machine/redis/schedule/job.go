@@ -14,15 +14,16 @@ import (
 // Job is a command that a client waits for.
 type Job struct {
 	exec.Command
-	Database   kvstore.Database
-	Seen       version.Clock       // in database 100: the writes that the job must find
-	Connection clientop.Connection // a request for several jobs runs in the turn of the first one
-	Origin     clientop.Origin     // may be nil
-	Patient    bool                // it waits while the node is overloaded
-	Quick      bool                // it takes little time with a small value, and Done takes little too, so an event loop may run both
-	Arrived    time.Duration       // Mono; the user sets it when it adds the job to a queue
-	Spent      time.Duration       // of its timeout, before its run was discarded; the user moves Arrived back by it
-	Executor   Executor            // of the present run; may be nil
+	Database     kvstore.Database
+	Seen         version.Clock       // in database 100: the writes that the job must find
+	Connection   clientop.Connection // a request for several jobs runs in the turn of the first one
+	Origin       clientop.Origin     // may be nil
+	ArrivedAfter time.Duration       // see clientop.Request; unlike Arrived, it is on the clock of the shards
+	Patient      bool                // it waits while the node is overloaded
+	Quick        bool                // it takes little time with a small value, and Done takes little too, so an event loop may run both
+	Arrived      time.Duration       // Mono; the user sets it when it adds the job to a queue
+	Spent        time.Duration       // of its timeout, before its run was discarded; the user moves Arrived back by it
+	Executor     Executor            // of the present run; may be nil
 	// Done is called once, from a method of the job's queue. It must not block, nor use that queue.
 	Done func(Result)
 

@@ -194,7 +194,7 @@ func (q *OrdinaryQueue) send(now core.Now, n int, t *types.Transaction) (*client
 		r.Names = namesOf(q.jobs[:n])
 		r.Options.ForWrite = r.Names == nil
 	}
-	r.Connection = q.jobs[0].Connection
+	r.Connection, r.ArrivedAfter = q.jobs[0].Connection, ArrivedAfter(q.jobs[:n])
 	q.partial = r.Names != nil
 	for _, j := range q.jobs[:n] {
 		r.Context = r.Context.Join(j.Seen)

@@ -26,6 +26,8 @@ type Transaction struct {
 	rounds  int                   // how often they have run with previews, which made the attempt read further keys
 	sentAt  time.Duration         // Mono of the latest requests
 
+	arrivedAfter time.Duration // of its latest jobs; the last requests may follow when all jobs have ended
+
 	// These count jobs for each key of attempt.keys.
 	sharers []int // of this attempt
 	waiters []int // in the Scheduler
@@ -58,6 +60,17 @@ func (q *Transaction) Jobs() []*Job { return q.jobs }
 
 // Next returns the next requests with their timeout, or none if the attempt has ended. The user must set their Arrived.
 func (q *Transaction) Next(clock func() core.Now) ([]*clientop.Request, time.Duration) {
+	requests, timeout := q.next(clock)
+	if len(q.jobs) > 0 {
+		q.arrivedAfter = ArrivedAfter(q.jobs)
+	}
+	for _, r := range requests {
+		r.ArrivedAfter = q.arrivedAfter
+	}
+	return requests, timeout
+}
+
+func (q *Transaction) next(clock func() core.Now) ([]*clientop.Request, time.Duration) {
 	a := &q.attempt
 	for !a.isDecided() {
 		switch now := clock(); {

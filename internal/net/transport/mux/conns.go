@@ -7,6 +7,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/net/frame"
+	"github.com/dynamo-kv/dynamo/internal/net/poll"
 )
 
 // conns has all open connections. Clients and peers are in different groups with their own
@@ -17,12 +20,13 @@ type conns struct {
 	silentLimit int
 	clients     group
 	peers       group
-	hadClients  bool               // there has been a client
-	closed      uint64             // connections that were closed or refused because of a limit
-	noClients   chan struct{}      // closed when there are no clients; nil if nobody waits for that
-	plain       int                // open connections without TLS
-	lastPlain   time.Time          // when there was last one
-	certified   map[*conn]struct{} // open connections with an authority
+	hadClients  bool                        // there has been a client
+	closed      uint64                      // connections that were closed or refused because of a limit
+	noClients   chan struct{}               // closed when there are no clients; nil if nobody waits for that
+	plain       int                         // open connections without TLS
+	lastPlain   time.Time                   // when there was last one
+	certified   map[*conn]struct{}          // open connections with an authority
+	arrivals    map[*poll.Arrivals]struct{} // of all open connections, including the silent ones
 }
 
 // group is a set of connections with a common limit.
@@ -67,10 +71,20 @@ func (s *conns) addSilent(c net.Conn) *list.Element {
 	return s.silent.PushBack(c)
 }
 
-// removeSilent removes a silent connection that has ended.
-func (s *conns) removeSilent(silent *list.Element) {
+// addArrivals returns the Arrivals of a connection that was just accepted.
+func (s *conns) addArrivals(c net.Conn) *poll.Arrivals {
+	a := poll.NewArrivals(c)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.arrivals[a] = struct{}{}
+	return a
+}
+
+// removeSilent removes a silent connection that has ended.
+func (s *conns) removeSilent(silent *list.Element, arrivals *poll.Arrivals) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.arrivals, arrivals)
 	s.silent.Remove(silent) // does nothing if the connection was already removed
 	s.notifyNoClients()
 }
@@ -146,6 +160,7 @@ func (s *conns) removeClosed(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.remove(c)
+	delete(s.arrivals, c.arrivals)
 	s.notifyNoClients()
 }
 
@@ -208,6 +223,9 @@ type conn struct {
 	release func()      // ends its use of a client certificate
 	onClose atomic.Pointer[func()]
 
+	secure   *frame.TLSReader // reads in place of Conn, unless it is nil
+	arrivals *poll.Arrivals
+
 	authority *x509.Certificate // of the other side's certificate; nil if it has shown none
 
 	// of.mu guards the fields below.
@@ -219,7 +237,7 @@ type conn struct {
 // Read implements net.Conn. It first returns the bytes in head.
 func (c *conn) Read(b []byte) (int, error) {
 	if len(c.head) == 0 {
-		n, err := c.Conn.Read(b)
+		n, err := c.readConn(b)
 		if n > 0 && !c.read.Load() {
 			c.read.Store(true)
 		}
@@ -229,6 +247,19 @@ func (c *conn) Read(b []byte) (int, error) {
 	c.head = c.head[n:]
 	return n, nil
 }
+
+func (c *conn) readConn(b []byte) (int, error) {
+	if c.secure != nil {
+		return c.secure.Read(b)
+	}
+	return c.Conn.Read(b)
+}
+
+// HasEndedTLS reports whether the other side has ended its TLS session, even if unread data precedes the end.
+func (c *conn) HasEndedTLS() bool { return c.secure != nil && c.secure.HasEnded() }
+
+// Arrivals returns what says whether a request has waited in the connection during a stall.
+func (c *conn) Arrivals() *poll.Arrivals { return c.arrivals }
 
 // Buffered returns the number of bytes that Read can return without reading from the
 // network.

@@ -20,6 +20,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/net/frame"
+	"github.com/dynamo-kv/dynamo/internal/net/poll"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/httpjson"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/tcpframes"
@@ -76,6 +77,7 @@ type Mux struct {
 func New(ln net.Listener, limits Limits, logger *slog.Logger) *Mux {
 	m := &Mux{ports: []net.Listener{ln}, logger: logger, stopping: make(chan struct{}), done: make(chan struct{}), closedLog: transport.LogLimiter{Every: closedLogInterval}, refusedLog: transport.LogLimiter{Every: closedLogInterval}}
 	m.silentLimit, m.certified = limits.Silent, map[*conn]struct{}{}
+	m.arrivals = map[*poll.Arrivals]struct{}{}
 	m.clients.limit, m.peers.limit, m.peers.readIsUse = limits.Clients, limits.Peers, true
 	m.http1, m.http2, m.frames, m.clientFrames, m.redis = newListener(m, ln), newListener(m, ln), newListener(m, ln), newListener(m, ln), newListener(m, ln)
 	m.accepting.Go(func() { m.accept(ln, nil) })
@@ -185,6 +187,16 @@ func (m *Mux) CloseUntrusted(trusts func(authority *x509.Certificate) bool) {
 	}
 }
 
+// NoteStall passes a stall of this process to the poll.Arrivals of all connections.
+func (m *Mux) NoteStall(s poll.Stall) {
+	m.mu.Lock()
+	all := slices.Collect(maps.Keys(m.arrivals))
+	m.mu.Unlock()
+	for _, a := range all {
+		a.NoteStall(s)
+	}
+}
+
 // HadClients reports whether a client has ever connected.
 func (m *Mux) HadClients() bool {
 	m.mu.Lock()
@@ -264,13 +276,14 @@ func (m *Mux) accept(ln net.Listener, only *listener) {
 
 // route passes c to only, or to the listener for its protocol.
 func (m *Mux) route(accepted net.Conn, silent *list.Element, only *listener) {
+	arrivals := m.addArrivals(accepted)
 	to, c, head, err := m.detect(accepted, only)
 	if err == nil && needsTLS(accepted) && certs.StateOf(c) == nil {
 		m.refusePlain(c, head, to)
 		err = errors.New("tls: the connection does not begin with a TLS handshake")
 	}
 	if err != nil {
-		m.removeSilent(silent)
+		m.removeSilent(silent, arrivals)
 		_ = c.Close()
 		if certs.IsRefusal(err) && m.refusedLog.Due() {
 			m.logger.Warn(explainHandshake(err), "from", c.RemoteAddr().String(), "error", err)
@@ -279,6 +292,11 @@ func (m *Mux) route(accepted net.Conn, silent *list.Element, only *listener) {
 	}
 	state, group := certs.StateOf(c), &m.clients
 	known := &conn{Conn: c, head: head, of: &m.conns, plain: state == nil, release: m.certificates.Add(state, c.RemoteAddr())}
+	known.arrivals = arrivals
+	if state != nil {
+		known.secure = frame.NewTLSReader(c)
+		arrivals.NoteHandshake()
+	}
 	if state != nil && len(state.VerifiedChains) > 0 {
 		chain := state.VerifiedChains[0]
 		known.authority = chain[len(chain)-1]

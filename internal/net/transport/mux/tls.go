@@ -52,6 +52,9 @@ type undecided struct {
 	needsTLS bool
 }
 
+// NetConn returns the connection below this one, as that of tls.Conn does.
+func (u *undecided) NetConn() net.Conn { return u.Conn }
+
 // needsTLS reports whether a connection that a listener has returned must have TLS.
 func needsTLS(accepted net.Conn) bool {
 	u, ok := accepted.(*undecided)

@@ -170,9 +170,8 @@
 - name: ignore-standstill
   mistake: A node that stood still executes the writes that were waiting.
   edits:
-    - in: model/clientop.Request.IsLate
-      after: waited :=
-      code: waited = false
+    - in: model/clientop.Request.mayHaveWaited
+      start: return false
 
 - name: continue-share
   mistake: After a restart a node goes on counting from what its disk has.
