@@ -202,8 +202,8 @@ redis-defaults: build ## the part of redis-check that measures failovers of clie
 	@cd test/redis && $(WITH_REDIS_CLIENTS) $(GO) test -count=1 -v -timeout 20m -run '^TestDefaultOptions'
 
 .PHONY: redis-failover
-redis-failover: build ## the part of redis-check in which seven clients of Sentinel lose their node by a kill
-	@cd test/redis && clients=$$(./install) && REDIS_CLIENTS=$$clients $(GO) test -count=1 -v -run '^TestSentinel/./^kill$$'
+redis-failover: build ## the part of redis-check in which seven clients of Sentinel lose their node by a kill and in a rolling restart
+	@cd test/redis && clients=$$(./install) && REDIS_CLIENTS=$$clients $(GO) test -count=1 -v -run '^TestSentinel/./^(kill|restarts)$$'
 
 .PHONY: redis-scripts
 redis-scripts: build ## compare generated scripts of Lua with Redis 7.2: make redis-scripts SCRIPTS=100000 SEED=1

@@ -133,6 +133,7 @@ func (n *Node) Start() error {
 // those that run another second. Last it answers the writes that other nodes have forwarded to it,
 // which takes about 0.1 s, and at most 2 s. Stop is idempotent, and further callers wait for the first one.
 // A node with more than 100 watchers takes up to 10 s longer, because it ends their watches in turn.
+// If a client has used Redis Sentinel, the node first takes up to 2.2 s to answer the commands that it has begun.
 //
 // If the disk hangs, Stop returns an error, at most 90 s after Config.StopDelay. The data directory
 // then stays locked until the disk answers.

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -16,25 +17,47 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// sentinelClients are the names under which the clients report their successes. Each tries ten times a second.
+// sentinelClients are the names under which the clients report their successes. All but the subscribers add the result of
+// an increment, as in "ok Jedis=7".
 var sentinelClients = []string{
 	"redis-py", "ioredis", "node-redis", "go-redis", "Jedis", "Lettuce", "Redisson", "Lettuce MasterReplica",
 	"ioredis subscriber", "node-redis subscriber", "go-redis subscriber", "Redisson subscriber",
+}
+
+// The pauses between the increments of a client. A busy one usually has a command in flight.
+const (
+	usualPause = 100 * time.Millisecond
+	busyPause  = time.Millisecond
+)
+
+// count is the result of an increment.
+type count struct {
+	value          int
+	failuresBefore int // since the previous result
 }
 
 // progress records the output of all clients.
 type progress struct {
 	mu        sync.Mutex
 	successes map[string][]time.Time
-	others    strings.Builder // the lines that are no success
+	counts    map[string][]count // the results of each client's increments
+	failures  map[string]int     // of each client since its latest success
+	others    strings.Builder    // the lines that are no success
 }
 
 func (p *progress) note(line string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if client, ok := strings.CutPrefix(line, "ok "); ok {
+	if success, ok := strings.CutPrefix(line, "ok "); ok {
+		client, text, _ := strings.Cut(success, "=")
+		if value, err := strconv.Atoi(text); err == nil {
+			p.counts[client] = append(p.counts[client], count{value, p.failures[client]})
+			p.failures[client] = 0
+		}
 		p.successes[client] = append(p.successes[client], time.Now())
 	} else {
+		client, _, _ := strings.Cut(line, ": ")
+		p.failures[client]++
 		fmt.Fprintf(&p.others, "%s %.200s\n", time.Now().Format("15:04:05.0"), line)
 	}
 }
@@ -56,6 +79,31 @@ func (p *progress) awaitAll(t *testing.T) {
 	})
 }
 
+// checkCounts checks that each successful increment has counted once, and no failed one has.
+func (p *progress) checkCounts(t *testing.T) {
+	t.Helper()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, client := range sentinelClients {
+		if len(p.counts[client]) == 0 && !strings.HasSuffix(client, "subscriber") {
+			t.Errorf("%s has not counted", client)
+		}
+	}
+	for client, counts := range p.counts {
+		for i := 1; i < len(counts); i++ {
+			before, after := counts[i-1].value, counts[i].value
+			most := before + 1
+			if client == "Lettuce MasterReplica" {
+				// It returns to the restarted node, and closes that connection 5 s after the switch. A command in flight then fails.
+				most += min(1, counts[i].failuresBefore)
+			}
+			if after <= before || after > most {
+				t.Errorf("%s has counted from %d to %d", client, before, after)
+			}
+		}
+	}
+}
+
 // longestPause returns the longest time without a success of a client, from a time until the present.
 func (p *progress) longestPause(client string, since time.Time) (longest time.Duration) {
 	p.mu.Lock()
@@ -69,10 +117,11 @@ func (p *progress) longestPause(client string, since time.Time) (longest time.Du
 	return max(longest, time.Since(since))
 }
 
-// startClients runs all clients until the test ends.
-func (c *sentinelCluster) startClients(t *testing.T, addrs []string) *progress {
+// startClients runs all clients until the test ends. They wait for pause between their increments.
+func (c *sentinelCluster) startClients(t *testing.T, addrs []string, pause time.Duration) *progress {
 	t.Helper()
-	p := &progress{successes: map[string][]time.Time{}}
+	p := &progress{successes: map[string][]time.Time{}, counts: map[string][]count{}, failures: map[string]int{}}
+	env := append(slices.Clone(c.env), fmt.Sprint("PAUSE_MS=", pause.Milliseconds()))
 	var running sync.WaitGroup
 	t.Cleanup(func() {
 		running.Wait()
@@ -85,11 +134,11 @@ func (c *sentinelCluster) startClients(t *testing.T, addrs []string) *progress {
 		{"node", "clients/failover.js"},
 		javaCommand(t, "clients/Failover.java", c.javaOptions...),
 	} {
-		startProgram(t, &running, slices.Concat(words, []string{c.name}, addrs), c.env, p.note)
+		startProgram(t, &running, slices.Concat(words, []string{c.name}, addrs), env, p.note)
 	}
 	db := newFailoverClient(c.name, addrs, c.user, c.secret, c.tls)
 	t.Cleanup(func() { _ = db.Close() })
-	running.Go(func() { writeWithGoRedis(t.Context(), db, p) })
+	running.Go(func() { countWithGoRedis(t.Context(), db, p, "go-redis", pause) })
 	running.Go(func() { receiveWithGoRedis(t.Context(), db, p) })
 	return p
 }
@@ -121,15 +170,31 @@ func newFailoverClient(name string, nodes []string, user, secret string, tlsConf
 	return db
 }
 
-func writeWithGoRedis(ctx context.Context, db *redis.Client, p *progress) {
-	for turns := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-turns {
-		err := db.Set(ctx, "app/go-redis", "v", 0).Err()
+// startDefaultGoRedis lets several goroutines count with the default options of go-redis, which repeat a command without a reply.
+func (c *sentinelCluster) startDefaultGoRedis(t *testing.T, p *progress) {
+	db := redis.NewFailoverClient(&redis.FailoverOptions{
+		MasterName: c.name, SentinelAddrs: c.nodes.Addrs(), TLSConfig: c.tls,
+		Username: c.user, Password: c.secret, SentinelUsername: c.user, SentinelPassword: c.secret,
+	})
+	var running sync.WaitGroup
+	t.Cleanup(func() {
+		running.Wait()
+		_ = db.Close()
+	})
+	for i := range 8 {
+		running.Go(func() { countWithGoRedis(t.Context(), db, p, fmt.Sprint("default go-redis ", i), busyPause) })
+	}
+}
+
+func countWithGoRedis(ctx context.Context, db *redis.Client, p *progress, client string, pause time.Duration) {
+	for turns := time.Tick(pause); ctx.Err() == nil; <-turns {
+		value, err := db.Incr(ctx, "app/"+client).Result()
 		if err == nil {
-			p.note("ok go-redis")
-			err = db.Publish(ctx, "app/go-redis", "v").Err()
+			p.note(fmt.Sprint("ok ", client, "=", value))
+			err = db.Publish(ctx, "app/"+client, "v").Err()
 		}
 		if err != nil {
-			p.note("go-redis: " + err.Error())
+			p.note(client + ": " + err.Error())
 		}
 	}
 }

@@ -25,7 +25,7 @@ import (
 )
 
 // TestSentinelClients takes away the node of seven clients. Each must work again while that node is still away. The test logs the
-// longest pause of each client, which includes the return of the node.
+// longest pause of each client, which includes the return of the node. In a rolling restart, each increment must count once.
 func TestSentinelClients(t *testing.T) {
 	logging.Disable()
 	t.Run("plain", func(t *testing.T) {
@@ -42,17 +42,17 @@ func TestSentinelClients(t *testing.T) {
 }
 
 func (c *sentinelCluster) runFaults(t *testing.T) {
-	c.runFault(t, "kill", func(t *testing.T, n *procs.Node, p *progress) {
+	c.runFault(t, "kill", usualPause, func(t *testing.T, n *procs.Node, p *progress) {
 		must(t, n.Kill())
 		defer restart(t, n)
 		p.awaitAll(t)
 	})
-	c.runFault(t, "freeze", func(t *testing.T, n *procs.Node, p *progress) {
+	c.runFault(t, "freeze", usualPause, func(t *testing.T, n *procs.Node, p *progress) {
 		must(t, n.Suspend())
 		defer func() { must(t, n.Resume()) }()
 		p.awaitAll(t)
 	})
-	c.runFault(t, "cut", func(t *testing.T, n *procs.Node, p *progress) {
+	c.runFault(t, "cut", usualPause, func(t *testing.T, n *procs.Node, p *progress) {
 		c.network.Cut(n.ID)
 		defer c.network.Heal()
 		p.awaitAll(t)
@@ -60,8 +60,12 @@ func (c *sentinelCluster) runFaults(t *testing.T) {
 			t.Errorf("the node that is cut off names %s, %v", addr, err)
 		}
 	})
-	c.runFault(t, "restarts", func(t *testing.T, _ *procs.Node, p *progress) {
-		for _, n := range c.nodes {
+	c.runFault(t, "restarts", busyPause, func(t *testing.T, master *procs.Node, p *progress) {
+		c.startDefaultGoRedis(t, p)
+		defer p.checkCounts(t)
+		// The master comes last. A minute after its restart, a node takes its own name back, which can repeat commands.
+		after := slices.Index(c.nodes, master) + 1
+		for _, n := range slices.Concat(c.nodes[after:], c.nodes[:after]) {
 			must(t, n.Stop(t.Context()))
 			restart(t, n)
 			c.awaitHealthy(t)
@@ -71,7 +75,7 @@ func (c *sentinelCluster) runFaults(t *testing.T) {
 }
 
 // runFault starts new clients for a fault, because not all clients return to their first node.
-func (c *sentinelCluster) runFault(t *testing.T, name string, fault func(*testing.T, *procs.Node, *progress)) {
+func (c *sentinelCluster) runFault(t *testing.T, name string, pause time.Duration, fault func(*testing.T, *procs.Node, *progress)) {
 	t.Run(name, func(t *testing.T) {
 		c.awaitOwnName(t)
 		c.awaitHealthy(t)
@@ -80,7 +84,7 @@ func (c *sentinelCluster) runFault(t *testing.T, name string, fault func(*testin
 		addrs := c.nodes.Addrs()
 		victim := slices.Index(addrs, master)
 		// In the worst case, the node that fails is also the first one that the clients ask.
-		p := c.startClients(t, slices.Concat(addrs[victim:], addrs[:victim]))
+		p := c.startClients(t, slices.Concat(addrs[victim:], addrs[:victim]), pause)
 		p.awaitAll(t)
 
 		began := time.Now()

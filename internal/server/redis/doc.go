@@ -26,6 +26,7 @@
 //	effects.go     the messages, refusals and undeclared keys of a script or transaction
 //	sentinel.go    SENTINEL; package sentinel chooses the nodes, and sentinel_port.go serves --sentinel-listen
 //	failover.go    announces switches, and sends clients to other nodes
+//	handover.go    answers the commands that have begun before a planned switch, and ends connections
 //	unsupported.go counts refused commands, with the reasons of package refusal
 //	toolarge.go    counts those whose values are too large
 //	check.go       judges the commands that package monitor has read, for dynamo check-redis

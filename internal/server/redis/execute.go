@@ -3,7 +3,6 @@ package redis
 import (
 	"errors"
 	"iter"
-	"net"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
@@ -34,8 +33,11 @@ func (t *session) execute(args [][]byte) error {
 	if line == "" && c.keys == 0 && !c.command.Has(commands.Quick) {
 		t.beforeWait() // it may check a secret, run a script or describe all connections
 	}
-	if !t.enqueue(c) {
-		return net.ErrClosed
+	switch err := t.enqueue(c); {
+	case errors.Is(err, errIgnored):
+		return nil // the connection is still read, so that the node notices when the client has left
+	case err != nil:
+		return err
 	}
 	c.countIfMissing(args)
 	if line != "" {

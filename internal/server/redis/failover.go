@@ -51,6 +51,8 @@ type failover struct {
 	// lastFollower is the highest ID of a session that may belong to a Sentinel client. Such a client has asked some node before
 	// it has connected, and the question counts even after that node has restarted.
 	lastFollower atomic.Int64
+	// handovers counts the calls of handOver whose clients may not begin commands, and answered those that may announce their switch.
+	handovers, answered atomic.Int32
 
 	mu          sync.Mutex // guards the fields below, and keeps announcements in order
 	tracker     sentinel.Tracker
@@ -59,10 +61,13 @@ type failover struct {
 	switchCount uint64
 }
 
-// Announce sends the clients of Sentinel to other nodes, because this one will stop. It keeps serving.
+// Announce sends the clients of Sentinel to other nodes, because this one will stop. If Sentinel is in use, it first waits for the
+// commands that have begun; see handOver. Otherwise the server keeps serving its connections.
 func (s *Server) Announce() {
 	s.failover.stopping.Store(true)
-	s.failover.refresh()
+	if s.failover.refresh().AwaitsAnswers {
+		s.failover.handOver()
+	}
 }
 
 // noteClient tells the cluster that a client uses Sentinel.
@@ -83,7 +88,9 @@ func (f *failover) refresh() *sentinel.Directory {
 		SentinelAddr: s.Sentinel.SentinelAddr,
 		Aliases:      s.Sentinel.Aliases,
 		Policy:       s.Sentinel.Policy,
-		Refuses:      f.stopping.Load() || f.lacksCertificate(),
+		Stops:        f.stopping.Load(),
+		Refuses:      f.lacksCertificate(),
+		OwesAnswers:  f.wasUsed && f.answered.Load() == 0,
 		Asked:        f.asked.Load(),
 	})
 	// An overloaded node can drop an offer, so it is repeated until the node's record has it.
@@ -142,7 +149,11 @@ func (f *failover) run(ctx context.Context) {
 	for {
 		changed := f.server.Sentinel.Gossip.Changed()
 		d := f.refresh()
-		// A stopping node keeps its connections for the stop delay, and then Leave ends them.
+		if d.AwaitsAnswers && !f.stopping.Load() && f.handovers.Load() == 0 {
+			f.handOver()
+			continue
+		}
+		// Announce and Leave end the connections of a stopping node.
 		sendsOn := d.Redirects && f.lastFollower.Load() > 0 && !f.stopping.Load()
 		lacksMajority := d.Offer.Readiness == core.ReadinessNoMajority
 		if rounds.isDue(time.Now(), sendsOn, d.Offer.Readiness) {
@@ -159,7 +170,7 @@ func (f *failover) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if d.Provisional || sendsOn || lacksMajority && !minority.hasBegun {
+		if d.Provisional || d.AwaitsAnswers || sendsOn || lacksMajority && !minority.hasBegun {
 			continue // the next step depends on the time
 		}
 		select {

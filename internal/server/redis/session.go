@@ -43,6 +43,7 @@ type session struct {
 	atSentinelPort bool // see Server.ServeSentinel
 
 	abandoned atomic.Bool // the connection was found closed after a pause of the node
+	hungUp    atomic.Bool // see hangUp
 
 	rights        atomic.Pointer[subscriberRights] // set before the first subscription
 	usesSentinel  atomic.Bool                      // the client has asked Sentinel here, or has subscribed to its events
@@ -54,26 +55,28 @@ type session struct {
 	out     writer
 	sending []*call
 
-	mu       sync.Mutex // guards the fields below, and some of call
-	progress *sync.Cond // signals that a call was completed or sent, or that the session was closed
-	queue    []*call    // whose replies the sender has not taken, in the order of their commands
-	ready    int        // the number of calls at the front of queue that are done
-	packed   int        // the number of calls at the front of queue that pack has made
-	writing  bool       // the sender has replies that are not sent yet
-	waitedAt time.Time  // when admit has last begun to wait
-	stalled  bool       // since then, the client has read nothing for refuseAfter
-	unpause  func()     // set while the pipeline waits until replies were sent; see pausesJobs
-	running  int        // calls that are not done
-	window   int        // limit for running; see request.repeat
-	slow     bool       // writing or logging a reply would block the goroutine that sends it
-	closed   bool       // nothing will be sent any more
-	leaving  bool       // the connection ends as soon as no command runs
-	from     net.Addr   // address of the client; nil if connections is not informed
-	name     string     // that the client has chosen
-	user     string     // the name that the client has sent
-	library  [2]string  // name and version of the client's library
-	written  written    // what WAIT knows
-	recent   recentWrites
+	mu         sync.Mutex // guards the fields below, and some of call
+	progress   *sync.Cond // signals that a call was completed or sent, or that the session was closed
+	queue      []*call    // whose replies the sender has not taken, in the order of their commands
+	ready      int        // the number of calls at the front of queue that are done
+	packed     int        // the number of calls at the front of queue that pack has made
+	writing    bool       // the sender has replies that are not sent yet
+	waitedAt   time.Time  // when admit has last begun to wait
+	stalled    bool       // since then, the client has read nothing for refuseAfter
+	unpause    func()     // set while the pipeline waits until replies were sent; see pausesJobs
+	running    int        // calls that are not done
+	window     int        // limit for running; see request.repeat
+	slow       bool       // writing or logging a reply would block the goroutine that sends it
+	closed     bool       // nothing will be sent any more
+	leaving    bool       // the connection begins no command, and ends as soon as it is idle
+	ignoring   bool       // a command was ignored, so all later ones are too; see handover.go
+	inPipeline bool       // a command for data has begun, and the commands that have arrived with it have not
+	from       net.Addr   // address of the client; nil if connections is not informed
+	name       string     // that the client has chosen
+	user       string     // the name that the client has sent
+	library    [2]string  // name and version of the client's library
+	written    written    // what WAIT knows
+	recent     recentWrites
 }
 
 // input is the part of a session that only the goroutine that reads commands uses.
@@ -146,18 +149,24 @@ func (c carrier) Close() error {
 func (t *session) reply(line string) {
 	c := &call{session: t, resp: t.resp, failure: line}
 	c.running.Store(1)
-	t.enqueue(c)
-	c.end()
+	if t.enqueue(c) == nil {
+		c.end()
+	}
 }
 
-// enqueue adds a call. It first waits for earlier ones that must end before. It returns false if the connection has
-// ended.
-func (t *session) enqueue(c *call) bool {
+// enqueue adds a call. It first waits for earlier ones that must end before. It returns errIgnored, or net.ErrClosed if the
+// connection has ended.
+func (t *session) enqueue(c *call) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.awaitTurn(c) {
-		return false
+	if t.ignores(c) {
+		return errIgnored
 	}
+	t.inPipeline = t.inPipeline || c.usesData() // before the wait, in which the queue may become empty
+	if !t.awaitTurn(c) {
+		return net.ErrClosed
+	}
+	t.inPipeline = t.inPipeline && !t.in.isEmpty()
 	c.silent = t.silence.next()
 	t.beginObserving(c)
 	t.queue = append(t.queue, c)
@@ -165,7 +174,7 @@ func (t *session) enqueue(c *call) bool {
 	if t.running++; t.running == 1 && t.from != nil {
 		t.server.Connections.BeginRequest(t.from)
 	}
-	return true
+	return nil
 }
 
 // endBatch sends the replies to the commands that have arrived so far, as soon as they are complete.
@@ -271,10 +280,10 @@ func (t *session) Sent() {
 	t.mu.Lock()
 	t.writing, t.stalled = false, false
 	t.progress.Signal()
-	ends := t.leaving && len(t.queue) == 0
+	ends := t.leaving && t.isIdle()
 	t.unlockAndResume()
 	if ends {
-		_ = t.conn.Close()
+		t.hangUp()
 	}
 }
 
@@ -286,17 +295,6 @@ func (t *session) release(calls []*call) {
 	}
 	t.held.Add(-held)
 	t.server.memory.Release(held)
-}
-
-// leave ends the connection when no command runs, because the node stops. The client connects to another node.
-func (t *session) leave() {
-	t.mu.Lock()
-	t.leaving = true
-	idle := len(t.queue) == 0 && !t.writing
-	t.mu.Unlock()
-	if idle {
-		_ = t.conn.Close()
-	}
 }
 
 // finish sends what is left after the last command, and the error because of which there are no more. Meanwhile it drops what

@@ -13,6 +13,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
 import org.redisson.Redisson;
 import org.redisson.config.Config;
 import org.redisson.config.ConstantDelay;
@@ -22,7 +23,7 @@ import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.RedisSentinelClient;
 import redis.clients.jedis.SslOptions;
 
-/** Writes through Sentinel until it is killed, and prints a line for each success. See sentinel_test.go. */
+/** Counts through Sentinel until it is killed, and prints a line for each success. See sentinel_test.go. */
 public class Failover {
     static final String secret = System.getenv("REDIS_SECRET");
     static final boolean tls = secret != null;
@@ -40,7 +41,7 @@ public class Failover {
             .sslOptions(tls ? SslOptions.defaults() : null).build();
         var db = RedisSentinelClient.builder().masterName(name).sentinels(new LinkedHashSet<>(nodes))
             .clientConfig(config).sentinelClientConfig(config).build();
-        repeat("Jedis", () -> db.set("app/Jedis", "v"));
+        repeat("Jedis", () -> db.incr("app/Jedis"));
     }
 
     static void withLettuce(String name, List<HostAndPort> nodes) {
@@ -57,10 +58,10 @@ public class Failover {
             }).build();
         var db = RedisClient.create(resources, uri.build()).connect();
         resources.eventExecutorGroup().scheduleAtFixedRate(db.async()::ping, 1, 1, TimeUnit.SECONDS);
-        repeat("Lettuce", () -> db.sync().set("app/Lettuce", "v"));
+        repeat("Lettuce", () -> db.sync().incr("app/Lettuce"));
 
         var following = MasterReplica.connect(RedisClient.create(), StringCodec.UTF8, uri.build());
-        repeat("Lettuce MasterReplica", () -> following.sync().set("app/MasterReplica", "v"));
+        repeat("Lettuce MasterReplica", () -> following.sync().incr("app/MasterReplica"));
     }
 
     static void withRedisson(String name, List<HostAndPort> nodes) {
@@ -73,19 +74,18 @@ public class Failover {
         var topic = db.getTopic("app/Redisson");
         topic.addListener(String.class, (channel, message) -> System.out.println("ok Redisson subscriber"));
         repeat("Redisson", () -> {
-            db.getBucket("app/Redisson").set("v");
             topic.publish("v");
+            return db.getAtomicLong("app/Redisson").incrementAndGet();
         });
     }
 
-    static void repeat(String client, Runnable write) {
+    static void repeat(String client, LongSupplier increment) {
         Executors.newSingleThreadScheduledExecutor().scheduleWithFixedDelay(() -> {
             try {
-                write.run();
-                System.out.println("ok " + client);
+                System.out.println("ok " + client + "=" + increment.getAsLong());
             } catch (RuntimeException error) {
                 System.out.println(client + ": " + error);
             }
-        }, 0, 100, TimeUnit.MILLISECONDS);
+        }, 0, Long.parseLong(System.getenv("PAUSE_MS")), TimeUnit.MILLISECONDS);
     }
 }

@@ -1,4 +1,4 @@
-// Writes and publishes through Sentinel until it is killed, and prints a line for each success. See sentinel_test.go.
+// Counts and publishes through Sentinel until it is killed, and prints a line for each success. See sentinel_test.go.
 const { readFileSync } = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");
 const Redis = require("ioredis");
@@ -13,13 +13,12 @@ const tls = process.env.REDIS_CA && { ca: readFileSync(process.env.REDIS_CA) };
 async function work(client, db) {
   for (;;) {
     try {
-      await db.set(`app/${client}`, "v");
-      console.log(`ok ${client}`);
+      console.log(`ok ${client}=${await db.incr(`app/${client}`)}`);
       await db.publish(`app/${client}`, "v");
     } catch (error) {
       console.log(`${client}: ${error}`);
     }
-    await sleep(100);
+    await sleep(Number(process.env.PAUSE_MS));
   }
 }
 

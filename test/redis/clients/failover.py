@@ -1,4 +1,4 @@
-"""Writes through Sentinel until it is killed, and prints a line for each success. See sentinel_test.go."""
+"""Counts through Sentinel until it is killed, and prints a line for each success. See sentinel_test.go."""
 
 import os
 import sys
@@ -17,6 +17,7 @@ def connect(name, nodes, db=0, **access):
 
 name = sys.argv[1]
 nodes = [(host, int(port)) for host, port in (addr.split(":") for addr in sys.argv[2:])]
+pause = int(os.environ["PAUSE_MS"]) / 1000
 access = {}
 if ca := os.environ.get("REDIS_CA"):
     access = dict(username="app", password=os.environ["REDIS_SECRET"], ssl=True, ssl_ca_certs=ca)
@@ -25,8 +26,7 @@ db = connect(name, nodes, **access)
 
 while True:
     try:
-        db.set("app/redis-py", "v")
-        print("ok redis-py", flush=True)
+        print(f"ok redis-py={db.incr('app/redis-py')}", flush=True)
     except redis.RedisError as error:
         print("redis-py:", error, flush=True)
-    time.sleep(0.1)
+    time.sleep(pause)

@@ -1,8 +1,10 @@
 package sentinel
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -205,6 +207,31 @@ func TestOwnNameReturnsAfterAHealthyMinute(t *testing.T) {
 	c.run(recoveryTime - settled)
 	if c.answer(0, "n2") == 1 {
 		t.Error("the name has returned too early after a freeze")
+	}
+}
+
+// A client that asks several sentinels would change its node again and again, and lose the commands in flight each time.
+func TestNodesAgreeOnAllNamesInARollingRestart(t *testing.T) {
+	for _, order := range [][]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}, {0, 1, 2, 3, 4}, {4, 2, 0, 3, 1}} {
+		t.Run(fmt.Sprint(order), func(t *testing.T) {
+			c := newCluster(t, strings.Repeat("a", len(order)))
+			holders := func() (all []int) {
+				for _, n := range c.nodes {
+					all = append(all, c.agreed(string(n.status.Self)))
+				}
+				return all
+			}
+			for _, i := range order {
+				c.nodes[i].frozen = true
+				c.run(settled)
+				before := holders()
+				c.restart(i)
+				c.run(settled)
+				if after := holders(); !slices.Equal(before, after) {
+					t.Errorf("the start of node %d has moved the names from %v to %v", i, before, after)
+				}
+			}
+		})
 	}
 }
 

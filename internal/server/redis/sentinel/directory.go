@@ -50,6 +50,7 @@ type Directory struct {
 	Switches      []Switch        // since the latest directory that had masters
 	InUse         bool            // a client has used Sentinel at some member, since the start of that member
 	Redirects     bool            // other nodes can serve clients better than this one
+	AwaitsAnswers bool            // this node will give up its names as soon as Local.OwesAnswers is false
 }
 
 // Master returns the entry of a name.

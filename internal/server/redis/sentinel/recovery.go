@@ -58,13 +58,17 @@ func (t *Tracker) notePeerRecoveries(st *telemetry.ClusterStatus) {
 	}
 }
 
-// chooseByID returns the node for a name that is the ID of a node. present has had the name so far.
-func chooseByID(name string, present id.Node, best []candidate) Node {
+// chooseByID returns the node for a name that is the ID of a node. present has had the name so far, as far as self knows.
+func chooseByID(name string, self, present id.Node, best []candidate) Node {
 	if own, ok := find(best, name); ok && !own.recovering {
 		return own.Node // the usual case, which must not take a pass over all nodes for each name
 	}
 	if steady := filter(best, func(c candidate) bool { return !c.recovering || c.ID == present }); len(steady) > 0 {
 		return choose(name, steady)
+	}
+	// All nodes have failed recently, as in a rolling restart. If this one has just started, the others have given the name away without it.
+	if others := filter(best, func(c candidate) bool { return c.ID != self }); present == "" && len(others) > 0 {
+		return choose(name, others)
 	}
 	return choose(name, best)
 }

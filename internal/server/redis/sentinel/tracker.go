@@ -30,7 +30,9 @@ type Local struct {
 	SentinelAddr string            // likewise
 	Aliases      []string          // further names for the node of DefaultName
 	Policy       nodestatus.Policy // the quorums of its clients
-	Refuses      bool              // it stops, or clients cannot connect to it
+	Stops        bool              // it shuts down gracefully
+	Refuses      bool              // clients cannot connect to it
+	OwesAnswers  bool              // Sentinel clients may be waiting for its replies, and would repeat their commands after a switch
 	Asked        bool              // one of its own clients has used Sentinel
 }
 
@@ -40,8 +42,9 @@ type Tracker struct {
 	latestLoss    time.Duration             // the latest of these times
 	minorityUntil time.Duration             // healingTime after this node was last in a minority
 
-	masters []Master // of the latest directory that had any
-	claim   uint64   // see core.RedisOffer
+	masters   []Master       // of the latest directory that had any
+	claim     uint64         // see core.RedisOffer
+	readiness core.Readiness // of the latest offer
 
 	recoveries  map[id.Node]recovery // the pending ones of peers
 	ownRecovery recovery
@@ -60,10 +63,11 @@ func (t *Tracker) Update(st *telemetry.ClusterStatus, local Local) *Directory {
 	if inMinority {
 		t.minorityUntil = st.Mono + healingTime
 	}
-	readiness := t.ownReadiness(st, local)
+	readiness, awaitsAnswers := t.offeredReadiness(st, local)
+	t.readiness = readiness
 	t.noteOwnRecovery(st.Mono, self, readiness)
 	t.notePeerRecoveries(st)
-	d := &Directory{Offer: core.RedisOffer{
+	d := &Directory{AwaitsAnswers: awaitsAnswers, Offer: core.RedisOffer{
 		Addr: local.Addr, SentinelAddr: local.SentinelAddr, Readiness: readiness, SentinelUsed: local.Asked,
 		Claim: t.claim, Recovering: t.ownRecovery.isPending(st.Mono),
 	}}
@@ -74,7 +78,7 @@ func (t *Tracker) Update(st *telemetry.ClusterStatus, local Local) *Directory {
 	var chosen Node
 	if len(best) > 0 && !isTooEarly {
 		chosen = chooseDefault(best)
-		d.Masters = t.assign(namesIn(st, self.Datacentre, local.Aliases), local.Aliases, chosen, best)
+		d.Masters = t.assign(st.Self, namesIn(st, self.Datacentre, local.Aliases), local.Aliases, chosen, best)
 		d.Switches = d.switchesSince(t.masters)
 		t.masters = d.Masters
 		_, isAmongBest := find(best, string(st.Self))
@@ -117,13 +121,13 @@ func (t *Tracker) survey(st *telemetry.ClusterStatus, datacentre string, mayBeCu
 }
 
 // assign returns a node for each name.
-func (t *Tracker) assign(names, aliases []string, ofDefault Node, best []candidate) []Master {
+func (t *Tracker) assign(self id.Node, names, aliases []string, ofDefault Node, best []candidate) []Master {
 	masters := make([]Master, len(names))
 	for i, name := range names {
 		node := ofDefault
 		if name != DefaultName && !slices.Contains(aliases, name) {
 			present, _ := masterIn(t.masters, name)
-			node = chooseByID(name, present.ID, best)
+			node = chooseByID(name, self, present.ID, best)
 		}
 		masters[i] = Master{name, node}
 	}
@@ -194,6 +198,20 @@ func (t *Tracker) reachOf(now time.Duration, m *telemetry.MemberStatus, mayBeCut
 		return behindCut
 	}
 	return down
+}
+
+// offeredReadiness returns the readiness for this node's offer. A node that can still serve keeps its names until it owes no answers.
+func (t *Tracker) offeredReadiness(st *telemetry.ClusterStatus, local Local) (r core.Readiness, awaitsAnswers bool) {
+	own := t.ownReadiness(st, local)
+	canServe := own == core.ReadinessFull || own == core.ReadinessLastChoice
+	if local.Stops {
+		own = core.ReadinessNotServing
+	}
+	givesUpNames := t.readiness == core.ReadinessFull && own != core.ReadinessFull
+	if givesUpNames && canServe && local.OwesAnswers {
+		return core.ReadinessFull, true
+	}
+	return own, false
 }
 
 func (t *Tracker) ownReadiness(st *telemetry.ClusterStatus, local Local) core.Readiness {

@@ -95,6 +95,20 @@ func TestWhichNodesAreNamed(t *testing.T) {
 	}
 }
 
+func TestOnlyANodeThatCanServeKeepsItsNamesUntilItHasAnswered(t *testing.T) {
+	for members, waits := range map[string]bool{"aaa": true, "add": false} {
+		var tracker Tracker
+		tracker.Update(status(t, "aaa"), Local{})
+		d := tracker.Update(status(t, members), Local{Stops: true, OwesAnswers: true})
+		if keepsNames := strings.Contains(named(d), "n1"); keepsNames != waits || d.AwaitsAnswers != waits {
+			t.Errorf("%s: the names stand for %q, and the node waits: %v", members, named(d), d.AwaitsAnswers)
+		}
+		if d = tracker.Update(status(t, members), Local{Stops: true}); d.Offer.Readiness != core.ReadinessNotServing {
+			t.Errorf("%s: after its answers the node offers %v", members, d.Offer.Readiness)
+		}
+	}
+}
+
 func TestNodesAgreeAndMoveOnlyTheNamesOfADeadNode(t *testing.T) {
 	healthy := new(Tracker).Update(status(t, "aaaaa"), Local{})
 	st := status(t, "aadaa")
