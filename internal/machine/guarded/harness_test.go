@@ -66,7 +66,8 @@ type node struct {
 	store          *coretest.Disk
 	view           core.View
 	skew           time.Duration
-	freed          int // the sum of Frees, less what was written
+	paused         time.Duration // see core.Now
+	freed          int           // the sum of Frees, less what was written
 	full           bool
 	reserveUsed    bool // a full node has no reserve left
 	erasuresUsed   bool // and it has no space for records that are erased next
@@ -203,7 +204,7 @@ func (c *cluster) move(owners, nodes string) {
 // step gives a node an input, and carries out the effects.
 func (c *cluster) step(name id.Node, input func(core.Now, *core.Out)) {
 	n, out := c.nodes[name], new(core.Out)
-	now := core.Now{Mono: c.Now, Wall: c.Now + n.skew}
+	now := core.Now{Mono: c.Now, Wall: c.Now + n.skew, Paused: n.paused}
 	input(now, out)
 	for {
 		hasVotes := slices.ContainsFunc(out.Writes, func(w kvstore.Write) bool { return !kvstore.IsGuardedIndexKey(w.Key) })

@@ -154,12 +154,12 @@ func (m *Machine) answer(now core.Now, p *proposal, a core.Proposed, out *core.O
 	}
 }
 
-// selectWaiting ends the waiting proposals whose time is over, because outcomes are not kept for later ones. It also removes those
-// that must give way to another transaction.
+// selectWaiting ends the waiting proposals whose time is over, because outcomes are not kept for later ones, and those whose clients
+// have gone. It also removes those that must give way to another transaction.
 func (r *rounds) selectWaiting(now core.Now, out *core.Out) {
 	r.waiting = slices.DeleteFunc(r.waiting, func(p *proposal) bool {
 		switch {
-		case p.deadline <= now.Mono:
+		case p.deadline <= now.Mono, p.request != nil && p.request.wasAbandonedInFlight(now):
 			r.m.answer(now, p, core.Proposed{Code: contract.CodeTimeout}, out)
 		case r.m.skipsList(now, p):
 			r.m.answer(now, p, core.Proposed{Code: contract.CodeConditionFailed}, out)

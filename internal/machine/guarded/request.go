@@ -238,6 +238,8 @@ func (r *request) noteAnswer(from id.Node) {
 // obstacle returns why no node should be asked at present, or CodeOK.
 func (r *request) obstacle(now core.Now) contract.Code {
 	switch {
+	case r.wasAbandonedInFlight(now):
+		return contract.CodeTimeout
 	case !r.m.reachesMajority(r.partition):
 		return contract.CodeNoMajority
 	case r.wouldOvertake():
@@ -248,6 +250,15 @@ func (r *request) obstacle(now core.Now) contract.Code {
 		return contract.CodeWrongClock
 	}
 	return r.m.clockCode(now)
+}
+
+// wasAbandonedInFlight reports whether the write has begun before a pause of this node, and its client has closed the connection. That
+// client may have written a newer value meanwhile, which a further try would replace.
+func (r *request) wasAbandonedInFlight(now core.Now) bool {
+	if !r.stalled && r.began < now.Paused {
+		r.stalled = r.IsAbandoned(now.Mono, now.Paused)
+	}
+	return r.stalled
 }
 
 // nextNode returns the first live owner that was not asked yet, and at last this node.

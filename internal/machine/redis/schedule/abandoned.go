@@ -19,6 +19,14 @@ func ArrivedAfter(jobs []*Job) time.Duration {
 	return earliest
 }
 
+// soleOrigin returns the Origin that all of some jobs have, or nil. One closed connection must not cancel the writes of others.
+func soleOrigin(jobs []*Job) clientop.Origin {
+	if len(jobs) == 0 || slices.ContainsFunc(jobs, func(j *Job) bool { return j.Origin != jobs[0].Origin }) {
+		return nil
+	}
+	return jobs[0].Origin
+}
+
 // DropAbandoned ends the writes that have waited during a pause of the node, and whose clients have closed their connections; see
 // clientop.Request.IsAbandoned. paused is the Mono at which the pause ended. No request may be in flight.
 func (q *backlog) DropAbandoned(now, paused time.Duration) {

@@ -78,3 +78,14 @@ func TestAbandonedTransactionDoesNotBegin(t *testing.T) {
 		t.Errorf("%d attempts follow; want one for the other job", len(following))
 	}
 }
+
+func TestWriteOfOneConnectionHasItsOrigin(t *testing.T) {
+	one, other := connection{silence: 1}, connection{silence: 2}
+	for second, want := range map[connection]clientop.Origin{one: one, other: nil} {
+		q := NewKeyQueue(Limits{Timeout: timeout, MaxBytes: 100}, 1, kvstore.NewKey("k"), newRandom())
+		q.Add(&Job{Command: parse("set k 1"), Origin: one}, &Job{Command: parse("set k 2"), Origin: second})
+		if r, _ := q.Next(at(0)); r.Origin != want {
+			t.Errorf("the write has the origin %v; want %v", r.Origin, want)
+		}
+	}
+}

@@ -168,7 +168,7 @@ func (q *KeyQueue) send(now core.Now, n int, w clientop.GuardedWrite) (*clientop
 	q.sent = request{began: now.Mono, arrived: len(q.jobs), written: n, value: w.Value}
 	w.Value.Left = 0
 	r := &clientop.Request{Op: clientop.OpGuardedWrite, Key: q.key, Connection: q.jobs[0].Connection, Guarded: &clientop.Guarded{Database: q.database, Write: w}}
-	r.ArrivedAfter = ArrivedAfter(q.jobs[:n])
+	r.ArrivedAfter, r.Origin = ArrivedAfter(q.jobs[:n]), soleOrigin(q.jobs[:n])
 	if n == 0 {
 		r.Op = clientop.OpGuardedGet
 		r.Guarded.Peeks = !slices.ContainsFunc(q.jobs, func(j *Job) bool { return !j.Peeks })

@@ -195,6 +195,7 @@ func (q *OrdinaryQueue) send(now core.Now, n int, t *types.Transaction) (*client
 		r.Options.ForWrite = r.Names == nil
 	}
 	r.Connection, r.ArrivedAfter = q.jobs[0].Connection, ArrivedAfter(q.jobs[:n])
+	r.Origin = soleOrigin(q.jobs[:n])
 	q.partial = r.Names != nil
 	for _, j := range q.jobs[:n] {
 		r.Context = r.Context.Join(j.Seen)
