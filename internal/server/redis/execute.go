@@ -3,7 +3,6 @@ package redis
 import (
 	"errors"
 	"iter"
-	"net"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
@@ -29,12 +28,16 @@ func (t *session) execute(args [][]byte) error {
 	}
 	c.running.Store(1) // until the handler has returned
 	c.pipelined = t.fresh || !t.in.isEmpty()
+	c.arrivedAfter = t.arrivedAfter(args)
 	line := t.check(c, args)
 	if line == "" && c.keys == 0 && !c.command.Has(commands.Quick) {
 		t.beforeWait() // it may check a secret, run a script or describe all connections
 	}
-	if !t.enqueue(c) {
-		return net.ErrClosed
+	switch err := t.enqueue(c); {
+	case errors.Is(err, errIgnored):
+		return nil // the connection is still read, so that the node notices when the client has left
+	case err != nil:
+		return err
 	}
 	c.countIfMissing(args)
 	if line != "" {
@@ -118,7 +121,7 @@ func (t *session) check(c *call, args [][]byte) string {
 	}
 	c.writes = c.writes || cmd.Has(commands.Writes|commands.Barrier)
 	if c.writes && t.isAbandoned() {
-		return failureOf(clientop.OpPut, clientop.NotExecuted(contract.CodeTimeout))
+		return failureOf(clientop.OpPut, clientop.StalledResult())
 	}
 	c.policy = t.policyOf(c)
 	return ""
