@@ -1010,8 +1010,22 @@ export interface components {
              */
             value_base64?: string;
         };
+        /** @description What a client has read of the part that it changes. */
+        SeenContent: {
+            /** @description as a read has returned it. */
+            type: string;
+            /**
+             * Format: byte
+             * @description of the entry, or the only value of the key; absent if it is empty.
+             */
+            value_base64?: string | null;
+            /** @description the key has no such entry. */
+            missing?: boolean | null;
+            /** @description as a read has returned it; it counts only for a change with a ttl. */
+            expires?: string | null;
+        };
         /**
-         * @description Puts or removes one member or field.
+         * @description Changes one member or field of a key, its value, or its expiry.
          * @example {
          *       "name_base64": "bmFtZQ==",
          *       "value_base64": "QWRh"
@@ -1028,7 +1042,14 @@ export interface components {
              * @description the value of a field, or a score as text; absent if it is empty.
              */
             value_base64?: string | null;
+            /** @description removes the entry. */
             remove?: boolean | null;
+            /** @description entry (the default), value or expiry. */
+            part?: string | null;
+            /** @description a duration or never; without it the key keeps its expiry. */
+            ttl?: string | null;
+            /** @description the condition; a guarded key may have If-Match in its place. */
+            if?: components["schemas"]["SeenContent"];
         };
         /** @description The sizes of the keys and rows with a prefix. */
         Sizes: {
@@ -1990,6 +2011,7 @@ export type TopClient = components['schemas']['TopClient'];
 export type Rights = components['schemas']['Rights'];
 export type KeyContent = components['schemas']['KeyContent'];
 export type KeyEntry = components['schemas']['KeyEntry'];
+export type SeenContent = components['schemas']['SeenContent'];
 export type EntryChange = components['schemas']['EntryChange'];
 export type Sizes = components['schemas']['Sizes'];
 export type SizeUsage = components['schemas']['SizeUsage'];

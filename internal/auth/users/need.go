@@ -112,7 +112,7 @@ var needs = func() map[string]Need {
 		"/dynamo.v1.Types/Update": of(clientop.OpUpdate),
 		"/dynamo.v1.KV/Stream":    open, // each request in it needs what the single call needs
 
-		// The console reads a key before it changes an entry, and a refusal can reveal the key's type.
+		// The console reads a key before it changes it, and a refusal can reveal the key's type.
 		"GET /v1/content/":  of(clientop.OpGet),
 		"POST /v1/content/": {Op: clientop.OpGuardedWrite, rights: readWrite},
 
@@ -137,6 +137,7 @@ var needs = func() map[string]Need {
 		"GET /v1/status":         user,
 		"GET /v1/layout":         user,
 		"GET /v1/overview":       user,
+		"GET /v1/rights":         user,
 		"GET /v1/rights/":        user,
 		"GET /metrics":           user,
 		"/dynamo.v1.KV/Topology": user,

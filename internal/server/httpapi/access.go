@@ -95,8 +95,11 @@ func (s *Server) sessionOf(r *http.Request) *users.Session {
 	return s.Users.Session(users.Client{Authorization: authorizationIn(r.Header), Certificate: certificate, Addr: r.RemoteAddr})
 }
 
-// rightsPrefix is the path before a key for which a client wants to know its rights.
-const rightsPrefix = "/v1/rights/"
+// rightsPath is the path at which a client asks for its rights for a prefix, and rightsPrefix the path before a single key.
+const (
+	rightsPath   = "/v1/rights"
+	rightsPrefix = rightsPath + "/"
+)
 
 // rightsJSON says what the client may do with a key. In its lists, 0 stands for ordinary keys and rows, and 16 for guarded
 // database 0.
@@ -116,11 +119,30 @@ func (s *Server) rights(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, r, refusal(clientop.OpGet, err))
 		return
 	}
+	s.sendRights(w, r, key.String())
+}
+
+// rightsForPrefix answers GET /v1/rights, so that the console lists only the databases that its user may read.
+func (s *Server) rightsForPrefix(w http.ResponseWriter, r *http.Request) {
+	var prefix string
+	err := eachParam(r.URL.RawQuery, []string{"prefix"}, "", func(_, value string) error {
+		prefix = value
+		return nil
+	})
+	if err != nil {
+		s.fail(w, r, refusal(clientop.OpGet, err))
+		return
+	}
+	s.sendRights(w, r, prefix)
+}
+
+// sendRights answers with the client's rights for all keys with a prefix.
+func (s *Server) sendRights(w http.ResponseWriter, r *http.Request, prefix string) {
 	ctx, session := r.Context(), s.sessionOf(r)
 	allowed := func(op clientop.Op) (databases []int, inAll bool) {
 		databases = []int{}
 		for database := range kvstore.AllDatabases.All() {
-			if session.Check(ctx, users.NeedOfOp(op).In(database), key.String()) == nil {
+			if session.Check(ctx, users.NeedOfOp(op).In(database), prefix) == nil {
 				databases = append(databases, int(database))
 			}
 		}

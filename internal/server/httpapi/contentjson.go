@@ -18,6 +18,14 @@ type valueJSON struct {
 	Expires     string  `json:"expires,omitempty"`      // absent if the value never expires
 }
 
+// data returns the value, whichever field has it.
+func (v *valueJSON) data() []byte {
+	if v.Value != nil {
+		return []byte(*v.Value)
+	}
+	return v.ValueBase64
+}
+
 // entryJSON is a key in a list. The other fields are only in a list with values.
 type entryJSON struct {
 	keyJSON

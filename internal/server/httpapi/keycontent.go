@@ -57,14 +57,7 @@ func (s *Server) getContent(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer release()
-	body := keyContentJSON{Type: kinds.None.String()}
-	switch {
-	case result.Code == contract.CodeNotFound:
-	case c.Op.IsGuarded():
-		body, err = guardedContentOf(result.Guarded)
-	default:
-		body = ordinaryContentOf(result.Set, time.Now().UnixNano())
-	}
+	body, err := contentIn(c.Op, &result, time.Now().UnixNano())
 	if err != nil { // a newer release has stored a type that this one does not know
 		s.fail(w, r, failed(c.Op, clientop.Result{Code: contract.CodeWrongType}))
 		return
@@ -94,6 +87,17 @@ func (s *Server) parseContentRead(r *http.Request) (c *keyRequest, err error) {
 	})
 	c.Options.Typed = c.Op == clientop.OpGet
 	return c, cmp.Or(err, s.Limits.Check(&c.Request))
+}
+
+// contentIn returns the content that a read has found, without a context.
+func contentIn(op clientop.Op, r *clientop.Result, now int64) (keyContentJSON, error) {
+	switch {
+	case r.Code == contract.CodeNotFound:
+		return keyContentJSON{Type: kinds.None.String()}, nil
+	case op.IsGuarded():
+		return guardedContentOf(r.Guarded)
+	}
+	return ordinaryContentOf(r.Set, now), nil
 }
 
 func ordinaryContentOf(set version.Siblings, now int64) keyContentJSON {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bytes"
 	"context"
 	"net/http"
 	"net/http/httptest"
@@ -117,10 +118,16 @@ func TestRefusedEntryChanges(t *testing.T) {
 		`"version":"7"`:            {"map", "db=2", put, "6"},
 		`"version":"0"`:            {"none", "db=2", put, "7"},
 		"its version in If-Match":  {"map", "db=2", put, ""},
-		"needs the db":             {"map", "", put, "7"},
+		"the db of a guarded key":  {"map", "", put, "7"},
 		"rows are not in a":        {"map", "db=2&row=r", put, "7"},
 		"the body is not valid":    {"map", "db=2", `{"name":"b"}`, "7"},
 		"has no members or fields": {"value", "db=2", put, "7"},
+		"needs one condition":      {"map", "db=2", `{"if":{"type":"map"}}`, "7"},
+		"must be entry, value or":  {"map", "db=2", `{"part":"all"}`, "7"},
+		"ttl is only allowed":      {"map", "db=2", `{"ttl":"5s"}`, "7"},
+		"and remove are only":      {"value", "db=2", `{"part":"value","remove":true}`, "7"},
+		"needs a ttl":              {"map", "db=2", `{"part":"expiry"}`, "7"},
+		"duration with a unit":     {"map", "db=2", `{"part":"expiry","ttl":"soon"}`, "7"},
 		"not a valid float":        {"sorted set", "db=2", put, "7"},
 	} {
 		before := guardedOfEachType()[c.typ]
@@ -131,6 +138,78 @@ func TestRefusedEntryChanges(t *testing.T) {
 		}
 		if diff := cmp.Diff(before, key.value); diff != "" {
 			t.Errorf("%s: the key has changed:\n%s", want, diff)
+		}
+	}
+}
+
+// The condition in the body covers the part that is changed, and nothing else.
+func TestConditionOfAChange(t *testing.T) {
+	const a, expires = `"name_base64":"YQ==",`, `"expires":"2100-01-31T00:00:00.000000001Z"`
+	for _, c := range []struct {
+		typ, body string
+		want      int
+	}{
+		{"map", a + `"if":{"type":"map","value_base64":"MQ=="}`, http.StatusNoContent},
+		{"map", a + `"if":{"type":"map","value_base64":"Mg=="}`, http.StatusPreconditionFailed},
+		{"map", a + `"if":{"type":"map","missing":true}`, http.StatusPreconditionFailed},
+		{"map", `"if":{"type":"map","missing":true}`, http.StatusNoContent},
+		{"map", `"if":{"type":"map"}`, http.StatusPreconditionFailed},
+		{"set", a + `"remove":true,"if":{"type":"map"}`, http.StatusPreconditionFailed},
+		{"none", a + `"if":{"type":"map","missing":true}`, http.StatusNotFound},
+		{"set", `"part":"expiry","ttl":"5s","if":{"type":"set",` + expires + `}`, http.StatusNoContent},
+		{"set", `"part":"expiry","ttl":"5s","if":{"type":"set"}`, http.StatusPreconditionFailed},
+		{"value", `"part":"value","if":{"type":"value","value_base64":"/w=="}`, http.StatusNoContent},
+		{"value", `"part":"value","if":{"type":"value"}`, http.StatusPreconditionFailed},
+		{"value", `"part":"value","ttl":"never","if":{"type":"value","value_base64":"/w=="}`, http.StatusPreconditionFailed},
+	} {
+		key := &oneGuardedKey{value: guardedOfEachType()[c.typ]}
+		before := key.value.Version
+		got := callConsole(t, key, http.MethodPost, contentPrefix+"k?db=0", "{"+c.body+"}", "")
+		if written := key.value.Version != before; got.Code != c.want || written != (c.want == http.StatusNoContent) {
+			t.Errorf("%s, %s: status %d, written %v, want status %d: %s", c.typ, c.body, got.Code, written, c.want, got.Body)
+		}
+	}
+}
+
+// busyMap is a backend with an ordinary map, of which another client changes a field before the first write.
+type busyMap struct {
+	keeper
+	other  *types.Change // nil once it is applied
+	writes int
+}
+
+func (m *busyMap) Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
+	if !q.Update.IsTransaction() {
+		return m.keeper.Do(ctx, q, timeout)
+	}
+	m.writes++
+	if m.other != nil {
+		update := &types.Update{Type: types.Map, Changes: []types.Change{*m.other}}
+		m.keeper.Do(ctx, &clientop.Request{Op: clientop.OpUpdate, Update: update}, timeout)
+		m.other = nil
+	}
+	if !bytes.Equal(q.Update.Transaction.Expected, types.SnapshotOf(m.set, 1).Digest()) {
+		return clientop.NotExecuted(contract.CodeConditionFailed)
+	}
+	return m.keeper.Do(ctx, &clientop.Request{Op: clientop.OpUpdate, Update: q.Update.Transaction.Steps[0].Update}, timeout)
+}
+
+// Another client writes between the node's read and its write. That is a conflict only if it changes the same field.
+func TestChangeOfABusyMap(t *testing.T) {
+	const change = `{"name_base64":"YQ==","value_base64":"Mg==","if":{"type":"map","value_base64":"MQ=="}}`
+	for field, want := range map[string]struct {
+		status, writes int
+		fields         string
+	}{
+		"a": {http.StatusPreconditionFailed, 1, `{"a":"other"}`},
+		"b": {http.StatusNoContent, 2, `{"a":"2","b":"other"}`},
+	} {
+		key := &busyMap{other: &types.Change{Action: types.Put, Field: []byte(field), Value: []byte("other")}}
+		wantStatus(t, callConsole(t, key, http.MethodPost, mapsPrefix+"k", `{"put":{"a":"1"}}`, ""), http.StatusOK)
+		wantStatus(t, callConsole(t, key, http.MethodPost, contentPrefix+"k", change, ""), want.status)
+		got := callConsole(t, key, http.MethodGet, mapsPrefix+"k", "", "").Body.String()
+		if !strings.Contains(got, want.fields) || key.writes != want.writes {
+			t.Errorf("after a change of %s and %d writes, the map is %s; want %+v", field, key.writes, got, want)
 		}
 	}
 }

@@ -79,13 +79,18 @@ func (s *Server) put(w http.ResponseWriter, r *http.Request) {
 // readValue returns the body of a write, and a function that releases its memory. If ok is false, it has answered the
 // request.
 func (s *Server) readValue(w http.ResponseWriter, r *http.Request, c *keyRequest) (body []byte, release func(), ok bool) {
+	return s.readValueWithin(w, r, c, s.Limits)
+}
+
+// readValueWithin is readValue for a body with other limits than a value.
+func (s *Server) readValueWithin(w http.ResponseWriter, r *http.Request, c *keyRequest, limits rules.Limits) (body []byte, release func(), ok bool) {
 	q := &c.Request
 	timeout := cmp.Or(c.timeout, s.Limits.Timeout+id.TransferTime(int(r.ContentLength)))
 	if code := s.Backend.Refuses(top.SenderOf(r.Context()).Connection(), q.Op, q.Key, timeout); code != contract.CodeOK {
 		s.fail(w, r, failed(q.Op, clientop.NotExecuted(code)))
 		return nil, nil, false
 	}
-	body, release, err := s.bodies.read(byProgress(w, r), r.ContentLength, s.Limits)
+	body, release, err := s.bodies.read(byProgress(w, r), r.ContentLength, limits)
 	if err != nil {
 		s.fail(w, r, refusal(q.Op, err))
 		return nil, nil, false

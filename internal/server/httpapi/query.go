@@ -111,7 +111,11 @@ func eachParam(rawQuery string, names []string, repeatable string, f func(name, 
 	}
 	for name := range values { // any of them may be reported
 		last := len(names) - 1
-		return rules.Invalidf("the query parameter %q is unknown; it must be %s or %s", name, strings.Join(names[:last], ", "), names[last])
+		allowed := names[last]
+		if last > 0 {
+			allowed = strings.Join(names[:last], ", ") + " or " + allowed
+		}
+		return rules.Invalidf("the query parameter %q is unknown; it must be %s", name, allowed)
 	}
 	return nil
 }

@@ -63,7 +63,8 @@ func (s *Server) newRoutes() map[string]route {
 	}
 	if s.Console != nil {
 		routes[overviewPath], routes[rightsPrefix] = read(s.overview), read(s.rights)
-		routes[contentPrefix] = read(s.getContent, method{http.MethodPost, s.changeEntry})
+		routes[rightsPath] = read(s.rightsForPrefix)
+		routes[contentPrefix] = read(s.getContent, method{http.MethodPost, s.changeContent})
 	}
 	for path, change := range changeRoutes() {
 		routes[path] = append(routes[path], method{http.MethodPost, func(w http.ResponseWriter, r *http.Request) { s.change(w, r, change) }})

@@ -782,6 +782,17 @@ paths:
         <<: *errors
         200: {description: A report or an error for each member., json: Overview}
 
+  /v1/rights:
+    get:
+      operationId: getRightsForPrefix
+      tags: [console]
+      summary: Ask what the client may do with all keys with a prefix
+      parameters:
+        - {name: prefix, in: query, description: The beginning of the keys. Without it the rights are those for all keys., schema: {type: string}}
+      responses:
+        <<: *errors
+        200: {description: The rights of the client's user., json: Rights}
+
   /v1/rights/{key}:
     get:
       operationId: getRights
@@ -808,16 +819,23 @@ paths:
     post:
       operationId: changeGuardedEntry
       tags: [console]
-      summary: Change a member or field of a guarded key
+      summary: Change an entry, the value or the expiry of a key
       description: >
-        Puts or removes one entry of a set, hash or sorted set. It needs `If-Match`, and the rights `read` and `write`. The key
-        keeps its expiry, and is deleted with its last entry.
+        Puts or removes one entry of a set, map or sorted set, replaces a single value, or sets the expiry. It needs the rights `read`
+        and `write`, and one condition: `if` with what the client has read of that part, or `If-Match` for a guarded key. Without
+        `ttl` the key keeps its expiry. It is deleted with its last entry. For an ordinary key, a condition can have several winners
+        during failures and in several datacentres, so do not use it for locks.
       parameters:
-        - {name: db, in: query, required: true, description: The database of the key., schema: *database}
+        - row
+        - {name: db, in: query, description: The database of a guarded key. Without it the key is an ordinary one., schema: *database}
         - timeout
         - If-Match
       requestBody: {required: true, json: EntryChange}
-      responses: *guardedWritten
+      responses:
+        <<: *writeErrors
+        204: {description: The key was changed. A guarded key has this version., headers: [*result, ETag]}
+        404: NotFound
+        412: ConditionFailed
 
 components:
   securitySchemes:
@@ -1182,7 +1200,8 @@ components:
     Rights: {go: httpapi.rightsJSON}
     KeyContent: {go: httpapi.keyContentJSON}
     KeyEntry: {go: httpapi.keyEntryJSON}
-    EntryChange: {go: httpapi.entryChangeJSON, additionalProperties: false, examples: [{name_base64: bmFtZQ==, value_base64: QWRh}]}
+    SeenContent: {go: httpapi.seenContentJSON, additionalProperties: false}
+    EntryChange: {go: httpapi.contentChangeJSON, additionalProperties: false, examples: [{name_base64: bmFtZQ==, value_base64: QWRh}]}
     Sizes: {go: sizes.Report}
     SizeUsage: {go: sizes.Usage}
     PrefixSize: {go: sizes.Prefix}
