@@ -1,7 +1,7 @@
 // Reads a key.
 
 import { getJSON } from "./api.ts";
-import { type Bytes, bytesOf, fromBase64, percentEncode } from "./format.ts";
+import { type Bytes, bytesOf, equal, fromBase64, percentEncode } from "./format.ts";
 import type { KeyContent } from "./schemas.ts";
 
 export interface Sibling {
@@ -67,6 +67,10 @@ export function missing(place: Place): Content {
 
 export function exists(content: Content): boolean {
   return content.type !== "none";
+}
+
+export function entryOf({ entries }: Content, name: Bytes): Entry | undefined {
+  return entries.find((entry) => equal(entry.name, name));
 }
 
 /** Returns the words for the type of a key, for its entries, and for their values. The last is empty if they have none. */

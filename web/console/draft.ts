@@ -1,6 +1,6 @@
 // Turns bytes into text for a text area, and back. A text area changes each CR into LF, and cannot hold bytes that are not UTF-8.
 
-import { type Bytes, decode, encode, fromByteString, toByteString } from "./format.ts";
+import { type Bytes, decode, encode, fromByteString, joinLines, toByteString } from "./format.ts";
 
 /** A browser needs seconds for each key press in a longer text. */
 const maxDraftLength = 256 * 1024;
@@ -17,6 +17,12 @@ export interface Draft {
 export function draftOf(data: Bytes): Draft | undefined {
   const draft = data.length > maxDraftLength ? undefined : anyDraftOf(data);
   return draft && draft.text.length <= maxDraftLength ? draft : undefined;
+}
+
+/** Is draftOf for several values, each on lines of its own. */
+export function draftOfAll(values: Bytes[]): Draft | undefined {
+  const length = values.reduce((sum, value) => sum + value.length, 0);
+  return length > maxDraftLength ? undefined : draftOf(joinLines(values));
 }
 
 function anyDraftOf(data: Bytes): Draft {

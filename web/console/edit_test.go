@@ -19,6 +19,9 @@ import (
 // The first fields of their kind in the view of a key.
 const valueField, ttlField, entryField = `[name="value"]`, `[name="ttl"]`, `[name="entry"]`
 
+// otherClient begins the message for an edit that has lost against another write.
+const otherClient = "Another client has written the key"
+
 // kind is a kind of keys.
 type kind struct {
 	name     string
@@ -52,7 +55,7 @@ func forEachKind(t *testing.T, test func(*editor)) {
 
 func openEditor(c *cluster, k kind, url string) *editor {
 	c.t.Helper()
-	p := browser.Open(c.t, url, browser.Options{Allow: regexp.MustCompile(`status of (400|412|502)`)})
+	p := browser.Open(c.t, url, browser.Options{Allow: regexp.MustCompile(`status of (400|404|412|502)`)})
 	p.Eval(`window.confirm = () => true`, nil)
 	return &editor{Page: p, kind: k, t: c.t, cluster: c, app: c.dialRedis(0, k.database)}
 }
@@ -161,7 +164,7 @@ func editValues(e *editor) {
 	showKey(e.Page, "binary", "stands for a byte")
 	e.typeAtEnd(`\q`)
 	e.save(".put", "bad", "Nothing was written")
-	showKey(e.Page, "binary", "stands for a byte")
+	e.Click(".discard")
 	e.Type(ttlField, "never")
 	e.save(".put", "good", "The key never expires.")
 	e.want("GET binary", allBytes()+"ä\xfe")
@@ -278,7 +281,6 @@ func editRow(e *editor) {
 func TestEditsOfOutdatedPages(t *testing.T) {
 	t.Parallel()
 	forEachKind(t, func(e *editor) {
-		const changed = "Another client has changed the key since the page showed it. Nothing was written."
 		for key, commands := range map[string][2][]string{
 			"hash": {{"HSET", "hash", "a", "1"}, {"HSET", "hash", "late", "2"}},
 			"set":  {{"SADD", "set", "a"}, {"SADD", "set", "late"}},
@@ -286,7 +288,7 @@ func TestEditsOfOutdatedPages(t *testing.T) {
 		} {
 			e.create("", commands[0]...)
 			e.app.do(commands[1]...)
-			e.save(".delete", "bad", changed)
+			e.save(".delete", "bad", otherClient)
 			e.Click("#again")
 			e.WaitText("#content", "late")
 			e.save(".delete", "good", "The key was deleted.")
@@ -297,9 +299,9 @@ func TestEditsOfOutdatedPages(t *testing.T) {
 		e.app.do("HSET", "user", "name", "Bob")
 		e.Click(".edit")
 		e.typeAtEnd("m")
-		e.save(".put", "bad", changed)
+		e.save(".put", "bad", otherClient)
 		wantTrue(e.t, e.Page, `document.querySelector("textarea").value === "Adam"`)
-		e.save(".remove", "bad", changed)
+		e.save(".remove", "bad", otherClient)
 		e.want("HGETALL user", "name", "Bob")
 		e.Click("#again")
 		e.save(".remove", "good", "It was the last one, so the key no longer exists.")
@@ -371,8 +373,8 @@ func TestMessagesFollowTheResult(t *testing.T) {
 		return err
 	})
 
-	e.create("has one value", "SET", "cart", "milk")
-	e.typeAtEnd("!")
+	showKey(e.Page, "cart", "does not exist")
+	e.typeAtEnd("milk")
 	next <- putOther
 	e.save(".put", "warn", "your value is one of 2 siblings")
 	next <- putOther
@@ -395,7 +397,7 @@ func TestMessagesFollowTheResult(t *testing.T) {
 			_, err := c.nodes[0].Guarded(key, dynamo.WithDatabase(dynamo.RedisDatabase0Guarded)).Put(t.Context(), []byte("late"))
 			return err
 		})
-		e.save(button, "bad", "nothing was written")
+		e.save(button, "bad", otherClient)
 		e.want("GET "+key, "late")
 	}
 }

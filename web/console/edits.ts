@@ -1,11 +1,12 @@
 // Changes keys. An edit changes only what the user has changed, and replaces only what the page has shown.
 //
-// A page may be open for minutes, so each edit reads its key again. It is refused if the part that it would replace differs from
-// the page. Otherwise it writes with the context or version, and the expiry, of that new read.
+// A page may be open for minutes, so an edit is refused if the part that it would replace differs from the page. For a single value,
+// an entry and the expiry, the node tests that in one step with the write. Other edits read the key again, and write with the
+// context or version of that read.
 
 import { plural } from "../shared/dom.ts";
-import { messageOf, request } from "./api.ts";
-import { type Content, type Entry, exists, type Place, pathOf, read, type Sibling, wordsFor } from "./content.ts";
+import { isRefusal, messageOf, request } from "./api.ts";
+import { type Content, type Entry, entryOf, exists, type Place, pathOf, read, type Sibling, wordsFor } from "./content.ts";
 import { type Bytes, equal, moment, nameOf, toBase64 } from "./format.ts";
 import type { EntryChange } from "./schemas.ts";
 
@@ -19,10 +20,13 @@ export type Verdict = (after: Content | undefined) => Outcome;
 
 /** The error of an edit that would have replaced something that the user has not seen. */
 export class Outdated extends Error {
-  constructor(what: string) {
-    super(`${what} since the page showed it. Nothing was written.`);
+  constructor(what: string, when = "since the page showed it") {
+    super(`${what} ${when}. Nothing was written.`);
   }
 }
+
+const changed = "Another client has written the key";
+const gone = "The key has expired or was deleted";
 
 /** The user's word for a TTL that is to be removed. An empty TTL keeps the expiry. */
 const never = "never";
@@ -32,10 +36,16 @@ const unchanged: Verdict = () => ({ level: "warn", text: "You have changed nothi
 /** Stores a value in place of the shown ones. */
 export async function putValue(shown: Content, data: Bytes, ttl: string): Promise<Verdict> {
   if (hasOnly(shown, data)) return setExpiry(shown, ttl);
+  const [first, second] = shown.siblings;
+  if (first && !second) {
+    const seen = { type: shown.type, value_base64: toBase64(first.data), expires: shown.expires };
+    const response = await change(shown.place, { part: "value", value_base64: toBase64(data), ttl: ttl || undefined, if: seen });
+    return judgePut(response, data, "The value was stored.");
+  }
   // The condition of this write is enough, and the user may lack the right to read.
   const createsGuarded = shown.place.database !== 0 && !exists(shown);
-  const fresh = createsGuarded ? shown : await readAgain(shown, isSame);
-  const done = shown.siblings.length > 1 ? "The siblings were merged." : "The value was stored.";
+  const fresh = createsGuarded ? shown : await readAgain(shown, ttl === "" ? hasSameContent : isSame);
+  const done = second ? "The siblings were merged." : "The value was stored.";
   return judgePut(await put(fresh, data, lifetimeOf(ttl, fresh.expires)), data, done);
 }
 
@@ -57,21 +67,18 @@ export async function overwrite(place: Place, data: Bytes | undefined, ttl = "")
 export async function setExpiry(shown: Content, ttl: string): Promise<Verdict> {
   if (ttl === "") return unchanged;
   // Another value may be another client's lock. Counters and collections are meant to change.
-  const fresh = await readAgain(shown, shown.type === "value" ? isSame : () => true);
-  const query = lifetimeOf(ttl, undefined);
-  const guardedValue = fresh.place.database !== 0 ? fresh.siblings[0] : undefined;
-  const response = guardedValue
-    ? await put(fresh, guardedValue.data, query) // unlike the route for TTLs, a put has a condition
-    : await request(pathOf("ttl", fresh.place, `${query}`), { method: query.size > 0 ? "PUT" : "DELETE" });
+  if (shown.type === "value") await readAgain(shown, isSame);
+  const response = await change(shown.place, { part: "expiry", ttl, if: { type: shown.type, expires: shown.expires } });
   return judge(response, (after) => {
-    if (!exists(after) || (after.expires !== undefined) !== query.size > 0) return undefined;
+    const shouldExpire = ttl.toLowerCase() !== never;
+    if (!exists(after) || (after.expires !== undefined) !== shouldExpire) return undefined;
     return after.expires ? `The key expires ${moment(after.expires)}.` : "The key never expires.";
   });
 }
 
 export async function remove(shown: Content): Promise<Verdict> {
   const fresh = await readAgain(shown, isSame);
-  const response = await request(pathOf(routeOf(fresh.place), fresh.place), { method: "DELETE", headers: conditionOf(fresh) });
+  const response = await write(pathOf(routeOf(fresh.place), fresh.place), { method: "DELETE", headers: conditionOf(fresh) });
   return judge(response, (after) => (exists(after) ? undefined : "The key was deleted."));
 }
 
@@ -81,11 +88,12 @@ export async function putEntry(shown: Content, before: Entry | undefined, entry:
   const subject = `The ${words.entry} ${nameOf(entry.name)}`;
   if (before && equal(before.value, entry.value)) return unchanged;
   if (!before && entryOf(shown, entry.name)) throw new Error(`${subject} exists already. Nothing was written.`);
-  const fresh = await readAgain(shown, (_, fresh) => isSameEntry(before, entryOf(fresh, entry.name)));
-  const name = toBase64(entry.name);
-  const value = toBase64(entry.value);
-  const ordinary = fresh.type === "set" ? { add_base64: [name] } : { put_base64: { [name]: value } };
-  const response = await update(fresh, ordinary, { name_base64: name, value_base64: value });
+  const seen = { type: shown.type, missing: !before, value_base64: before && toBase64(before.value) };
+  const response = await change(shown.place, {
+    name_base64: toBase64(entry.name),
+    value_base64: toBase64(entry.value),
+    if: seen,
+  });
   return judge(response, (after) => {
     const stored = entryOf(after, entry.name);
     if (stored && after.type === "sorted set") return `${subject} has the score ${nameOf(stored.value)}.`;
@@ -94,9 +102,8 @@ export async function putEntry(shown: Content, before: Entry | undefined, entry:
 }
 
 export async function removeEntry(shown: Content, entry: Entry): Promise<Verdict> {
-  const fresh = await readAgain(shown, (_, fresh) => isSameEntry(entry, entryOf(fresh, entry.name)));
-  const name = toBase64(entry.name);
-  const response = await update(fresh, { remove_base64: [name] }, { name_base64: name, remove: true });
+  const seen = { type: shown.type, value_base64: toBase64(entry.value) };
+  const response = await change(shown.place, { name_base64: toBase64(entry.name), remove: true, if: seen });
   const done = `The ${wordsFor(shown).entry} ${nameOf(entry.name)} was removed`;
   return judge(response, (after) => {
     if (entryOf(after, entry.name)) return undefined;
@@ -109,13 +116,18 @@ async function readAgain(shown: Content, agrees: (shown: Content, fresh: Content
   const fresh = await read(shown.place).catch((error) => {
     throw new Error(`The key could not be read before the write: ${messageOf(error)}. Nothing was written.`);
   });
-  if (exists(shown) && !exists(fresh)) throw new Outdated("The key has expired or was deleted");
-  if (fresh.type !== shown.type || !agrees(shown, fresh)) throw new Outdated("Another client has changed the key");
+  if (exists(shown) && !exists(fresh)) throw new Outdated(gone);
+  if (fresh.type !== shown.type || !agrees(shown, fresh)) throw new Outdated(changed);
   return fresh;
 }
 
-/** Reports whether two reads have found the same values and entries. */
+/** Reports whether two reads have found the same content and the same expiry. */
 function isSame(a: Content, b: Content): boolean {
+  return a.expires === b.expires && hasSameContent(a, b);
+}
+
+/** Reports whether two reads have found the same values and entries. */
+function hasSameContent(a: Content, b: Content): boolean {
   return (
     a.siblings.length === b.siblings.length &&
     a.entries.length === b.entries.length &&
@@ -126,10 +138,6 @@ function isSame(a: Content, b: Content): boolean {
 
 function isSameEntry(a: Entry | undefined, b: Entry | undefined): boolean {
   return a && b ? equal(a.name, b.name) && equal(a.value, b.value) : a === b;
-}
-
-function entryOf({ entries }: Content, name: Bytes): Entry | undefined {
-  return entries.find((entry) => equal(entry.name, name));
 }
 
 function hasOnly({ siblings }: Content, data: Bytes): boolean {
@@ -152,14 +160,24 @@ function conditionOf({ place, context = "", version = "0" }: Content): HeadersIn
 }
 
 function put(fresh: Content, body: Bytes, query: URLSearchParams): Promise<Response> {
-  return request(pathOf(routeOf(fresh.place), fresh.place, `${query}`), { method: "PUT", headers: conditionOf(fresh), body });
+  return write(pathOf(routeOf(fresh.place), fresh.place, `${query}`), { method: "PUT", headers: conditionOf(fresh), body });
 }
 
-/** Changes an entry, with the body that fits the kind of the key. Neither request changes the expiry. */
-function update(fresh: Content, ordinary: object, guarded: EntryChange): Promise<Response> {
-  const { place, type } = fresh;
-  if (place.database === 0) return request(pathOf(`${type}s`, place), { method: "POST", body: JSON.stringify(ordinary) });
-  return request(pathOf("content", place), { method: "POST", headers: conditionOf(fresh), body: JSON.stringify(guarded) });
+/** Changes a part of a key, if it still is as the page has shown it. */
+function change(place: Place, body: EntryChange): Promise<Response> {
+  return write(pathOf("content", place), { method: "POST", body: JSON.stringify(body) });
+}
+
+/** Sends a write with a condition. The node's message for a lost race has only a version number, so it is replaced. */
+async function write(path: string, init: RequestInit): Promise<Response> {
+  try {
+    return await request(path, init);
+  } catch (error) {
+    // The user may lack the right to read, so the page has not always shown the key.
+    if (isRefusal(error, "condition_failed")) throw new Outdated(changed, "first");
+    if (isRefusal(error, "not_found")) throw new Outdated(gone);
+    throw error;
+  }
 }
 
 function judgePut(response: Response, data: Bytes, done: string): Verdict {

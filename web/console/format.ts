@@ -77,15 +77,11 @@ export function equal(a: Bytes, b: Bytes): boolean {
   return a.length === b.length && a.every((byte, i) => byte === b[i]);
 }
 
-/** Returns several values as one, with LF between them. */
+/** Returns several values as one, with a line break between them. That is CR LF if all their own line breaks are, and otherwise LF. */
 export function joinLines(values: Bytes[]): Bytes {
-  const joined = new Uint8Array(values.reduce((sum, value) => sum + value.length, values.length - 1)).fill("\n".charCodeAt(0));
-  let at = 0;
-  for (const value of values) {
-    joined.set(value, at);
-    at += value.length + 1;
-  }
-  return joined;
+  const texts = values.map(toByteString);
+  const usesCRLF = texts.some((text) => text.includes("\r\n")) && !texts.some((text) => /(?<!\r)\n/.test(text));
+  return fromByteString(texts.join(usesCRLF ? "\r\n" : "\n"));
 }
 
 /** Returns a name that the API has sent in one of two fields, such as key and key_base64. */

@@ -2,16 +2,18 @@
 
 import { type Attributes, byId, type Child, el, fill, plural } from "../shared/dom.ts";
 import { drawVersion } from "../shared/key.ts";
-import { isRefusal, messageOf } from "./api.ts";
+import { messageOf } from "./api.ts";
 import { deleteRows, describeRows, mayHaveRows } from "./collection.ts";
 import { type Content, exists, type Name, type Sibling, wordsFor } from "./content.ts";
 import { dotOf, drawCopies, isSibling, versionsIn } from "./copies.ts";
-import { drawCreator, drawExpiryEditor, drawValueEditor, EntryEditor, type Run } from "./editors.ts";
+import { drawCreator, drawExpiryEditor, drawValueEditor, type Editing, EntryEditor, type Run, type Vacancy } from "./editors.ts";
 import { keepOnly, type Outcome, Outdated } from "./edits.ts";
+import type { Field } from "./fields.ts";
 import { moment, size, titleOf, visible } from "./format.ts";
 import { type Found, lookUp } from "./lookup.ts";
 import { addressOf, shownNumber } from "./route.ts";
-import { drawDownload, drawEntries, expiryOf } from "./value.ts";
+import { drawDownload, expiryOf } from "./value.ts";
+import { Workspace } from "./workspace.ts";
 
 /** Writes, and returns a function that judges the write by what is found afterwards. */
 type Change = () => Promise<(after: Found | undefined) => Outcome>;
@@ -22,20 +24,38 @@ export class KeyView {
   private readonly copies = byId("copies", HTMLElement);
   /** Counts the keys that were asked for, so that a late answer does not replace a newer one. */
   private asked = 0;
+  /** For the name that is shown, and for the others that have typed text. The index is from idOf. */
+  private readonly workspaces = new Map<string, Workspace>();
 
   /** onRead gets the result of each read. */
   constructor(private readonly onRead: (found: Found) => void) {}
 
   open(name: Name): void {
+    // If the name is shown already, its search and its place in a table stay too.
+    const workspace = this.workspaceOf(name);
     this.close();
+    this.workspaces.set(idOf(name), workspace);
     void this.show(name, this.asked);
   }
 
-  /** Removes the key from the page, and drops the answers that are under way. */
+  /** Removes the key from the page, and drops the answers that are under way. Typed text stays for the user's return. */
   close(): void {
     this.asked++;
     this.content.inert = false;
     for (const part of [this.outcome, this.content, this.copies]) fill(part);
+    for (const [id, { fields }] of this.workspaces) {
+      if (fields.typed.length === 0) this.workspaces.delete(id);
+    }
+  }
+
+  /** Closes the view, and forgets all typed text. */
+  reset(): void {
+    this.close();
+    this.workspaces.clear();
+  }
+
+  private workspaceOf(name: Name): Workspace {
+    return this.workspaces.get(idOf(name)) ?? new Workspace();
   }
 
   /** Reads a name, and shows it unless the user has gone to another view. judge is given after a write. */
@@ -50,17 +70,20 @@ export class KeyView {
     } catch (error) {
       problems = [messageOf(error)];
     }
+    const outcome = judge?.(found); // it also discards the text that was stored, so it must run in any case
     if (turn !== this.asked) return;
     fill(
       this.outcome,
-      judge && note(judge(found)),
+      outcome && note(outcome),
       problems.map((text) => note({ level: "bad", text })),
     );
-    fill(this.content, found && this.drawFound(found));
+    const workspace = this.workspaceOf(name);
+    fill(this.content, found && this.drawFound(found, workspace));
+    this.content.append(...workspace.fields.drawLeftovers());
     fill(this.copies, found && drawAllCopies(found));
   }
 
-  /** Makes a change, and then shows the name again. If the write fails, the user's input stays. */
+  /** Makes a change, and then shows the name again. */
   private async change(name: Name, change: Change): Promise<void> {
     const turn = this.asked;
     this.content.inert = true; // a second click would write a sibling
@@ -70,32 +93,42 @@ export class KeyView {
       if (turn === this.asked) byId("key", HTMLElement).focus({ preventScroll: true }); // the button that had the focus is gone
     } catch (error) {
       const isCurrent = turn === this.asked;
-      const isOutdated = error instanceof Outdated || isRefusal(error, "condition_failed");
       const again = el("button", { id: "again", type: "button", onclick: () => this.open(name) }, "Show the present content");
       const text = (isCurrent ? "" : `${titleOf(name)}: `) + messageOf(error);
-      fill(this.outcome, note({ level: "bad", text }), isCurrent && isOutdated && el("div", { class: "row" }, again));
+      const offersAgain = isCurrent && error instanceof Outdated;
+      fill(this.outcome, note({ level: "bad", text }), offersAgain && el("div", { class: "row" }, again));
     }
     if (turn !== this.asked) return;
     this.content.inert = false;
     this.outcome.scrollIntoView({ block: "nearest" });
   }
 
-  private drawFound(found: Found): Child {
-    const run: Run = (place, edit) =>
+  private drawFound(found: Found, workspace: Workspace): Child {
+    const run: Run = (place, edit, sent = []) =>
       void this.change(found.name, async () => {
+        const texts = new Map<Field, string>(sent.map((field) => [field, field.text]));
         const verdict = await edit();
-        return (after) => verdict(after?.contents.find((content) => content.place.database === place.database));
+        return (after) => {
+          const outcome = verdict(after?.contents.find((content) => content.place.database === place.database));
+          // After a warning the text may not be stored, so the user may still need it.
+          const stored = outcome.level === "good" ? sent.filter((field) => field.text === texts.get(field)) : [];
+          for (const field of stored) field.discard();
+          return outcome;
+        };
       });
-    const parts = found.contents.filter(exists).map((content) => drawKey(found, content, run));
+    const editing = { run, workspace };
+    const parts = found.contents.filter(exists).map((content) => drawKey(found, content, editing));
     const collection = this.drawCollection(found);
     if (collection) parts.push(collection);
-    const creator = drawVacancies(found, run);
+    const vacancies = vacanciesOf(found);
+    const creator = vacancies.length > 0 ? drawCreator(vacancies, editing) : undefined;
     if (parts.length === 0) {
       const hint = found.rights.write_in.length === 0 && muted("You need the write right to create this key.");
-      return part({ id: "create" }, heading(found.name, describeAbsence(found)), creator || hint);
+      return part({ id: "create" }, heading(found.name, describeAbsence(found)), creator?.element ?? hint);
     }
     // The form is folded, because a value that is typed beside a key looks like a change of that key.
-    return [parts, creator && el("details", { id: "create" }, el("summary", {}, "Create another key with this name"), creator)];
+    const summary = el("summary", {}, "Create another key with this name");
+    return [parts, creator && el("details", { id: "create", open: creator.isTyped }, summary, creator.element)];
   }
 
   private drawCollection({ name, rights, rows }: Found): HTMLElement | undefined {
@@ -115,6 +148,10 @@ export class KeyView {
     const controls = el("div", { class: "row" }, link, rights.write_in.includes(0) && button);
     return part({}, [heading(name, `is a collection with ${describeRows(rows)}`), controls], null);
   }
+}
+
+function idOf({ key, row }: Name): string {
+  return addressOf({ view: "key", key, row });
 }
 
 function note({ level, text }: Outcome): HTMLElement {
@@ -149,19 +186,18 @@ function describeAbsence({ databases, rights, contents, problems }: Found): stri
   return readable.length < databases.length ? "does not exist in the databases that you may read" : "does not exist";
 }
 
-/** Draws the form for a new key, if the user may write where none exists. */
-function drawVacancies({ name, databases, rights, contents }: Found, run: Run): Child {
-  const vacancies = databases.flatMap((database) => {
+/** Returns the places in which the user may write, and no key exists. */
+function vacanciesOf({ name, databases, rights, contents }: Found): Vacancy[] {
+  return databases.flatMap((database) => {
     const content = contents.find(({ place }) => place.database === database);
     const isKnownEmpty = content !== undefined && !exists(content);
     // After a failed read, a write could replace values that the user expects to see first.
     const isOffered = rights.write_in.includes(database) && (isKnownEmpty || !rights.read_in.includes(database));
     return isOffered ? [{ key: name.key, row: name.row, database, isKnownEmpty }] : [];
   });
-  return vacancies.length > 0 && drawCreator(vacancies, run);
 }
 
-function drawKey(found: Found, content: Content, run: Run): HTMLElement {
+function drawKey(found: Found, content: Content, editing: Editing): HTMLElement {
   const { place, siblings, entries } = content;
   const mayWrite = found.rights.write_in.includes(place.database);
   const draw = (summary: string, stored: Child, forms: Child) =>
@@ -172,18 +208,16 @@ function drawKey(found: Found, content: Content, run: Run): HTMLElement {
     );
   if (siblings.length > 0) {
     const single = content.type === "counter" ? "is a counter" : "has one value";
-    const stored = siblings.map((sibling) => drawSibling(found, content, sibling, mayWrite ? run : undefined));
-    return draw(siblings.length > 1 ? `has ${siblings.length} siblings` : single, stored, drawValueEditor(content, run));
+    const stored = siblings.map((sibling) => drawSibling(found, content, sibling, mayWrite ? editing.run : undefined));
+    return draw(siblings.length > 1 ? `has ${siblings.length} siblings` : single, stored, drawValueEditor(content, editing));
   }
   const words = wordsFor(content);
-  const editor = new EntryEditor(content, run);
+  const editor = new EntryEditor(content, editing);
+  const { table } = editing.workspace.entriesIn(place.database);
   return draw(
     `is a ${words.type} with ${plural(entries.length, words.entry)}`,
-    [
-      muted(`It ${expiryOf(content.expires)}.`),
-      drawEntries(entries, words.value !== "", (entry) => mayWrite && editor.drawButtons(entry)),
-    ],
-    [editor.element, drawExpiryEditor(content, run)],
+    [muted(`It ${expiryOf(content.expires)}.`), table.draw(entries, words, (entry) => mayWrite && editor.drawButtons(entry))],
+    [editor.element, drawExpiryEditor(content, editing)],
   );
 }
 

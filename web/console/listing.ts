@@ -1,14 +1,14 @@
 // Reads the names with a prefix: ordinary keys, the guarded keys of each database, and then collections.
 // Or it reads the rows of a collection.
 
-import { getJSON, isRefusal, messageOf } from "./api.ts";
+import { getJSON, isRefusal, messageOf, withTimeout } from "./api.ts";
 import { maxNameBytes, mayHaveRows, sweep } from "./collection.ts";
 import { exists, type Place, pathOf } from "./content.ts";
 import { type Bytes, bytesOf, equal, fromBase64, percentEncode } from "./format.ts";
 import { hasGuardedKeys, lacksDatabase } from "./guarded.ts";
 import type { Found } from "./lookup.ts";
 import { databases, guardedZero, type Scope } from "./route.ts";
-import type { CollectionPage, KeyPage, RowPage } from "./schemas.ts";
+import type { CollectionPage, KeyPage, Rights, RowPage } from "./schemas.ts";
 
 /** Stands for the collections, in place of a database. */
 export const collections = -1;
@@ -31,8 +31,10 @@ export class Listing {
   began: Date | undefined;
   /** Why guarded keys are missing; empty if none are. */
   incomplete = "";
-  /** Why the user may not read some databases; empty if none was refused. */
+  /** Why the node has refused a part of the list; empty if it has not. */
   forbidden = "";
+  /** Whether the list leaves out databases in which the user may not read the prefix; undefined until the rights are read. */
+  isRestricted: boolean | undefined;
   /** The results of idOf for the keys. A page may repeat a key that moves between nodes, or that correct has added. */
   private readonly ids = new Set<string>();
   /** The databases that the list covers. */
@@ -59,8 +61,9 @@ export class Listing {
 
   /** Reads up to so many further keys. It may find none although there are more. After an error it can be called again. */
   async readMore(limit: number, stop: AbortSignal): Promise<void> {
-    const [database = 0] = this.left;
     this.began ??= new Date();
+    if (this.isRestricted === undefined) await this.skipUnreadable(stop);
+    const [database = 0] = this.left;
     if (database > 0 && !(await hasGuardedKeys(stop))) return this.skipGuarded();
     try {
       await this.readPage(database, limit, stop);
@@ -70,7 +73,7 @@ export class Listing {
         return;
       }
       if (isRefusal(error, "forbidden")) {
-        // The user may have rights in other databases.
+        // The user may read none of the databases, or has just lost a right.
         this.forbidden ||= `This list lacks what you may not read: ${error.message}`;
         this.left.shift();
         this.cursor = "";
@@ -82,6 +85,16 @@ export class Listing {
       this.incomplete = `This list lacks guarded keys: ${messageOf(error)}`;
       this.skipGuarded();
     }
+  }
+
+  /** Leaves out the databases that the user may not read. A warning about them would come with each list of such a user. */
+  private async skipUnreadable(stop: AbortSignal): Promise<void> {
+    const rights = await getJSON<Rights>(`v1/rights?prefix=${percentEncode(this.prefix)}`, withTimeout(stop));
+    stop.throwIfAborted();
+    const readable = this.left.filter((source) => rights.read_in.includes(source === collections ? 0 : source));
+    this.isRestricted = readable.length < this.left.length;
+    // If nothing is readable, one request remains, because the node's refusal says which rights the user has.
+    this.left = readable.length > 0 ? readable : this.left.slice(0, 1);
   }
 
   private skipGuarded(): void {

@@ -143,8 +143,9 @@ export class ListView {
     const onlyCollections = this.listing.scope === "collections";
     if (!this.started && onlyCollections) return "Listing queries all partitions of the cluster.";
     if (!this.started) return "Listing reads all keys in the cluster, even those without the prefix.";
-    if (!place && keys.length === 0) return `There is no such ${onlyCollections ? "collection" : "key"}.`;
-    if (!place) return `${this.describeFound()} in total`;
+    const where = this.listing.isRestricted ? " in the databases that you may list" : "";
+    if (!place && keys.length === 0) return `There is no such ${onlyCollections ? "collection" : "key"}${where}.`;
+    if (!place) return this.describeFound() + (where || " in total");
     const guarded = `the guarded keys in database ${shownNumber(place.database)}`;
     const source = { 0: "the ordinary keys", [collections]: "the collections" }[place.database] ?? guarded;
     return `${this.describeFound()} so far, in ${Math.floor(100 * place.share)} % of ${source}`;

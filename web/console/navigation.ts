@@ -59,7 +59,7 @@ export class Navigation {
   /** Hides all views and forgets their keys, because the next user may have other rights. */
   close(): void {
     this.setHidden(true);
-    this.key.close();
+    this.key.reset();
     this.list.reset();
     this.top.reset();
     this.sizes.reset();

@@ -35,14 +35,14 @@ func TestRightsInSomeDatabases(t *testing.T) {
 	c.put(0, "k", "of the ordinary key")
 	c.putGuarded(dynamo.RedisDatabase0Guarded, "k", "of database 0")
 	c.putGuarded(2, "k", "of database 2")
-	p := browser.Open(t, c.url(), browser.Options{Allow: regexp.MustCompile(`status of (401|412)|status of 403 .*/v1/(keys|guarded|collections)\?`)})
+	p := browser.Open(t, c.url(), browser.Options{Allow: regexp.MustCompile(`status of (401|412)|status of 403 .*/v1/guarded\?db=3`)})
 	signIn := func(name string) {
 		p.Type("#name", name+kb.Tab+"the secret"+kb.Enter)
 		p.Eval(`window.confirm = () => true`, nil)
 	}
 
 	signIn("zero")
-	list(p, "", "This list lacks what you may not read")
+	list(p, "", "2 keys in the databases that you may list")
 	wantListed(t, p, "k", "k | guarded, db 0")
 	p.Click("#keys a")
 	p.WaitText(`[data-database="0"]`, "of the ordinary key")
@@ -50,9 +50,15 @@ func TestRightsInSomeDatabases(t *testing.T) {
 	wantTrue(t, p, `document.querySelectorAll(".part").length === 2 && !document.querySelector("#content form, #outcome .note")`)
 	showKey(p, "other", "other does not exist in the databases that you may read")
 
+	p.Eval(`location.hash = "#list=&in=3"`, nil)
+	p.Click("#list-run")
+	p.WaitText("#list-problem", "needs the right read for all keys in database 3, and has read@0,100")
+
 	p.Click("#sign-out")
 	signIn("two")
-	list(p, "", "1 key found")
+	p.Eval(`location.hash = "#"`, nil)
+	list(p, "", "1 key in the databases that you may list")
+	wantTrue(t, p, `document.querySelector("#list-problem").hidden`)
 	wantListed(t, p, "k | guarded, db 2")
 	p.Click("#keys a")
 	p.Type(valueField, "changed")
@@ -68,7 +74,7 @@ func TestRightsInSomeDatabases(t *testing.T) {
 	p.Eval(`document.querySelector("#create select").value = 2`, nil)
 	p.Type(valueField, "unseen")
 	p.Click(".put")
-	p.WaitText("#outcome .bad", "nothing was written")
+	p.WaitText("#outcome .bad", otherClient)
 	p.Eval(`document.querySelector("#create select").value = 0; window.confirm = text => window.asked = text`, nil)
 	p.Click(".put")
 	p.WaitText("#outcome .warn", "The page cannot read the result.")
