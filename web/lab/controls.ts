@@ -47,16 +47,13 @@ export class Controls {
     }
   }
 
-  private async request(verb: string): Promise<void> {
+  private request(verb: string): void {
     const field = (id: string) => JSON.stringify(byId(id, HTMLInputElement).value);
     const choice = (id: string) => byId(id, HTMLSelectElement).value;
     const quorum = choice("quorum") === "2" ? "" : `${verb === "get" ? "r" : "w"}=${choice("quorum")}`;
     const value = verb === "put" ? field("value") : "";
     const action = [verb, choice("client"), this.selected, field("key"), value, quorum, choice("strict")].join(" ");
-    const accepted = await this.player.act(action);
-    if (!accepted || !this.player.key) return;
-    this.player.key = ""; // shows the key of this request
-    await this.player.run({ command: "view" });
+    void this.player.act(action);
   }
 
   private drawFaults(node: NodeState, ids: string[]): Child {

@@ -18,7 +18,7 @@ export class Disks {
   }
 
   draw({ keys = [], key, nodes }: View): void {
-    update(this.shown, keys, () => keys.map((name) => el("option", { value: name }, name)));
+    update(this.shown, [keys, key.name], () => keys.map((name) => el("option", { value: name }, name)));
     choose(this.shown, key.name);
     update(byId("promised", HTMLElement), [key.partition, key.promised], () => [
       el("span", { class: "muted" }, `in partition ${key.partition}`),

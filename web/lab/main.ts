@@ -2,7 +2,7 @@
 
 import "./lab.css";
 import { byId } from "../shared/dom.ts";
-import { setText } from "../shared/render.ts";
+import { choose, setText } from "../shared/render.ts";
 import { Controls } from "./controls.ts";
 import { Disks } from "./disks.ts";
 import { Guide, showAllControls } from "./guide.ts";
@@ -25,8 +25,14 @@ async function start(): Promise<void> {
     controls.select(node);
   });
   const guide = new Guide(player, content);
-  const parts = [controls, guide, new Disks(player), new History(player, content.usage)];
+  const history = new History(player, content.usage);
+  const parts = [controls, guide, new Disks(player), history];
   player.onFailure = showFailure;
+  const size = byId("size", HTMLSelectElement);
+  player.onNewCluster = ({ nodes }) => {
+    choose(size, String(nodes.length));
+    history.forgetLink();
+  };
   player.onView = (view) => {
     for (const part of parts) part.draw(view);
     stage.draw(view, controls.selected);
@@ -34,10 +40,10 @@ async function start(): Promise<void> {
     drawProblem(player.problem);
   };
   byId("dismiss", HTMLButtonElement).onclick = () => player.run({ command: "view" });
-  byId("new", HTMLButtonElement).onclick = () => player.begin(Number(byId("size", HTMLSelectElement).value));
+  byId("new", HTMLButtonElement).onclick = () => player.begin(Number(size.value));
   byId("show-all", HTMLButtonElement).onclick = () => {
     showAllControls();
-    byId("size", HTMLElement).focus(); // the button that had the focus is gone
+    size.focus(); // the button that had the focus is gone
   };
 
   await player.start(content.commit);

@@ -6,6 +6,9 @@ import type { Command, Reply, Request, View } from "./protocol.ts";
 /** The most real time that one frame stands for, in milliseconds. A slower machine shows a slower cluster. */
 const longestFrame = 100;
 
+/** Matches a line with a put, a get or a delete. */
+const hasRequest = /(^|;)\s*(put|get|delete)\s/i;
+
 /** "ended" is a pause at the end of a script, which the next action ends. */
 export type Mode = "playing" | "paused" | "ended";
 
@@ -22,6 +25,8 @@ export class Player {
   problem = "";
   /** Is called after each reply. */
   onView: (view: View) => void = () => {};
+  /** Is called before the first view of a new cluster. */
+  onNewCluster: (view: View) => void = () => {};
   /** Is called when the simulator has stopped for good. */
   onFailure: (error: Error) => void = () => {};
 
@@ -50,7 +55,6 @@ export class Player {
 
   /** Begins with a new cluster and plays a script, or a link, to its end. */
   async play(command: "load" | "open", text: string, routine = false, name?: Name): Promise<void> {
-    this.key = "";
     this.routine = routine;
     await this.run({ command, text }, "playing", name);
     this.pausesAtEnd = true;
@@ -58,13 +62,17 @@ export class Player {
 
   /** Begins with a new cluster, executes actions, and lets the time run on. */
   async begin(nodes: number, actions = ""): Promise<void> {
-    this.key = "";
     await this.run({ command: "do", text: `nodes ${nodes}; seed 1; ${actions}` }, "playing");
   }
 
   /** Executes actions now, and reports whether the cluster has accepted them. A cluster that the visitor has paused stays so. */
-  act(text: string): Promise<boolean> {
-    return this.run({ command: "do", text }, this.mode === "paused" ? "paused" : "playing");
+  async act(text: string): Promise<boolean> {
+    const accepted = await this.run({ command: "do", text }, this.mode === "paused" ? "paused" : "playing");
+    if (accepted && this.key && hasRequest.test(text)) {
+      this.key = ""; // a write of another key than the shown one would look lost
+      await this.run({ command: "view" });
+    }
+    return accepted;
   }
 
   /** Pauses, or goes on. From the end of a script it goes on without an end. */
@@ -81,6 +89,10 @@ export class Player {
     const accepted = !reply.problem || !!reply.new; // a link from another commit is played with a warning
     if (accepted) this.mode = mode ?? this.mode;
     if (accepted && command.command === "do") this.pausesAtEnd = false;
+    if (reply.new && reply.view) {
+      this.key = "";
+      this.onNewCluster(reply.view);
+    }
     // A wrong link begins no run, but it has an entry. It stays there to be corrected, until the visitor changes the run.
     if (reply.new || name?.visited) this.address.begin(`#${reply.link}`, name);
     if (this.waiting.length === 0) document.body.removeAttribute("aria-busy");

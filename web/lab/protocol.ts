@@ -34,6 +34,7 @@ export interface View {
   key: Key;
   actions?: Action[];
   done: number;
+  lastWait?: string;
   off?: string[];
   everOff?: string[];
   findings?: Finding[];

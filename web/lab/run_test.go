@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	cdpbrowser "github.com/chromedp/cdproto/browser"
+
 	"github.com/dynamo-kv/dynamo/internal/testkit/lab"
 	"github.com/dynamo-kv/dynamo/web/browser"
 )
@@ -151,6 +153,7 @@ func TestAddressHoldsTheRun(t *testing.T) {
 		t.Errorf("the address leads to %s instead of %s", got, want)
 	}
 
+	p.choose("size", "5")
 	p.press("#new")
 	p.Wait(`document.querySelectorAll(".node").length === 5`)
 	p.Eval("history.back()", nil)
@@ -174,5 +177,75 @@ func TestTourShowsPhi(t *testing.T) {
 	}
 	if atKill, atStart := lowestAfter("#action-1"), lowestAfter("#action-2"); atKill >= 1 || atStart < 8 {
 		t.Errorf("n2 has phi %v when it is killed, and %v before its next heartbeat", atKill, atStart)
+	}
+}
+
+// The disks show the key of a typed request, even if the visitor has chosen another one before.
+func TestTypedWriteIsShown(t *testing.T) {
+	p := paused(t, browser.Options{})
+	for _, beginning := range []string{"", "nodes 4; ", "seed 2; wait 1s; "} {
+		p.typeLine("nodes 3; put alice n1 old tea; wait 1s; put alice n1 other tea; wait 1s")
+		p.press("#finish")
+		p.choose("shown", "old")
+		p.typeLine(beginning + "put alice n1 new milk; wait 1s")
+		p.press("#finish")
+		p.WaitText("#promised", "milk is on 3 disks")
+	}
+	p.choose("shown", "new")
+	p.typeLine("nodes 5")
+	if keys := p.Text("#shown"); keys != "cart" {
+		t.Errorf("a new cluster offers the keys %q", keys)
+	}
+}
+
+func TestLastWaitIsShown(t *testing.T) {
+	p := paused(t, browser.Options{})
+	p.typeLine("kill n2; wait 30s")
+	p.WaitText("#last-wait", "30s is left")
+	p.press("#drop")
+	p.wantScript("nodes 3; seed 1; kill n2")
+	p.typeLine("wait 2s")
+	p.WaitText("#last-wait", "2s is left")
+	p.press("#finish")
+	if text := p.Text("#last-wait"); text != "" {
+		t.Errorf("after the wait, the page says %q", text)
+	}
+}
+
+func TestHeaderHasTheSizeOfTheCluster(t *testing.T) {
+	p := visit(t, "#commit="+commit+"&actions=nodes+7", browser.Options{})
+	p.Wait(`document.getElementById("size").value === "7"`)
+	p.typeLine("nodes 4")
+	p.Wait(`document.getElementById("size").value === "4"`)
+
+	// The visitor's choice for the next cluster stays while this one runs.
+	p.choose("size", "6")
+	p.press("#put")
+	p.press("#new")
+	p.Wait(`document.querySelectorAll(".node").length === 6`)
+}
+
+func TestLinkIsCopied(t *testing.T) {
+	p := open(t, browser.Options{})
+	p.Run(browser.Command(cdpbrowser.SetPermission, cdpbrowser.SetPermissionParams{
+		Permission: &cdpbrowser.PermissionDescriptor{Name: "clipboard-read"}, Setting: "granted",
+	}))
+	p.press("#finish") // the address names a step of the tour, so it differs from the link
+	state := func() string {
+		return p.Text("main .side ol") + p.Text("#time") + p.Text("#play") + p.value("location.href")
+	}
+	before, link := state(), p.value(`document.getElementById("link").href`)
+	p.press("#link")
+	p.WaitText("#copied", "The link is copied.")
+	if got := p.value("navigator.clipboard.readText()"); got != link {
+		t.Errorf("the clipboard has %q, want %q", got, link)
+	}
+
+	// A page without TLS has no clipboard.
+	p.Eval(`void Object.defineProperty(navigator, "clipboard", {value: undefined})`, nil)
+	p.press("#link")
+	p.Wait(fmt.Sprintf(`(e => e.value === %q && e.selectionEnd - e.selectionStart === e.value.length)(document.activeElement)`, link))
+	if after := state(); after != before {
+		t.Errorf("the link has changed the run from\n%s\nto\n%s", before, after)
 	}
 }

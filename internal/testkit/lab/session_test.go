@@ -199,3 +199,19 @@ func randomScript(seed uint64) string {
 	}
 	return strings.Join(append(lines, "check"), "\n")
 }
+
+func TestViewShowsTheLastWait(t *testing.T) {
+	script, err := Parse("nodes 3; wait 1s; kill n1; wait 5s")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := NewSession(script)
+	got := []string{s.View("").LastWait}
+	s.moveTo(position{done: 1, since: 2 * time.Second})
+	got = append(got, s.View("").LastWait)
+	s.Finish()
+	got = append(got, s.View("").LastWait)
+	if want := []string{"5s", "3s", ""}; !slices.Equal(got, want) {
+		t.Errorf("the last wait is %q, want %q", got, want)
+	}
+}

@@ -34,6 +34,8 @@ type View struct {
 
 	Actions []Action `json:"actions,omitempty"`
 	Done    int      `json:"done"` // number of actions that were executed
+	// LastWait is what is left of the wait after the last action; empty if the script ends without one, or it has passed.
+	LastWait string `json:"lastWait,omitempty"`
 
 	Off           []bug.Bug `json:"off,omitempty"`
 	EverOff       []bug.Bug `json:"everOff,omitempty"`
@@ -132,7 +134,7 @@ func (s *Session) View(key string) *View {
 		Seconds: c.Now().Seconds(), Fingerprint: fmt.Sprintf("%016x", w.fingerprint),
 		AtStart: w.at == position{}, AtEnd: w.at == s.script.end(), Over: w.isOver(),
 		Duplicates: c.Duplicates() > 0, Load: w.load.Load, Keys: c.Keys(), Key: w.describeKey(cmp.Or(key, w.key, "cart")),
-		Actions: w.describeActions(), Done: w.at.done, Off: w.off, EverOff: w.everOff,
+		Actions: w.describeActions(), Done: w.at.done, LastWait: s.describeLastWait(), Off: w.off, EverOff: w.everOff,
 		Findings: w.findings(), Checked: w.checkedAt > 0 && w.checkedAt == w.at.done, LostWithDisks: c.LostWithDisks(),
 	}
 	for i := range nodes {
@@ -154,6 +156,17 @@ func (s *Session) View(key string) *View {
 		v.Arrived = new(w.describeMessage(f, nodes))
 	}
 	return v
+}
+
+func (s *Session) describeLastWait() string {
+	left := s.script.tail
+	if at := s.world.at; at.done == len(s.script.actions) {
+		left -= at.since
+	}
+	if left <= 0 {
+		return ""
+	}
+	return formatDuration(max(time.Millisecond, left.Round(time.Millisecond)))
 }
 
 func describeNode(n *sim.NodeState, all []sim.NodeState) Node {

@@ -48,8 +48,12 @@ func (s *server) handle(request js.Value) string {
 	}
 	if s.session != nil {
 		s.session.Routine = request.Get("routine").Bool()
-		r.View, r.Link = s.session.View(request.Get("key").String()), s.session.Script().Link(s.commit)
 		r.New = s.session.Script() != before
+		key := request.Get("key").String()
+		if r.New {
+			key = "" // the visitor has chosen it in the previous cluster
+		}
+		r.View, r.Link = s.session.View(key), s.session.Script().Link(s.commit)
 	}
 	text, err := json.Marshal(r)
 	if err != nil {
