@@ -38,7 +38,7 @@ placement:
 
 # Secret with the key 'secret', the file that 'dynamo secret new' writes. The nodes derive their certificates
 # and the password from it. Empty: the installation generates one, RELEASE-secret, unless tlsSecret or
-# settings.insecure is set. Create your own for 'helm template' and Argo CD, and to rotate it.
+# settings.insecure is set. 'helm template' and Argo CD need your own, and so does a rotation.
 clusterSecret: ""
 
 # Secret with tls.crt, tls.key and ca.crt, in place of a cluster secret. All nodes and clients then need a

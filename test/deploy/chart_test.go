@@ -63,6 +63,7 @@ type present struct {
 	mounted           string            // its cluster secret
 	secrets           map[string]string // the cluster secrets, by the names of their Secrets
 	claims            []string
+	isHidden          bool // the chart is rendered without the cluster, as by 'helm template' and Argo CD
 
 	kind string // that the chart asks for
 }
@@ -130,7 +131,12 @@ func renderRelease(t *testing.T, release, values string, now present) (*objects,
 	if err != nil {
 		return nil, err
 	}
-	rendered, err := engine.RenderWithClientProvider(chart, all, now)
+	var rendered map[string]string
+	if now.isHidden {
+		rendered, err = engine.Render(chart, all)
+	} else {
+		rendered, err = engine.RenderWithClientProvider(chart, all, now)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -533,6 +539,26 @@ func TestGeneratedSecret(t *testing.T) {
 			t.Errorf("%s with %+v creates a secret", c.values, c.now)
 		}
 		other.settings(t) // the program accepts them
+	}
+}
+
+// Argo CD renders the chart for each sync, without the cluster. It must get the same objects each time, or the remedy at once.
+func TestRenderingOfflineGeneratesNoSecret(t *testing.T) {
+	_, err := render(t, "{image: dynamo}", present{isHidden: true})
+	for _, want := range []string{"Argo CD", "set clusterSecret=kv-cluster", "kubectl create secret generic --namespace db kv-cluster"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got the error %v, want one with %q", err, want)
+		}
+	}
+	for _, values := range []string{"clusterSecret: kv-cluster", "tlsSecret: t", "settings: {insecure: true}"} {
+		first, firstErr := render(t, "{image: dynamo, "+values+"}", present{isHidden: true})
+		second, secondErr := render(t, "{image: dynamo, "+values+"}", present{isHidden: true})
+		if err := errors.Join(firstErr, secondErr); err != nil {
+			t.Fatal(err)
+		}
+		if !reflect.DeepEqual(first, second) {
+			t.Errorf("with %s, two syncs have different objects", values)
+		}
 	}
 }
 

@@ -126,6 +126,24 @@ To leave the cluster open, add --set settings.insecure=true. To secure it withou
 {{- end }}
 {{- end }}
 
+{{/*
+A tool that cannot look at the cluster would generate another secret each time, and Kubernetes would refuse all but the first one.
+Only such a tool gets no list of Secrets. Helm keeps its releases in Secrets, so its user may list them.
+*/}}
+{{- define "dynamo.checkCanKeepSecret" -}}
+{{- if not (hasKey (lookup "v1" "Secret" .Release.Namespace "") "items") }}
+{{- fail (include "dynamo.howToCreateSecret" .) }}
+{{- end }}
+{{- end }}
+
+{{- define "dynamo.howToCreateSecret" -}}
+the chart cannot generate the cluster secret here: Argo CD and 'helm template' cannot look at the cluster, so each sync would bring another one.
+Create the secret yourself, and set clusterSecret={{ .Release.Name }}-cluster:
+  dynamo secret new > secret && kubectl create secret generic --namespace {{ .Release.Namespace }} {{ .Release.Name }}-cluster --from-file secret
+If the nodes already run with {{ .Release.Name }}-secret, copy that secret instead; see 'Security' in docs/kubernetes.md.
+To try 'helm install' without a change, use --dry-run=server.
+{{- end }}
+
 {{/* A pod without its Secret would not start again. */}}
 {{- define "dynamo.checkSecretExists" -}}
 {{- $name := include "dynamo.clusterSecret" . }}

@@ -163,8 +163,8 @@ spec:
     - metadata:
         name: data
         {{- /*
-        'helm template' cannot tell an upgrade from an installation, and would give an open cluster a secret. Kubernetes refuses
-        a change of this template, so that such an upgrade fails before it stops a pod.
+        'helm template' cannot run the checks of an upgrade, and could change a running cluster to or from a generated secret.
+        Kubernetes refuses a change of this template, so that such an upgrade fails before it stops a pod.
         */}}
         {{- $present := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
         {{- $annotations := include "dynamo.generatesSecret" . | empty | ternary dict (dict "dynamo/secret" "generated") }}
