@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -22,6 +23,14 @@ func TestUnit(t *testing.T) {
 	user := find(t, `(?m)^User=(.+)$`, unit)
 	if created := find(t, `(?m)^u (\S+)`, read(t, "systemd/sysusers.conf")); created != user {
 		t.Errorf("the unit runs as %s, and sysusers.conf creates %s", user, created)
+	}
+}
+
+// A node lists the machine's addresses for its certificate. Go asks the kernel for them through a netlink socket.
+func TestUnitLetsTheNodeListItsAddresses(t *testing.T) {
+	allowed := strings.Fields(find(t, `(?m)^RestrictAddressFamilies=([^~].*)$`, read(t, "systemd/dynamo.service")))
+	if !slices.Contains(allowed, "AF_NETLINK") {
+		t.Errorf("the unit allows only the address families %v; it must allow AF_NETLINK", allowed)
 	}
 }
 
