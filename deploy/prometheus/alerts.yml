@@ -384,7 +384,10 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Database {{ $labels.database }} at {{ $labels.instance }} cannot keep its cache limit: {{ $labels.reason }}."
+          # The label has 16 for database 0.
+          summary: >-
+            Database {{ if eq $labels.database "16" }}0{{ else }}{{ $labels.database }}{{ end }} at {{ $labels.instance }}
+            cannot keep its cache limit: {{ $labels.reason }}.
           runbook_url: docs/runbook.md#dynamocachecannotevict
       - alert: DynamoStorageLow
         expr: >-

@@ -355,6 +355,24 @@ tests:
       - {expr: 'count(ALERTS{alertname="DynamoRedisRefused"})', eval_time: 140m, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="DynamoRedisRefused"})', eval_time: 165m, exp_samples: [{labels: "{}", value: 1}]}
 
+  - name: the alert for a cache has the number that users know
+    interval: 1m
+    input_series:
+      - {series: 'dynamo_cache_obstacle{instance="n1",database="16",reason="no_majority"}', values: "1x9"}
+      - {series: 'dynamo_cache_obstacle{instance="n1",database="2",reason="no_majority"}', values: "1x9"}
+    alert_rule_test:
+      - alertname: DynamoCacheCannotEvict
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1, database: "16", reason: no_majority}
+            exp_annotations:
+              summary: "Database 0 at n1 cannot keep its cache limit: no_majority."
+              runbook_url: docs/runbook.md#dynamocachecannotevict
+          - exp_labels: {severity: warning, instance: n1, database: "2", reason: no_majority}
+            exp_annotations:
+              summary: "Database 2 at n1 cannot keep its cache limit: no_majority."
+              runbook_url: docs/runbook.md#dynamocachecannotevict
+
   - name: a cache that cannot evict causes an alert with the reason, unless that ends soon
     interval: 1m
     input_series:

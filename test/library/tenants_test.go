@@ -104,7 +104,7 @@ func TestDatabaseRightsOverHTTP(t *testing.T) {
 	testnode.Run(t, func(t *testing.T) {
 		n := startSharedNode(t)
 		for allowed, requests := range map[string][]string{
-			"db0": {"PUT /v1/kv/a", "GET /v1/kv/a?db=2", "GET /v1/keys", "GET /v1/ttl/a", "GET /v1/explain/a", "GET /v1/range/a", "GET /v1/sets/s", "GET /v1/content/a"},
+			"db0": {"PUT /v1/kv/a", "GET /v1/kv/a?db=2", "GET /v1/keys", "GET /v1/ttl/a", "GET /v1/explain/a", "GET /v1/range/a", "GET /v1/sets/s", "GET /v1/content/a", "POST /v1/content/a"},
 			"db1": {"PUT /v1/guarded/a", "GET /v1/guarded", "GET /v1/ttl/a?db=1", "GET /v1/content/a?db=1", "POST /v1/content/a?db=1"},
 			"db2": {"PUT /v1/guarded/page?db=2", "GET /v1/guarded/a?db=2&wait=1ms", "GET /v1/guarded?db=2", "DELETE /v1/ttl/a?db=2", "GET /v1/explain/a?db=2"},
 			"ops": {"GET /v1/backup?partition=0", "POST /v1/restore", "GET /v1/sizes", "POST /v1/layout/cancel", "GET /v1/guarded/a?db=258"},
@@ -203,8 +203,14 @@ func TestAuditLog(t *testing.T) {
 		if err := n.redis("db2", "SELECT 2; FLUSHDB"); err != nil {
 			t.Fatal(err)
 		}
+		if err := n.redis("ops", "FLUSHDB"); err != nil {
+			t.Fatal(err)
+		}
 		send("db1", "GET /v1/guarded?prefix=listed/", nodehttp.Request{})
 		send("db1", "GET /v1/guarded?prefix=lock/", nodehttp.Request{Header: map[string]string{"Dynamo-Confirm-Deletes": "default"}})
+		for _, list := range []string{"/v1/guarded?db=0&prefix=zero/", "/v1/keys?prefix=ordinary/"} {
+			send("ops", "GET "+list, nodehttp.Request{Header: map[string]string{"Dynamo-Confirm-Deletes": "default"}})
+		}
 		block := nodehttp.Request{Body: backup.NewCodec(1<<20).AppendBlock(nil, new(backup.Block))}
 		for partition := range 2 { // all requests of a transfer share one line
 			send("ops", fmt.Sprint("GET /v1/backup?partition=", partition), nodehttp.Request{})
@@ -218,7 +224,11 @@ func TestAuditLog(t *testing.T) {
 		want := []string{
 			"audit=flush user=db2 address=CLIENT interface=redis database=2",
 			"audit=flush user=db2 address=CLIENT interface=redis database=2 outcome=done",
+			"audit=flush user=ops address=CLIENT interface=redis database=0",
+			"audit=flush user=ops address=CLIENT interface=redis database=0 outcome=done",
 			"audit=delete_prefix user=db1 address=CLIENT interface=http prefix=lock/ database=1",
+			"audit=delete_prefix user=ops address=CLIENT interface=http prefix=zero/ database=0",
+			"audit=delete_prefix user=ops address=CLIENT interface=http prefix=ordinary/ database=100",
 			"audit=backup user=ops address=CLIENT",
 			`audit=restore user=ops address=CLIENT interface=restore prefix="" replace=true`,
 			"audit=change user=ops address=CLIENT",

@@ -3,6 +3,7 @@ package nodestatus
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -40,6 +41,16 @@ func (c *Cache) String() string {
 
 // number returns the number that the database has in --cache-limit.
 func (c *Cache) number() kvstore.DatabaseNumber { return kvstore.Database(c.Database).Number() }
+
+// cacheLimitSetting returns the limits that a member announces as its operator has set them. Members send the stored numbers, so
+// that all releases can compare their texts, and core.CacheLimits.String puts the highest one last.
+func cacheLimitSetting(announced string) string {
+	others, limit, hasZero := strings.Cut(announced, fmt.Sprintf("%d=", kvstore.GuardedZero))
+	if !hasZero {
+		return announced
+	}
+	return strings.TrimSuffix("0="+limit+","+others, ",")
+}
 
 func cachesOf(st *telemetry.ClusterStatus) (caches []Cache) {
 	for _, c := range st.Caches {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // RedisOrderWait describes up to a minute in which most commands for a database of Redis have waited at one node, because
@@ -30,6 +32,6 @@ func (n *noteList) addRedisOrderWaits(all []RedisOrderWait) {
 		n.when(true, "%d of %d Redis commands in database %d waited for other keys on their own connection, last at %s for %s; "+
 			"if the database has only caches or rate limiters, add it to --redis-unordered; "+
 			"an unlock can then overtake a write whose reply the client has not awaited",
-			w.Waited, w.Commands, w.Database, w.Last.Format(time.RFC3339), w.Client)
+			w.Waited, w.Commands, kvstore.Database(w.Database).Number(), w.Last.Format(time.RFC3339), w.Client)
 	}
 }

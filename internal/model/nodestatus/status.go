@@ -324,7 +324,7 @@ func Of(st telemetry.ClusterStatus, at *time.Location) Status {
 	out.Layout.Blocked = out.Transition.Blocked
 	out.Replication, out.Drain = ReplicationOf(&st), DrainOf(&st)
 	out.Caches = cachesOf(&st)
-	out.DifferentCacheLimits = differentValues(&st, func(m *core.Member) string { return m.CacheLimits })
+	out.DifferentCacheLimits = differentValues(&st, func(m *core.Member) string { return cacheLimitSetting(m.CacheLimits) })
 	out.RedisDatabase0, out.DifferentRedisDatabase0 = redisDatabase0Of(&st), differentDatabases0(&st)
 	if st.Cluster != 0 {
 		out.Cluster = fmt.Sprintf("%016x", st.Cluster)

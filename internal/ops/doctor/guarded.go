@@ -17,7 +17,7 @@ func (c *checker) checkGuarded(key kvstore.GuardedKey, value []byte) error {
 	case err != nil:
 		return err
 	case key.Database() < 1 || key.Database() > kvstore.MaxDatabase:
-		return fmt.Errorf("its database must be between 1 and %d", kvstore.MaxDatabase)
+		return errors.New("its database is not one for guarded keys")
 	case ring.Hash(key.Bytes()) != key.Position():
 		return errors.New("its position does not match the hash of its key")
 	case accepted > promised:

@@ -60,7 +60,7 @@ func (s *Server) sendKeys(w http.ResponseWriter, r *http.Request, q rules.KeysQu
 	if r.Header.Get(HeaderConfirmDeletes) != "" && q.Cursor == "" {
 		// The client deletes the keys one by one, so only this list shows that the deletes belong together.
 		auditlog.Record(s.Logger, top.SenderOf(r.Context()), auditlog.DeletePrefix,
-			auditlog.Prefix(string(q.Prefix)), "database", q.Database, "collections", q.Collections)
+			auditlog.Prefix(string(q.Prefix)), "database", q.Database.Number(), "collections", q.Collections)
 	}
 	page, result, err := rules.ListKeys(r.Context(), s.Backend, q)
 	switch {

@@ -44,14 +44,14 @@ func flushDB(c *call, args [][]byte) {
 // awaitFlush waits for a flush that begins after the call.
 func (c *call) awaitFlush() {
 	logger, from := c.session.server.Logger, c.observed.sender
-	auditlog.Record(logger, from, auditlog.Flush, "database", c.database)
+	auditlog.Record(logger, from, auditlog.Flush, "database", c.database.Number())
 	queue := &c.session.server.flushes[c.database]
 	backend := c.newObservedBackend()
 	err := queue.share(func() error { return c.flush(context.WithoutCancel(c.session.ctx), backend) })
 	if err == nil {
-		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Done, "", "database", c.database)
+		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Done, "", "database", c.database.Number())
 	} else {
-		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Unknown, err.Error(), "database", c.database)
+		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Unknown, err.Error(), "database", c.database.Number())
 		c.failWith(clientop.OpGuardedList, contract.CodeTimeout, fmt.Sprintf("ERR FLUSHDB has not deleted all keys (%v); send it again", err))
 	}
 	if copies := queue.copies.Load(); copies > 0 {

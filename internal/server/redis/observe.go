@@ -202,5 +202,5 @@ func (c *call) endObserving() {
 // logDone logs a call with the level debug. It leaves out the other arguments and the reply, which may have values.
 func (c *call) logDone() {
 	c.session.server.Logger.Debug("request done", slog.String("command", c.command.Name), rules.KeyAttr(c.key),
-		slog.Int("database", int(c.database)), slog.Bool("failed", c.failure != ""), slog.Duration("took", c.observed.took))
+		slog.Int("database", int(c.database.Number())), slog.Bool("failed", c.failure != ""), slog.Duration("took", c.observed.took))
 }

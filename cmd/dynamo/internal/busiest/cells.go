@@ -67,7 +67,7 @@ func keyCell(k *top.Key) cell {
 	case "":
 		return none()
 	case top.KindGuarded:
-		c.text += fmt.Sprintf(" (guarded, db %d)", k.Database)
+		c.text += fmt.Sprintf(" (guarded, db %d)", k.Database.Number())
 	case top.KindCollection:
 		c.text += " (rows)"
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/server/top"
 )
@@ -19,7 +20,7 @@ func example() *top.Report {
 	key := top.Key{Kind: top.KindKey, Text: "a\x1b[2J\n"}
 	client := top.Client{Interface: top.Redis, Address: "10.0.0.7", User: "shop", Name: "\u202e"}
 	load := top.Load{Requests: 60_000, Bytes: 3 << 30, Size: 3_600_000}
-	hidden := top.Key{Kind: top.KindGuarded, Database: 2, Hidden: true}
+	hidden := top.Key{Kind: top.KindGuarded, Database: kvstore.GuardedZero, Hidden: true}
 	clients := slices.Repeat([]top.BusyClient{{Client: client, Load: load}}, 10)
 	return &top.Report{
 		Seconds: 60, Requests: 120_000, Bytes: 4 << 30,
@@ -51,7 +52,7 @@ KEYS BY REQUESTS       REQUESTS       BYTES        SIZE  KEY
 ██████······  50.0%      60,000     3.0 GiB     3.4 MiB  a\x1b[2J\n
 
 KEYS BY BYTES          REQUESTS       BYTES        SIZE  KEY
-█████████···  75.0%      60,000     3.0 GiB     3.4 MiB  (hidden) (guarded, db 2)
+█████████···  75.0%      60,000     3.0 GiB     3.4 MiB  (hidden) (guarded, db 0)
 
 CLIENTS BY REQUESTS    REQUESTS       BYTES   INTERFACE  CLIENT
 ██████······  50.0%      60,000     3.0 GiB       redis  shop@10.0.0.7 (\u202e)

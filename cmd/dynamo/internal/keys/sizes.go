@@ -156,7 +156,7 @@ func (k *keyList) sizesSummary(r *sizes.Report) string {
 
 func kindText(kind string, database kvstore.Database) string {
 	if kind == sizes.Guarded {
-		return fmt.Sprint("guarded, db ", database)
+		return fmt.Sprint("guarded, db ", database.Number())
 	}
 	return kind
 }
