@@ -37,6 +37,8 @@ func (c *contentChange) step(typ types.Type, now time.Time) (types.Step, error) 
 	case c.Part == partExpiry:
 		return types.Step{Kind: types.StepUpdate, Update: types.ExpireUpdate(), Expires: expires}, nil
 	case c.Part == partValue && c.TTL == "":
+		// A put with a context would write the expiry of its read, and so undo a concurrent change of the TTL. Like a SET, this
+		// step also replaces a sibling that arrives after the node's read and is older than the value, because the digest lacks it.
 		return types.Step{Kind: types.StepPutKeepTTL, Value: c.Value}, nil
 	case c.Part == partValue:
 		return types.Step{Kind: types.StepPut, Value: c.Value, Expires: expires}, nil
