@@ -62,19 +62,19 @@ func (c *call) sharesDatabase() bool { return c.database == kvstore.DefaultDatab
 // awaitFlush waits for a flush that begins after the call.
 func (c *call) awaitFlush() {
 	logger, from := c.session.server.Logger, c.observed.sender
-	auditlog.Record(logger, from, auditlog.Flush, "database", c.database)
+	auditlog.Record(logger, from, auditlog.Flush, "database", c.database.Number())
 	queue := &c.session.server.flushes[c.database]
 	backend := c.newObservedBackend()
 	err := queue.share(func() error { return c.flush(context.WithoutCancel(c.session.ctx), backend) })
 	switch {
 	case err == nil:
-		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Done, "", "database", c.database)
+		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Done, "", "database", c.database.Number())
 	case errors.Is(err, errOtherValues):
-		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Done, err.Error(), "database", c.database)
+		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Done, err.Error(), "database", c.database.Number())
 		c.countRefusal(c.command.Name, refusal.Flush) // frameworks ignore the reply, so the operator must hear of it
 		c.fail(refusal.Loud + " " + err.Error())
 	default:
-		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Unknown, err.Error(), "database", c.database)
+		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Unknown, err.Error(), "database", c.database.Number())
 		c.failWith(clientop.OpGuardedList, contract.CodeTimeout, fmt.Sprintf("ERR FLUSHDB has not deleted all keys (%v); send it again", err))
 	}
 	if copies := queue.copies.Load(); copies > 0 {
