@@ -83,6 +83,9 @@ func (b *blockedKey) patience(large bool) time.Duration {
 
 // needsValue reports whether a proposal that a round has handled cannot be answered while the key is held.
 func (p *proposal) needsValue() bool {
+	if p.Step != nil && p.Step.Verifies {
+		return false // the hold has changed the stamp
+	}
 	return p.onlyReads() || p.Step == nil && (p.code == keystate.CodeHeld || p.code == contract.CodeConditionFailed)
 }
 
@@ -102,7 +105,7 @@ func (b *blockedKey) waitForHold(now core.Now, p *proposal, h *keystate.Hold, ag
 		b.holder = h.ID
 		b.heldSince = now.Mono - age
 	}
-	if b.deciding || now.Mono < b.heldSince+b.patience(h.Large) {
+	if b.deciding || now.Mono < b.heldSince+b.patience(h.Large)+h.Patience {
 		return
 	}
 	b.deciding = true
@@ -136,7 +139,7 @@ func (m *Machine) waitsForReservation(now core.Now, p *proposal) bool {
 func (b *blockedKey) reserve(now core.Now, read *clientop.GuardedStep) {
 	b.reservedBy = read
 	b.noteReserver(read.ID)
-	b.writesFrom = now.Mono + b.patience(read.Large)
+	b.writesFrom = now.Mono + b.patience(read.Large) + read.Patience
 	// Other attempts wait for the whole turn. If turns overlapped, their holds would make each other lose again and again.
 	b.reservedUntil = b.writesFrom + (tripsPerTurn-tripsPerRequest)*b.m.view.LongestTrip()
 	if b.list.leave(read.ID) {
@@ -153,7 +156,7 @@ func (b *blockedKey) noteReserver(attempt uint64) {
 // breaksReservation reports whether a proposal is the hold or commit of an attempt that has read the key without a reservation, before
 // another attempt has reserved it.
 func (pr *proposerRole) breaksReservation(now core.Now, p *proposal) bool {
-	if p.Write == nil || p.Step == nil {
+	if p.Write == nil || p.Step == nil || p.Step.Installs {
 		return false
 	}
 	// An attempt that has only lost its reservation may go on. Otherwise two attempts could take it from each other for ever.

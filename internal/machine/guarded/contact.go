@@ -29,6 +29,7 @@ type contact struct {
 	avoided    time.Duration // Mono until which requests ask other nodes first
 	graceUntil time.Duration // Mono until which it may answer the ping while the nodes handle large values
 	late       bool          // a read has waited for it in vain, and it has not answered since
+	shards     int           // of its latest process that has answered a ReadMany; 0: not known
 	full       bool          // its latest answer about its disk says that it has no space
 
 	// clock limits forwarded writes, and voterClock short rounds. A vote waits for the disk, so it can show much too early a time.

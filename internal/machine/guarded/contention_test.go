@@ -132,7 +132,7 @@ func TestWaitingRequestReturnsToTheFirstOwner(t *testing.T) {
 	c.beginLarge(incrementAll).before(clientop.CommitStep)
 	owners := slices.Clone(c.nodes["a"].ownersOf(0))
 	c.judge("d", "abc", core.Alive)
-	c.at("x").submit("d", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}})
+	c.at("x").submit("d", forwardedRead(nil))
 	c.Queue = nil // so d asks the second owner
 	c.run("abcd", avoidFor+2*peerTimeout)
 	for _, owner := range owners[:2] {

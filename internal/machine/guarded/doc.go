@@ -12,6 +12,9 @@
 //	voting.go       the round counts the votes, and tries again
 //	execute.go      it applies the requests to the state that it has found
 //	read.go         a read asks only a majority, and begins at any owner
+//	readmany.go     the reads of one drain share their messages
+//	answermany.go   an owner answers these messages
+//	pause.go        writes wait briefly for an attempt that reads many keys
 //	short.go        a write at the first owner asks both questions at once
 //	failed.go       a write that has failed stays failed
 //	large.go        requests and rounds wait for the transfer of a large value

@@ -141,7 +141,7 @@ func (r *rounds) succeed(now core.Now, value *clientop.GuardedValue, out *core.O
 	m := r.m
 	m.counters.Rounds++
 	for _, p := range r.running {
-		if r.next.Hold != nil && p.tentative {
+		if r.next.Hold != nil && p.tentative && p.needsValue() {
 			m.passOn(now, p, out)
 			continue
 		}
@@ -169,13 +169,11 @@ func (r *rounds) succeed(now core.Now, value *clientop.GuardedValue, out *core.O
 func (r *rounds) resultOf(p *proposal, value *clientop.GuardedValue) core.Proposed {
 	a := core.Proposed{Code: p.code, Value: value.Within(p.Allowance), Delay: r.m.delayFor(p)}
 	switch reads := p.Write == nil && !p.Step.CleansUp(); {
-	case reads && p.Step != nil && !p.Step.AnySize && len(a.Value.Data) > clientop.MaxTransactionBytes:
+	case reads && p.Step != nil && !p.Step.AnySize && len(a.Value.Data) > clientop.MaxStepBytes:
 		// A transaction reads hundreds of keys at a time, whose values could exhaust the memory of its node.
 		return core.Proposed{Code: contract.CodeSetTooLarge}
-	case reads && value.Exists():
-		a.Code = contract.CodeOK
 	case reads:
-		a.Code = contract.CodeNotFound
+		a.Code = codeOfRead(value)
 	case p.code != contract.CodeConditionFailed:
 		a.Value = clientop.GuardedValue{Version: p.version, Time: value.Time}
 	case p.Step != nil:
@@ -190,6 +188,13 @@ func (r *rounds) resultOf(p *proposal, value *clientop.GuardedValue) core.Propos
 		a.Value.Stamp = noStamp
 	}
 	return a
+}
+
+func codeOfRead(v *clientop.GuardedValue) contract.Code {
+	if v.Exists() {
+		return contract.CodeOK
+	}
+	return contract.CodeNotFound
 }
 
 // fail answers all running and waiting proposals with an error code.

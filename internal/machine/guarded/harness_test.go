@@ -39,6 +39,8 @@ type cluster struct {
 
 	database kvstore.Database // of the next requests
 	limits   core.CacheLimits // from the next restart on
+	format   core.Format      // that the next transactions use
+	readOnly bool             // their scripts cannot write
 	caches   bool             // the nodes keep all records in memory, from the next restart on
 }
 
@@ -91,7 +93,7 @@ func (n *node) CanSpare(bytes int) bool { return bytes <= 0 || !n.reserveUsed &&
 
 func newCluster(t *testing.T, owners string) *cluster {
 	t.Helper()
-	c := &cluster{t: t, nodes: map[id.Node]*node{}, key: "k", database: 1}
+	c := &cluster{t: t, nodes: map[id.Node]*node{}, key: "k", database: 1, format: core.FormatNewest}
 	c.Cluster = coretest.NewCluster(t, time.Second, c.receive)
 	layouts := core.LayoutState{Live: c.group(owners).Layouts, Phase: core.PhaseDone}
 	for _, name := range each(names) {
@@ -319,4 +321,9 @@ func (c *cluster) read(nodes string) string {
 		return string(r.Guarded.Data)
 	}
 	return r.Code.String()
+}
+
+// forwardedRead returns a read that shares no question, so that a proposer gets it. step may be nil.
+func forwardedRead(step *clientop.GuardedStep) *clientop.Request {
+	return &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{Step: step}, ExpectedBytes: clientop.SmallReadBytes + 1}
 }

@@ -197,7 +197,7 @@ func TestLosingCreateDoesNotWriteALargeValueAgain(t *testing.T) {
 }
 
 func TestTransactionGetsNoValueAboveItsLimit(t *testing.T) {
-	for size, want := range map[int]contract.Code{clientop.MaxTransactionBytes: contract.CodeOK, clientop.MaxTransactionBytes + 1: contract.CodeSetTooLarge} {
+	for size, want := range map[int]contract.Code{clientop.MaxStepBytes: contract.CodeOK, clientop.MaxStepBytes + 1: contract.CodeSetTooLarge} {
 		c := newCluster(t, "abc")
 		c.set("abc", value(strings.Repeat("v", size)))
 		c.trust("d")

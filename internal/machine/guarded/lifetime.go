@@ -85,12 +85,17 @@ func (r *rounds) mayExpire(now core.Now) bool {
 
 // result returns the next value for clients, with its time left.
 func (r *rounds) result(now core.Now) clientop.GuardedValue {
-	v := r.next.Value
-	switch _, age := r.ages(); {
+	_, age := r.ages()
+	return withTimeLeft(r.next.Value, age, now.Wall)
+}
+
+// withTimeLeft returns a stored value for clients. age is the highest one in a majority.
+func withTimeLeft(v clientop.GuardedValue, age, wall time.Duration) clientop.GuardedValue {
+	switch {
 	case v.TTL != 0:
 		v.Left = max(1, v.TTL-age)
 	case v.Expires != 0:
-		v.Left = max(1, time.Duration(v.Expires)-now.Wall)
+		v.Left = max(1, time.Duration(v.Expires)-wall)
 	}
 	v.TTL = 0
 	return v

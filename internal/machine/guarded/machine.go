@@ -86,6 +86,8 @@ type Machine struct {
 	contacts  map[id.Node]*contact
 	busyUntil time.Duration // Mono; see noteBusy
 
+	sharedReads sharedReads
+
 	clientRole
 	proposerRole
 	ownerRole
@@ -123,6 +125,7 @@ func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
 	before := m.view
 	m.view = v
 	m.sender.SetView(v)
+	m.sharedReads.reset()
 	if m.lostAcceptedUntil == 0 { // the previous process has ended before this first view
 		m.lostAcceptedUntil = now.Mono + maxAcceptTime + maxAcceptTime/remoteclock.Drift
 	}
@@ -166,6 +169,8 @@ func (m *Machine) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 		m.proposeFor(now, e, q, out)
 	case *core.Prepare:
 		m.prepare(now, e, q, out)
+	case *core.ReadMany:
+		m.answerMany(now, e, q, out)
 	case *core.Accept:
 		m.accept(now, e, q, out)
 	case *core.Erase:
@@ -291,6 +296,7 @@ func (m *Machine) ProposesForPeers() bool { return m.forPeers > 0 }
 
 // EndBatch ends a drain.
 func (m *Machine) EndBatch() {
+	m.sharedReads.reset()
 	m.records.batch++
 	m.trees.EndBatch()
 }
@@ -380,6 +386,8 @@ func (m *Machine) clockCode(now core.Now) contract.Code {
 	}
 	return contract.CodeOK
 }
+
+func (m *Machine) hasRightClock(now core.Now) bool { return m.clockCode(now) == contract.CodeOK }
 
 func (m *Machine) send(req core.ReqID, to id.Node, p ring.Partition, deadline time.Duration, message core.Message, out *core.Out) {
 	m.sendFor(core.TrafficBackground, req, to, p, deadline, message, out)

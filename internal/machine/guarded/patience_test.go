@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -24,7 +23,7 @@ func slowCluster(t *testing.T) (c *cluster, others string) {
 // readAfter reads at d, and delivers the messages after a delay.
 func (c *cluster) readAfter(delay time.Duration) {
 	c.t.Helper()
-	r := c.submit("d", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}})
+	r := c.submit("d", forwardedRead(nil))
 	c.Now += delay
 	if c.Deliver(among("abcd")); !r.won() {
 		c.t.Fatalf("a read has ended with %v", r.Code)
@@ -34,7 +33,7 @@ func (c *cluster) readAfter(delay time.Duration) {
 // wantPause checks for how long a read at d waits if only some nodes answer.
 func (c *cluster) wantPause(nodes string, limit time.Duration) {
 	c.t.Helper()
-	r := c.submit("d", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}})
+	r := c.submit("d", forwardedRead(nil))
 	if c.run("d"+nodes, limit); !r.won() {
 		c.t.Errorf("the read has the code %v after %v", r.Code, limit)
 	}
@@ -61,7 +60,7 @@ func TestRareSlowRequestsKeepTheLongPatience(t *testing.T) {
 		c.Now += 3 * time.Second
 		c.readAfter(maxPatience / 2)
 	}
-	c.submit("d", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}})
+	c.submit("d", forwardedRead(nil))
 	if c.run("d", maxPatience/2); c.nodes["d"].counters.Repeated > 0 {
 		t.Error("a request has asked the next owner within the usual time")
 	}
@@ -69,7 +68,7 @@ func TestRareSlowRequestsKeepTheLongPatience(t *testing.T) {
 
 func TestRequestsLeaveASilentProposer(t *testing.T) {
 	c, others := slowCluster(t)
-	c.submit("d", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}})
+	c.submit("d", forwardedRead(nil))
 	c.run("d"+others, maxPatience*9/10)
 	// The first read pings the proposer after maxPatience.
 	c.wantPause(others, maxPatience/10+peerTimeout+minPatience)

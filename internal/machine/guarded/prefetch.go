@@ -16,6 +16,12 @@ func (m *Machine) PrefetchFor(e *core.Envelope) core.Prefetch {
 		if !q.OnlyUse {
 			return m.prefetchRecords(e.Partition, q.Key)
 		}
+	case *core.ReadMany:
+		keys := make([]kvstore.GuardedKey, len(q.Keys))
+		for i := range q.Keys {
+			keys[i] = q.Keys[i].Key
+		}
+		return m.prefetchRecords(e.Partition, keys...)
 	case *core.Accept:
 		return m.prefetchRecords(e.Partition, q.Key)
 	case *core.Erase:

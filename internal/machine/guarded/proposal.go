@@ -20,6 +20,7 @@ type proposerRole struct {
 	rounds    map[string]*rounds             // by store key
 	turns     map[string]*turn               // by store key
 	blocked   map[string]*blockedKey         // by store key
+	pauses    []*pause                       // the oldest first
 	promises  map[ring.Partition]core.Ballot // the highest ones of the present guard that owners have reported, or short rounds have used
 	memory    *admission.ByteLimiter[*rounds]
 	usualRead time.Duration // for how long the questions of reads have waited lately
@@ -68,7 +69,7 @@ func (p *proposal) onlyReads() bool { return p.Write == nil && !p.isBackground()
 func (p *proposal) isPlainWrite() bool { return p.Write != nil && p.Step == nil }
 
 func (p *proposal) endsHold() bool {
-	return p.Step.Is(clientop.InstallStep) || p.Step.Is(clientop.ReleaseStep)
+	return p.Step.Is(clientop.InstallStep) || p.Step.Is(clientop.ReleaseStep) || p.Step != nil && p.Step.Installs
 }
 
 // proposeFor takes the proposal of a peer.
@@ -98,16 +99,21 @@ func (m *Machine) propose(now core.Now, p *proposal, out *core.Out) {
 		m.answer(now, p, core.Proposed{Code: code}, out)
 		return
 	}
-	if p.arrived = now.Mono; m.holds(now, p) {
+	if p.arrived = now.Mono; m.holds(now, p) || m.waitsForPause(p) {
 		return
 	}
+	m.addToRound(now, p, out)
+}
+
+// addToRound is propose for a proposal that need not wait any longer.
+func (m *Machine) addToRound(now core.Now, p *proposal, out *core.Out) {
 	r := m.rounds[string(p.Key.Data())]
 	if r != nil {
 		r.waiting = append(append(r.waiting, m.release(p)...), p)
 		r.noteTransfer(now, p, out)
 		return
 	}
-	r = &rounds{m: m, key: p.Key, waiting: append(m.release(p), p), partition: m.view.Guard.At(p.Key.Position())}
+	r = &rounds{m: m, key: p.Key, waiting: append(m.release(p), p), partition: m.partitionOf(p.Key)}
 	m.rounds[string(p.Key.Data())] = r
 	r.begin(now, true, out)
 }

@@ -49,8 +49,7 @@ func (r *request) begin(now core.Now, out *core.Out) {
 	if r.Background {
 		r.traffic = core.TrafficBackground
 	}
-	r.m.start(r)
-	r.askNext(now, out)
+	r.shareOrAsk(now, out)
 }
 
 // admitNext begins or refuses the first waiting request, if the limiter allows it, and reports whether it did.

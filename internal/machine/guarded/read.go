@@ -10,7 +10,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -67,7 +69,17 @@ func (r *rounds) spareDelay() time.Duration {
 		// The chosen owners need some time to load the record, and a spare one would load it too.
 		return minPatience
 	}
-	return min(max(spareFactor*r.m.usualRead, minSpareDelay), minPatience)
+	return r.m.readPatience()
+}
+
+// readPatience is spareDelay for small values.
+func (pr *proposerRole) readPatience() time.Duration {
+	return min(max(spareFactor*pr.usualRead, minSpareDelay), minPatience)
+}
+
+// noteReadTime notes for how long a question has waited.
+func (pr *proposerRole) noteReadTime(took time.Duration) {
+	pr.usualRead += (min(took, minPatience) - pr.usualRead) / 16
 }
 
 // looksUnsettled reports whether this node's record shows that a single question will probably not answer a read.
@@ -157,7 +169,7 @@ func (r *rounds) askSpares(now core.Now, out *core.Out) {
 // endRead answers the reads if a majority has the same state and no round is under way. Otherwise a whole round follows.
 func (r *rounds) endRead(now core.Now, out *core.Out) {
 	invariant.Check(!slices.ContainsFunc(r.running, func(p *proposal) bool { return p.Write != nil }), "a single question answers only reads")
-	r.m.usualRead += (min(now.Mono-r.asked, minPatience) - r.m.usualRead) / 16
+	r.m.noteReadTime(now.Mono - r.asked)
 	if !r.isSettled() {
 		// The newest state may be undecided. If this read showed it, the next one could ask other owners, and show
 		// the older state again.
@@ -180,14 +192,18 @@ func (r *rounds) endRead(now core.Now, out *core.Out) {
 // reportUse tells the owners that a read has not asked about the use of a cache's value. They would evict the hottest keys otherwise.
 func (r *rounds) reportUse(now core.Now, out *core.Out) {
 	m := r.m
-	if r.question.Peeks || !r.next.Value.Exists() || m.evictorOf(r.key.Database()) == nil {
+	if r.question.Peeks || !r.next.Value.Exists() || m.view.Guard == nil || m.evictorOf(r.key.Database()) == nil {
 		return
 	}
 	for _, v := range r.voters {
 		if v.answer == spare {
-			m.send(r.id, v.node, r.partition, now.Mono+peercall.AnswerTime, &core.Prepare{Guard: r.guard.Name, Key: r.key, OnlyUse: true}, out)
+			m.sendUse(now, v.node, r.partition, r.key, out)
 		}
 	}
+}
+
+func (m *Machine) sendUse(now core.Now, to id.Node, p ring.Partition, key kvstore.GuardedKey, out *core.Out) {
+	m.send(m.sender.NewWideID(), to, p, now.Mono+peercall.AnswerTime, &core.Prepare{Guard: m.view.Guard.Name, Key: key, OnlyUse: true}, out)
 }
 
 // passOnTentative passes the tentative reads on to the key's proposer, and reports whether there were any. A round of this node

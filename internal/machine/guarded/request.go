@@ -76,6 +76,7 @@ type request struct {
 	// checks says that the request is a create that only reads its key so far; see probablyLoses.
 	checks bool
 
+	shared   sharedRead
 	transfer transfer // at the node asked last
 
 	needsClock *contact // the node asked last, while the write waits for its clock
@@ -114,6 +115,8 @@ func (m *Machine) Submit(now core.Now, q *clientop.Request, out *core.Out) {
 		m.finish(q, clientop.NotExecuted(contract.CodeTimeout), out)
 	case q.Op == clientop.OpGuardedList:
 		m.list(now, q, out)
+	case q.Guarded.Resumes:
+		m.resumeAtProposer(now, q, out)
 	case q.Guarded.MayGuess && m.answerWithGuess(now, q, out):
 	default:
 		r := &request{
@@ -450,11 +453,16 @@ func (r *request) wake(now core.Now, out *core.Out) {
 // end ends a request that has begun, and answers the client. value is nil if there is no result.
 func (r *request) end(now core.Now, code contract.Code, value *clientop.GuardedValue, out *core.Out) {
 	invariant.Check(r.id != 0, "a request ends once")
+	r.m.end(&r.ticket)
+	r.finish(now, code, value, out)
+}
+
+// finish is end for a request without a ticket.
+func (r *request) finish(now core.Now, code contract.Code, value *clientop.GuardedValue, out *core.Out) {
 	traffic := r.m.limiter.Finished(now.Mono, r.Connection, now.Mono-r.began, r.target(value))
 	if !r.Background {
 		r.m.config.Served.Add(traffic)
 	}
-	r.m.end(&r.ticket)
 	r.answer(code, value, out)
 }
 

@@ -190,7 +190,7 @@ func (s *sweep) isDue(now core.Now, key kvstore.GuardedKey, r *keystate.Record, 
 	case len(found.Receipts) > 0: // the record of a busy key never gets old
 		return age >= turn
 	case found.Hold != nil:
-		return s.m.holdAge(now, key, found.Hold.ID, age) >= oldHold+turn
+		return s.m.holdAge(now, key, found.Hold.ID, age) >= oldHold+found.Hold.Patience+turn
 	case found.Value.Exists():
 		late := core.MaxClockError + turn
 		return isExpired(&found.Value, s.m.lived(now, r)-late, now.Wall-late) && (r.Ages || s.m.clockCode(now) == contract.CodeOK)

@@ -41,7 +41,7 @@ func (c *cluster) begin(source string) *transaction { return c.beginWith(source,
 
 func (c *cluster) beginWith(source string, keys ...string) *transaction {
 	c.starts++
-	limits := schedule.Limits{Timeout: time.Second, MaxBytes: 100}
+	limits := schedule.Limits{Timeout: time.Second, MaxBytes: 100, Agreed: func() core.Format { return c.format }}
 	x := &transaction{c: c, scheduler: schedule.NewScheduler(limits, rand.New(rand.NewPCG(c.starts, 0)))}
 	x.add(source, keys...)
 	x.next()
@@ -58,7 +58,7 @@ func (x *transaction) add(source string, names ...string) {
 	for _, name := range names {
 		keys = append(keys, []byte(name))
 	}
-	job := &schedule.Job{Command: s.Command(script.Call{Keys: keys}), Database: x.c.database, Done: func(r schedule.Result) { x.result = r }}
+	job := &schedule.Job{Command: s.Command(script.Call{Keys: keys, ReadOnly: x.c.readOnly}), Database: x.c.database, Done: func(r schedule.Result) { x.result = r }}
 	x.attempts = append(x.attempts, x.scheduler.Add(job)...)
 }
 
@@ -169,12 +169,8 @@ func missingWithoutStamp(t *testing.T) string {
 // x is deleted, and y is then seen missing, just before the commit of a transaction that copies x to y.
 func readKeysNotHeld(t *testing.T) string {
 	c := newCluster(t, "abc")
-	c.at("x").set("abc", value("1"))
-	copying := c.begin(copyXToY).before(clientop.CommitStep)
-	c.at("x").set("abc", clientop.GuardedValue{})
-	early := c.mustHave(missing, missing)
-	copying.finish()
-	return cmp.Or(early, c.mustHave(missing, missing))
+	c.format = core.FormatManyKeys - 1 // so it verifies no key, as after a loss
+	return deleteSourceBefore(c, clientop.CommitStep)
 }
 
 // commitAfterAbort lets a read abort a transaction, whose commit arrives some time later.

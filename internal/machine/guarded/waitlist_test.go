@@ -86,7 +86,7 @@ func TestTransactionsReturnToAnAvoidedOwner(t *testing.T) {
 	owners := slices.Clone(c.nodes["d"].ownersOf(0))
 	c.nodes["d"].contact(owners[0]).avoided = c.Now + avoidFor
 	for _, step := range []*clientop.GuardedStep{{Kind: clientop.WaitStep}, nil} {
-		c.submit("d", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{Step: step}})
+		c.submit("d", forwardedRead(step))
 	}
 	if got := c.forwardedTo(); !slices.Equal(got, owners[:2]) {
 		t.Errorf("a step and a plain read go to %v; want %v", got, owners[:2])
@@ -106,7 +106,7 @@ func TestRequestWaitsForANearProposerWithDistantOwners(t *testing.T) {
 			}
 		}
 	})
-	c.submit("d", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}})
+	c.submit("d", forwardedRead(nil))
 	c.Now += 2 * trip
 	c.step("d", d.Tick)
 	if got := c.forwardedTo(); len(got) != 1 {

@@ -133,6 +133,9 @@ type Guarded struct {
 	// AtAnyOwner lets a ReadStep without losses ignore the reservations of other attempts, which only the key's proposer knows. An
 	// owner then reads the key itself, as for a plain read.
 	AtAnyOwner bool
+	// Pauses asks the proposer of a ReadStep without losses to hold back new writes of the key, until a request of the same attempt
+	// has Resumes. That request reads nothing.
+	Pauses, Resumes bool
 	// ForDelete says that the caller of an OpGuardedList deletes all keys of the result, or all with FromRedis. So the list reads no
 	// key whose state is open, but includes it, with a meaningless value that has FromRedis.
 	ForDelete bool
@@ -143,9 +146,9 @@ type Guarded struct {
 	After kvstore.GuardedKey
 }
 
-// BlocksOthers reports whether other requests may wait for the transaction of a request, because it holds or reserves keys. g may be nil.
+// BlocksOthers reports whether other requests may wait for the transaction of a request, because it holds, reserves or pauses keys. g may be nil.
 func (g *Guarded) BlocksOthers(op Op) bool {
-	return g != nil && g.Step != nil && (op.IsWrite() || g.Step.Losses > 0 || g.Step.Is(WaitStep))
+	return g != nil && g.Step != nil && (op.IsWrite() || g.Step.Losses > 0 || g.Pauses || g.Step.Is(WaitStep))
 }
 
 // GuardedPage is the result of an OpGuardedList: the keys that exist, in the order of the store. It shows or omits each key

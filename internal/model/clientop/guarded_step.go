@@ -8,16 +8,28 @@ import (
 
 const (
 	// MaxTransactionKeys limits the guarded keys of a transaction.
-	MaxTransactionKeys = 1024
+	MaxTransactionKeys = 20_000
+
+	// MaxWrittenKeys limits those that it changes.
+	MaxWrittenKeys = 10_000
+
+	// LargeTransactionKeys is the number of keys above which a transaction is huge. It then needs core.FormatManyKeys, gets more time,
+	// and shares its attempt with no other.
+	LargeTransactionKeys = 1024
 
 	// SmallTransactionKeys is the number of keys above which a transaction is large. Transactions share an attempt only up to it.
 	SmallTransactionKeys = 128
 
-	// MaxTransactionBytes limits the values of all keys of a transaction together, apart from a few that it reads with AnySize.
-	MaxTransactionBytes = 4 << 20
+	// MaxStepBytes limits the value that a step reads without AnySize.
+	MaxStepBytes = 4 << 20
 
-	// MaxReceiptBytes limits the receipts that a key stores, so that its state fits into core.MaxGuardedStateBytes.
-	MaxReceiptBytes = 512 << 10
+	// MaxReceiptBytes limits one receipt, so that a state fits into core.MaxGuardedStateBytes. SharedReceiptBytes limits several
+	// receipts of a key together, and any receipt before core.FormatManyKeys.
+	MaxReceiptBytes    = 4 << 20
+	SharedReceiptBytes = 512 << 10
+
+	// MaxPatience limits GuardedStep.Patience.
+	MaxPatience = 30 * time.Second
 
 	// ReceiptOverhead is more than a receipt, or one of its keys, needs beside the bytes of the keys.
 	ReceiptOverhead = 16
@@ -37,11 +49,20 @@ type GuardedStep struct {
 	Stamp uint64
 	// Writes says that the key gets the value of the request's GuardedWrite. Otherwise the transaction has only read it.
 	Writes bool
-	// Large says that the attempt has more than SmallTransactionKeys, or a value above MaxTransactionBytes. Other requests then wait
+	// Large says that the attempt has more than SmallTransactionKeys, or a value above MaxStepBytes. Other requests then wait
 	// longer for it.
 	Large bool
-	// AnySize lets a ReadStep or WaitStep get a value above MaxTransactionBytes.
+	// AnySize lets a ReadStep or WaitStep get a value above MaxStepBytes.
 	AnySize bool
+	// Patience is for how much longer other requests wait for a hold or reservation of a huge attempt, in whole milliseconds.
+	Patience time.Duration
+
+	// Passive says that the attempt of a ReadStep will not write the key, so the read need not wait for other readers.
+	Passive bool
+	// Verifies says that a ReadStep only compares the stamp. A hold has changed that, so the read does not wait for its end.
+	Verifies bool
+	// Installs says that the attempt of a CommitStep holds the key. That hold is the condition, and has the value.
+	Installs bool
 
 	// The other keys are in the same database.
 	Last      kvstore.Key   // of HoldStep: the key whose write is the commit
@@ -57,12 +78,12 @@ type StepKind uint8
 
 // The kinds of steps. ReadStep and WaitStep are an OpGuardedGet, and the others are an OpGuardedWrite. After contract.CodeConditionFailed,
 // their result has at most the stamp. A ReadStep without losses gets that code if other attempts compete for the key.
-// Without AnySize, a ReadStep or WaitStep gets contract.CodeSetTooLarge instead of a value above MaxTransactionBytes.
+// Without AnySize, a ReadStep or WaitStep gets contract.CodeSetTooLarge instead of a value above MaxStepBytes.
 const (
 	ReadStep        StepKind = iota // reads the key with its stamp
 	HoldStep                        // keeps all other requests from the key
 	CommitStep                      // writes the last key, with a receipt for the held ones
-	DecideStep                      // succeeds if the last key has the receipt; otherwise the commit can no longer succeed
+	DecideStep                      // succeeds if the last key has the receipt; otherwise it keeps the commit from succeeding
 	InstallStep                     // ends the hold of a committed attempt, and writes its value
 	ReleaseStep                     // ends the hold of an attempt that will never commit
 	DropReceiptStep                 // drops the receipt

@@ -21,6 +21,10 @@ const (
 
 	// FormatFromRedis is the format from which the values of database 1 record whether a Redis client has written them.
 	FormatFromRedis Format = 23
+
+	// FormatManyKeys is the format from which reads of guarded keys share messages, a transaction verifies the keys that it has only read,
+	// and it can have more than clientop.LargeTransactionKeys.
+	FormatManyKeys Format = 23
 )
 
 // FormatRedisClients is the format from which nodes tell each other about their Redis subscribers and connections.

@@ -24,7 +24,7 @@ func (b Ballot) Guard() uint64 { return uint64(b >> ballotBits) }
 
 // MaxGuardedStateBytes limits the encoded state of a guarded key: its value and that of a hold, the outcomes of recent writes, and
 // receipts.
-const MaxGuardedStateBytes = 2*clientop.MaxGuardedBytes + 2<<20
+const MaxGuardedStateBytes = 2*clientop.MaxGuardedBytes + clientop.MaxReceiptBytes + 2<<20
 
 // The messages about guarded keys. Package guarded encodes each State. Guard is the name of the sender's decision.Guard: a
 // receiver with another one refuses the request, as RefusedStale or RefusedBehind. Disk is the Member.Acceptor of the node

@@ -168,7 +168,7 @@ func TestCommandsWithSeveralKeysAreAtomic(t *testing.T) {
 }
 
 func TestCommandsWithTooManyKeysRunInBlocks(t *testing.T) {
-	const n = clientop.MaxTransactionKeys + 1
+	const n = clientop.LargeTransactionKeys + 1
 	withStore(t, nil, func(s *faultyStore) {
 		keys := strings.Join(each("%d", 1, n), " ")
 		s.pipe([]string{"MSET " + strings.Join(each("%[1]d v%[1]d", 1, n), " "), "MGET " + keys, "DEL " + keys, "EXISTS " + keys},
@@ -182,7 +182,7 @@ func TestCommandsWithTooManyKeysRunInBlocks(t *testing.T) {
 func TestCommandsWithTooLargeValuesAreDivided(t *testing.T) {
 	const n = 20
 	withStore(t, nil, func(s *faultyStore) {
-		s.fill(n, clientop.MaxTransactionBytes/(n-1))
+		s.fill(n, clientop.MaxStepBytes/(n-1))
 		keys := strings.Join(each("%d", 1, n), " ")
 		s.pipe([]string{"MGET " + keys, "EXISTS " + keys, "DEL " + keys, "GET 1"},
 			slices.Concat([]string{fmt.Sprint("*", n)}, times(n, "vvv"), times(2, fmt.Sprint(":", n)), []string{"$-1"})...)

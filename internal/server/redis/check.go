@@ -210,7 +210,7 @@ func (k *Checker) follow(c *seenCommand) *seenTransaction {
 		delete(k.transactions, c.Client)
 	case began:
 		t.addKeys(c)
-		t.size += sizeOf(c.Args)
+		t.size += queuedBytes + bytesOf(c.Args)
 		return t
 	}
 	return nil

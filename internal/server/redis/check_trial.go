@@ -21,8 +21,9 @@ import (
 type trial struct {
 	env       exec.Env
 	values    exec.Values // at most clientop.MaxTransactionKeys
-	keys      [][]byte    // of values
-	published int         // bytes of all messages
+	names     int         // the bytes of their keys in a receipt
+	written   exec.KeySet
+	published int // bytes of all messages
 }
 
 // newOrdinaryTrial returns a trial for the ordinary keys of a node with the highest MaxValueBytes.
@@ -37,9 +38,9 @@ func newGuardedTrial() *trial {
 
 // largestString returns the size of the largest string that the commands have left. MaxValueBytes does not limit guarded collections.
 func (t *trial) largestString() (size int) {
-	for i := range t.values {
-		if t.values[i].Kind() == kinds.String {
-			size = max(size, len(t.values[i].Data))
+	for i := range t.values.All {
+		if t.values.All[i].Kind() == kinds.String {
+			size = max(size, len(t.values.All[i].Data))
 		}
 	}
 	return size
@@ -75,8 +76,7 @@ func (t *trial) runForEachKey(spec *exec.Spec, database kvstore.DatabaseNumber, 
 			return why
 		}
 		undo()
-		t.values = nil
-		t.keys = nil
+		t.values, t.written, t.names = exec.Values{}, exec.KeySet{}, 0
 	}
 	return refusal.None
 }
@@ -86,6 +86,11 @@ func (t *trial) runTogether(spec *exec.Spec, database kvstore.DatabaseNumber, ar
 	cmd, line := spec.ParseIn(database, args)
 	if line != "" || len(cmd.Key) == 0 { // Redis refuses wrong arguments too, and exceedsLimit finds an empty key
 		return refusal.None
+	}
+	for _, key := range cmd.Keys() {
+		if len(t.written.Keys) <= clientop.MaxWrittenKeys {
+			t.written.Add(key)
+		}
 	}
 	if !t.addKeys(cmd.Keys()) {
 		return refusal.Limit
@@ -100,15 +105,12 @@ func (t *trial) runTogether(spec *exec.Spec, database kvstore.DatabaseNumber, ar
 // addKeys gives a value to each key that has none. It returns false if one transaction cannot have all keys.
 func (t *trial) addKeys(keys [][]byte) bool {
 	for _, key := range keys {
-		switch {
-		case len(key) == 0, exec.Contains(t.keys, key): // an empty key is a placeholder of a script
-		case len(t.keys) == clientop.MaxTransactionKeys:
-			return false
-		default:
-			t.keys = append(t.keys, key)
-			t.values = append(t.values, exec.Value{Key: key})
+		if len(key) > 0 && len(t.values.All) <= clientop.MaxTransactionKeys && !t.values.UseOrAdd(key, &t.env) { // an empty key is a placeholder of a script
+			t.names += clientop.ReceiptOverhead + len(key)
 		}
 	}
-	needsReceipt := t.env.Recording == nil
-	return !needsReceipt || schedule.CheckKeys(t.keys) == ""
+	if t.env.Recording != nil {
+		return len(t.values.All) <= clientop.LargeTransactionKeys
+	}
+	return schedule.CheckKeyCount(len(t.values.All), t.names) == "" && len(t.written.Keys) <= clientop.MaxWrittenKeys
 }

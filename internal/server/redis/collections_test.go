@@ -24,8 +24,9 @@ func TestLargeCollectionsInTransactions(t *testing.T) {
 		nodes := testnode.StartCluster(t, 3, testnode.Config(3, ordinaryKeys))
 		c, other := connectGuarded(t, nodes[0]), connectGuarded(t, nodes[1])
 		c.fillHash("a", 16)
-		c.fillHash("b", 5)
-		c.fillHash("c", 5)
+		for _, key := range []string{"b", "c", "d", "e"} {
+			c.fillHash(key, 11)
+		}
 		other.play([]step{
 			{"HSET a more " + strings.Repeat("v", 2000), "-ERR a set, hash or sorted set can have at most 16 MiB…"},
 			{`EVAL "return redis.call('hincrby', KEYS[1], 'n', 1)" 1 a`, ":1"},
@@ -34,7 +35,7 @@ func TestLargeCollectionsInTransactions(t *testing.T) {
 			{"HINCRBY a n 1", "+QUEUED"},
 			{"INCR n", "+QUEUED"},
 			{"EXEC", "[:3 :2]"},
-			{"EVAL return 3 a b c", "-ERR the keys of a transaction or script can have at most 4 MiB together, apart from the two largest…"},
+			{`EVAL "for _, key in ipairs(KEYS) do redis.call('hlen', key) end" 5 a b c d e`, "-ERR the keys of a transaction or script can have at most 32 MiB together, apart from the two largest…"},
 			{"RENAME a b", "+OK"},
 		})
 		c.play([]step{{"HGET b n", `"3"`}, {"HLEN b", ":17"}, {"EXISTS a", ":0"}})

@@ -55,6 +55,7 @@ func TestFlushDeletesTheKeysOfAllPages(t *testing.T) {
 
 func TestFlushOfDatabase1WaitsForTheAgreement(t *testing.T) {
 	withOnePartition(t, func(b *stepper) {
+		b.server.Runner = runner.New(runner.Options{Backend: b, Agreed: func() core.Format { return core.FormatFromRedis - 1 }})
 		b.ask("SELECT 1", "+OK")
 		b.ask("FLUSHDB", "-UNSUPPORTED "+errWritersUnknown.Error())
 	})
@@ -67,7 +68,6 @@ func TestFlushOfDatabase1ReportsAValueThatHasChangedItsWriter(t *testing.T) {
 		"+OK":                                    {},
 	} {
 		withOnePartition(t, func(b *stepper) {
-			b.server.Runner = runner.New(runner.Options{Backend: b, Agreed: func() core.Format { return core.FormatFromRedis }})
 			b.ask("SELECT 1", "+OK")
 			b.send("FLUSHDB")
 			item := clientop.GuardedItem{Key: kvstore.NewGuardedKey(1, kvstore.NewKey("k")), Value: clientop.GuardedValue{FromRedis: true}}

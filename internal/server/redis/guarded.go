@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -83,6 +84,8 @@ func (c *call) start(cmd exec.Command, size int64) *exec.Reply {
 	switch {
 	case len(cmd.Others) >= clientop.MaxTransactionKeys:
 		c.unsupported(refusal.Limit, exec.TooManyKeys())
+	case len(cmd.Others) >= clientop.LargeTransactionKeys && c.database.IsOrdinary():
+		c.unsupported(refusal.Limit, fmt.Sprintf("ERR a script for ordinary keys can use at most %d keys; %s", clientop.LargeTransactionKeys, refusal.UseGuarded))
 	case len(cmd.Others) > 0 && c.database.IsOrdinary():
 		c.startWithOthers(cmd, size, keep)
 	case len(cmd.Others) > 0 && schedule.CheckKeys(cmd.Keys()) != "":
@@ -219,11 +222,14 @@ func (c *call) queueJob(j *schedule.Job) {
 func (c *call) reserving(op clientop.Op, apply exec.Apply) exec.Apply {
 	reserved, failed := int64(0), false
 	return func(before clientop.GuardedValue, env exec.Env) (clientop.GuardedValue, exec.Reply) {
-		others := slices.Clone(env.Values)
+		undo := func() {}
+		if env.Values != nil && op.IsWrite() {
+			undo = env.Values.Mark(exec.Env{})
+		}
 		v, reply := apply(before, env)
 		more := max(0, int64(reply.Size())-reserved)
 		if failed = failed || !c.reserve(op, more); failed {
-			copy(env.Values, others)
+			undo()
 			return before, exec.Reply{}
 		}
 		reserved += more

@@ -76,10 +76,10 @@ func TestTooLargeReceiptIsRefusedWithoutARequest(t *testing.T) {
 	withStepper(t, func(b *stepper) {
 		b.ask("SELECT 1", "+OK")
 		b.ask("MULTI", "+OK")
-		for i := range 300 {
+		for i := range 2100 {
 			b.ask(fmt.Sprintf("SET %02000d v", i), "+QUEUED")
 		}
-		b.ask("EXEC", "-ERR the names of the keys of a transaction or script can have at most 512 KiB")
+		b.ask("EXEC", "-ERR the names of the keys of a transaction or script can have at most 4 MiB")
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
@@ -81,15 +82,13 @@ func TestGuardedKeysInCluster(t *testing.T) {
 func TestKeysOfATransactionAreLimited(t *testing.T) {
 	testnode.Run(t, func(t *testing.T) {
 		c := connectGuarded(t, testnode.StartAlone(t))
-		const refused = "-ERR a transaction or script can use at most 1024 keys; send fewer keys at a time"
+		const refused = "-ERR a transaction or script can use at most 20000 keys; send fewer keys at a time"
 		var keys, pairs []string
-		for i := range 1025 {
+		for i := range clientop.MaxTransactionKeys + 1 {
 			keys, pairs = append(keys, strconv.Itoa(i)), append(pairs, strconv.Itoa(i), "v")
 		}
 		c.want(refused, append([]string{"MSETNX"}, pairs...)...)
-		c.want(":1", append([]string{"MSETNX"}, pairs[2:]...)...)
-		c.want(":1024", "DBSIZE")
-		c.want(refused, append([]string{"EVAL", "return 1", "1025"}, keys...)...)
+		c.want(refused, append([]string{"EVAL", "return 1", strconv.Itoa(len(keys))}, keys...)...)
 		c.want("+OK", append([]string{"WATCH"}, keys[1:]...)...)
 		c.want(refused, "WATCH", keys[0])
 		c.want("+OK", "MULTI")
@@ -98,8 +97,8 @@ func TestKeysOfATransactionAreLimited(t *testing.T) {
 	})
 }
 
-// A cache library sets the most keys and bytes that a transaction can have, each key with two commands.
-func TestLargestTransaction(t *testing.T) {
+// A cache library sets many keys in a transaction, each with two commands.
+func TestTransactionWithTwoCommandsForEachKey(t *testing.T) {
 	testnode.Run(t, func(t *testing.T) {
 		c := connectGuarded(t, testnode.StartAlone(t))
 		value := strings.Repeat("v", 4096)

@@ -89,9 +89,15 @@ const (
 	maxQuickJobBytes = jobBytes + 8<<10
 
 	// maxTransactionBytes limits the memory of the commands in a transaction.
-	// With guarded keys, the limit has space for exec.MaxValuesBytes, and for three commands for each key.
+	// With guarded keys, the limit has space for a value of 1 KiB and three commands for each key that a transaction can write.
 	maxTransactionBytes        = 4 << 20
-	maxGuardedTransactionBytes = 12 << 20
+	maxGuardedTransactionBytes = 32 << 20
+
+	// queuedBytes is the memory that a command in a transaction needs beside its arguments.
+	queuedBytes = 512
+
+	// maxDivisibleBytes limits the arguments with which MSET runs as one transaction.
+	maxDivisibleBytes = 12 << 20
 
 	// maxLists limits the commands that list keys at the same time, since each of them asks many nodes.
 	maxLists = 64

@@ -11,7 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 )
 
-// MGET, MSET, DEL and EXISTS with several guarded keys are transactions. Above the limits of a transaction, and with Options.Unordered,
+// MGET, MSET, DEL and EXISTS with several guarded keys are transactions. Above 1,024 keys or with large values, and with Options.Unordered,
 // they are divided into parts: one job for each key. A schedule.Pipeline runs these in blocks.
 
 // runWithManyKeys executes such a command.
@@ -20,8 +20,8 @@ func (c *call) runWithManyKeys(spec *exec.Spec, args [][]byte) {
 		c.fail(syntax.WrongArity(spec.Name))
 		return
 	}
-	fits := c.keys <= clientop.MaxTransactionKeys && schedule.CheckKeys(slices.Collect(c.command.keysIn(args))) == ""
-	if c.policy == schedule.InOrder && fits && bytesOf(args) <= maxGuardedTransactionBytes {
+	fits := c.keys <= clientop.LargeTransactionKeys && schedule.CheckKeys(slices.Collect(c.command.keysIn(args))) == ""
+	if c.policy == schedule.InOrder && fits && bytesOf(args) <= maxDivisibleBytes {
 		c.runAtomically(spec, cloneAll(args))
 		return
 	}

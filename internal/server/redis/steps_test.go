@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/expiry"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -61,7 +62,7 @@ func (w waiter) Take(r *clientop.Reply) clientop.Flusher {
 }
 
 func newRunner(b runner.Backend) *runner.Runner {
-	return runner.New(runner.Options{Backend: b, Timeout: time.Second, MaxBytes: 100})
+	return runner.New(runner.Options{Backend: b, Timeout: time.Second, MaxBytes: 100, Agreed: func() core.Format { return core.FormatNewest }})
 }
 
 func withStepper(t *testing.T, test func(b *stepper)) {

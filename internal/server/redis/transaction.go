@@ -24,7 +24,7 @@ const (
 
 // transaction has the commands that wait for EXEC.
 type transaction struct {
-	keys     [][]byte               // of the commands and of WATCH, each once
+	keys     exec.KeySet            // of the commands and of WATCH
 	database kvstore.Database       // of the keys, or else of the latest command
 	selected kvstore.DatabaseNumber // the client's number for the database of the next command, and of the connection after EXEC
 	commands []exec.Command
@@ -63,8 +63,8 @@ func (w *watch) keys() (keys [][]byte) {
 // checkInTransaction returns the error line for a command that is not allowed after MULTI, or nothing.
 func (t *session) checkInTransaction(c *call) string {
 	switch name := c.command.Name; {
-	case c.command.Has(commands.Commits) && len(t.transaction.keys) > 0:
-		c.keys, c.key, c.database = len(t.transaction.keys), kvstore.NewKey(t.transaction.keys[0]), t.transaction.database
+	case c.command.Has(commands.Commits) && len(t.transaction.keys.Keys) > 0:
+		c.keys, c.key, c.database = len(t.transaction.keys.Keys), kvstore.NewKey(t.transaction.keys.Keys[0]), t.transaction.database
 		for u := range t.transaction.uses {
 			if err := t.mayUse(u.access, c.database, kvstore.NewKey(u.key)); err != nil {
 				return refusalOf(err)
@@ -121,27 +121,27 @@ func (c *call) refuse(line string) {
 
 // add queues the command of a call.
 func (t *transaction) add(c *call, cmd exec.Command, size int64) {
-	added := slices.DeleteFunc(cmd.Keys(), func(key []byte) bool { return exec.Contains(t.keys, key) })
-	if len(t.keys) == 0 {
+	added := slices.DeleteFunc(cmd.Keys(), t.keys.Has)
+	if len(t.keys.Keys) == 0 {
 		t.database = c.database
 	}
-	switch t.size += size; {
-	case cmd.Key != nil && len(t.keys) > 0 && c.database != t.database:
+	switch t.size += size - jobBytes + queuedBytes; {
+	case cmd.Key != nil && len(t.keys.Keys) > 0 && c.database != t.database:
 		c.unsupported(refusal.InTransaction, errSecondDatabase)
-	case cmd.Key != nil && c.database.IsOrdinary() && len(t.keys)+len(added) > 1:
+	case cmd.Key != nil && c.database.IsOrdinary() && len(t.keys.Keys)+len(added) > 1:
 		c.countRefusal("multi", refusal.NeedsGuarded)
 		c.refuse(errSecondKey)
-	case len(t.keys)+len(added) > clientop.MaxTransactionKeys:
+	case len(t.keys.Keys)+len(added) > clientop.MaxTransactionKeys:
 		c.unsupported(refusal.Limit, exec.TooManyKeys())
 	case cmd.Versioned:
 		c.refuse("ERR a key gets its version after the transaction; send " + strings.ToUpper(c.command.Name) + " after EXEC")
 	case t.size > transactionLimit(t.database):
-		c.unsupported(refusal.Limit, fmt.Sprintf("ERR a transaction can have at most %d MiB, of which each command takes %d KiB and its arguments",
-			transactionLimit(t.database)>>20, jobBytes>>10))
+		c.unsupported(refusal.Limit, fmt.Sprintf("ERR a transaction can have at most %d MiB, of which each command takes %d bytes and its arguments",
+			transactionLimit(t.database)>>20, queuedBytes))
 	case !t.reserve(c.session.server.arriving):
 		c.refuse(errNoMemory.Error())
 	default:
-		t.keys = append(t.keys, added...)
+		t.keys.Keys = append(t.keys.Keys, added...)
 		for i, key := range cmd.Keys() {
 			t.uses[use{c.command.AccessTo(i), string(key)}] = true
 		}
@@ -179,7 +179,7 @@ func multi(c *call, _ [][]byte) {
 	t := c.session
 	t.transaction = &transaction{selected: t.selected, uses: map[use]bool{}}
 	if w := t.watch; w != nil {
-		t.transaction.keys, t.transaction.database = w.keys(), w.database
+		t.transaction.keys.Keys, t.transaction.database = w.keys(), w.database
 	}
 }
 

@@ -36,21 +36,17 @@ func TestUndeclaredKeysCountTowardsTheLimits(t *testing.T) {
 		c.want(":1023", "EVAL", dropTag, "0", "fits")
 		c.want(":0", "DBSIZE")
 
-		c.tag("large", 1024)
-		c.want("-ERR a transaction or script can use at most 1024 keys; send fewer keys at a time", "EVAL", dropTag, "0", "large")
-		c.want(":1025", "DBSIZE")
-
 		for script, want := range map[string]string{
-			"return redis.call('get', ('k'):rep(3000))":                                 "2048",
-			"for i = 1, 1000 do redis.call('set', ('k'):rep(2000) .. i, 1) end":         "the names of the keys",
-			"for i = 1, 7 do redis.call('set', i, ('v'):rep(1e6)) end":                  "at most 4 MiB together",
-			"local t = {} for i = 1, 2000 do t[i] = i end redis.call('del', unpack(t))": "at most 1024 keys",
+			"return redis.call('get', ('k'):rep(3000))":                         "2048",
+			"for i = 1, 2100 do redis.call('set', ('k'):rep(2000) .. i, 1) end": "the names of the keys",
+			"for i = 1, 36 do redis.call('set', i, ('v'):rep(1e6)) end":         "at most 32 MiB together",
+			"for i = 1, 20001 do redis.call('del', i) end":                      "at most 20000 keys",
 		} {
 			if got := c.do("EVAL", script, "0"); !strings.HasPrefix(got, "-ERR") || !strings.Contains(got, want) {
 				t.Errorf("%s: %.200s; want an error with %q", script, got, want)
 			}
 		}
-		c.want(":1025", "DBSIZE")
+		c.want(":0", "DBSIZE")
 	})
 }
 

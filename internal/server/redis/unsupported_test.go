@@ -98,9 +98,9 @@ func refusalCases() map[string][]string {
 		"EVAL coroutine.wrap(1) 0":                         {noScripts, "EVAL lua_library"},
 		"EVAL redis.setresp(3) 0":                          {noScripts, "EVAL lua_library"},
 
-		"EVAL return 1025" + strings.Repeat(" a", 1025): {noScripts, "EVAL limit"},
-		"EVAL " + strings.Repeat("-", 65<<10) + " 0":    {noScripts, "EVAL limit"},
-		"PUBLISH " + strings.Repeat("c", 2049) + " a":   {"PUBLISH limit"},
+		"EVAL return 20001" + strings.Repeat(" a", 20001): {noScripts, "EVAL limit"},
+		"EVAL " + strings.Repeat("-", 65<<10) + " 0":      {noScripts, "EVAL limit"},
+		"PUBLISH " + strings.Repeat("c", 2049) + " a":     {"PUBLISH limit"},
 
 		"SUBSCRIBE " + strings.Repeat("c", 2049): {"SUBSCRIBE limit"},
 		"GET " + strings.Repeat("k", 2049):       {"GET limit"},

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -16,11 +17,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
+// maxOversized is the number of values above clientop.MaxStepBytes that a job can have, if they are just above it.
+const maxOversized = 2 + exec.MaxValuesBytes/clientop.MaxStepBytes - 1
+
 // withOversized is withSteps for a cluster in which the keys that begin with "big" have oversized values. It checks
-// that no attempt gets more than two of them.
+// that no attempt gets more of them than one job can have.
 func withOversized(t *testing.T, test func(t *testing.T, l *stepLog)) {
 	t.Helper()
-	big := &clientop.GuardedValue{Type: types.Value, Version: 1, Data: make([]byte, clientop.MaxTransactionBytes+1)}
+	big := &clientop.GuardedValue{Type: types.Value, Version: 1, Data: make([]byte, clientop.MaxStepBytes+1)}
 	withSteps(t, func(t *testing.T, l *stepLog) {
 		sent := map[uint64]map[string]bool{} // by attempt
 		l.answer = func(key string, s *clientop.GuardedStep) clientop.Result {
@@ -32,7 +36,7 @@ func withOversized(t *testing.T, test func(t *testing.T, l *stepLog)) {
 			case sent[s.ID] == nil:
 				sent[s.ID] = map[string]bool{}
 			}
-			if sent[s.ID][key] = true; len(sent[s.ID]) > 2 || !s.Large {
+			if sent[s.ID][key] = true; len(sent[s.ID]) > maxOversized || !s.Large {
 				t.Errorf("an attempt reads %v; it is large: %v", sent[s.ID], s.Large)
 			}
 			return clientop.Result{Code: contract.CodeOK, Guarded: big}
@@ -41,11 +45,10 @@ func withOversized(t *testing.T, test func(t *testing.T, l *stepLog)) {
 	})
 }
 
-func TestJobHasUpToTwoOversizedValues(t *testing.T) {
+func TestOversizedValuesOfAJobAreLimited(t *testing.T) {
 	many := strings.Join(numbered("k%d", 2*schedule.MaxStepsAtOnce), " ")
-	refused := map[string]bool{
-		"a b": false, "a big1": false, "a big1 big2": false, "a big1 big2 big3": true, "big4 big5 " + many: false, "big4 big5 big6 " + many: true,
-	}
+	most := strings.Join(numbered("big%d", maxOversized), " ")
+	refused := map[string]bool{"a b": false, "a big1": false, "a " + most: false, "a bigger " + most: true, "big big4 " + many: false, "big " + most + " " + many: true}
 	withOversized(t, func(t *testing.T, l *stepLog) {
 		for keys := range refused {
 			l.add("strlen", keys)
@@ -67,7 +70,7 @@ func TestJobsWithManyOversizedValuesKeepTheirOrder(t *testing.T) {
 			t.Errorf("the jobs end in the order %q", l.ended)
 		}
 		for _, keys := range jobs[1:8] {
-			if r := l.results[keys]; len(r.Reply.Items) != 2 || r.Reply.Items[1].Number != clientop.MaxTransactionBytes+1 {
+			if r := l.results[keys]; len(r.Reply.Items) != 2 || r.Reply.Items[1].Number != clientop.MaxStepBytes+1 {
 				t.Errorf("the job for %s ends with %v, %+v", keys, r.Code, r.Reply)
 			}
 		}
@@ -107,7 +110,7 @@ func TestPreviewFindsOversizedValues(t *testing.T) {
 		l.runScripts(t, source, calls)
 		for i := range calls {
 			r := l.results[strconv.Itoa(i)]
-			hasRead := r.Reply.Number == clientop.MaxTransactionBytes+1
+			hasRead := r.Reply.Number == clientop.MaxStepBytes+1
 			if r.Code != contract.CodeOK || r.Reply.Aborts || !hasRead {
 				t.Errorf("call %d ends with %v, %d and %q", i, r.Code, r.Reply.Number, r.Reply.Data)
 			}
@@ -166,7 +169,7 @@ func TestValuesAreFetchedOnlyIfNeeded(t *testing.T) {
 		{"persist", "a", 2, false}, // it changes nothing, so a read follows its guess
 		{"strlen", "a b", 2, false},
 		{"strlen", many, 0, true},
-		{"del", many, 0, true},
+		{"del", many, 0, false},
 	} {
 		withMegabytes(t, func(t *testing.T, l *stepLog, f *fetches) {
 			l.run(c.command, c.keys)

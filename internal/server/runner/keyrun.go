@@ -110,7 +110,7 @@ func (k *keyRun) run() {
 			kept.release() // the new value replaces the kept one
 		}
 		result := clientop.NotExecuted(contract.CodeOverloaded)
-		if left, ok := kept.reserve(timeout, request); ok {
+		if left, ok := kept.reserve(timeout, false, request); ok {
 			result = k.runner.do(request, left)
 		}
 		if pause := k.finish(request, result); pause > 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -14,12 +15,15 @@ type keptValues struct {
 	bytes  int64
 }
 
-// reserve reserves the memory for the values that some requests fetch. It returns the rest of their timeout, and false if it has waited
+// reserve reserves the memory for the values that some requests fetch, and once for a huge attempt. It returns the rest of their timeout, and false if it has waited
 // for half of that in vain.
-func (k *keptValues) reserve(timeout time.Duration, requests ...*clientop.Request) (left time.Duration, ok bool) {
+func (k *keptValues) reserve(timeout time.Duration, isHuge bool, requests ...*clientop.Request) (left time.Duration, ok bool) {
 	// Those who have memory or have reserved keys must not wait, because the others may wait for them.
 	mustGoOn := k.bytes > 0
 	var bytes int64
+	if isHuge && k.bytes == 0 {
+		bytes = schedule.HugeBytes
+	}
 	for _, q := range requests {
 		if q.Options.ForWrite {
 			bytes += int64(q.ExpectedBytes)

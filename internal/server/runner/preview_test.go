@@ -63,8 +63,9 @@ func TestScriptsWithCountedKeysShareAnAttempt(t *testing.T) {
 			l.runScripts(t, source, calls)
 			for i := range calls {
 				r := l.results[strconv.Itoa(i)]
-				if isHeld := slices.Contains(l.steps[clientop.HoldStep], "job"+strconv.Itoa(i+1)); r.Reply.Number != int64(i+1) || !isHeld {
-					t.Fatalf("%s: call %d ends with %v and %+v; its key was held: %t", name, i, r.Code, r.Reply, isHeld)
+				written := slices.Concat(l.steps[clientop.HoldStep], l.steps[clientop.CommitStep])
+				if isWritten := slices.Contains(written, "job"+strconv.Itoa(i+1)); r.Reply.Number != int64(i+1) || !isWritten {
+					t.Fatalf("%s: call %d ends with %v and %+v; its key was written: %t", name, i, r.Code, r.Reply, isWritten)
 				}
 			}
 			if commits := len(l.steps[clientop.CommitStep]); commits != 1 {
@@ -95,7 +96,12 @@ func TestPreviewsKeepAnAttemptSmall(t *testing.T) {
 
 func TestRoundsOfPreviewsAreLimited(t *testing.T) {
 	withSteps(t, func(t *testing.T, l *stepLog) {
-		l.answer = func(key string, _ *clientop.GuardedStep) clientop.Result { return withText(key + "+") }
+		l.answer = func(key string, s *clientop.GuardedStep) clientop.Result {
+			if s.ID == 0 { // all guesses fail
+				return clientop.Result{Code: contract.CodeOverloaded}
+			}
+			return withText(key + "+")
+		}
 		l.runScripts(t, "local key = 'k' while key do key = redis.call('get', key) end", 1)
 		want := "k" + strings.Repeat("+", schedule.MaxPreviewRounds)
 		if unread := l.results["0"].Reply.UnreadKeys(); len(unread) != 1 || string(unread[0]) != want {

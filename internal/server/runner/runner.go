@@ -68,8 +68,10 @@ func New(o Options) *Runner {
 	random := newRandom()
 	r := &Runner{
 		options: o, began: time.Now(), random: random, stopped: make(chan struct{}), memory: o.Budget.NewMemory(rules.MaxHeldBytes),
-		keys: map[name]*keyRun{}, scheduler: schedule.NewScheduler(o.Limits, random),
+		keys: map[name]*keyRun{},
 	}
+	o.Guess = r.guess
+	r.scheduler = schedule.NewScheduler(o.Limits, random)
 	r.pipelines = schedule.NewPipelines(r.scheduler, r.userOf)
 	return r
 }
@@ -165,6 +167,19 @@ func (r *Runner) do(q *clientop.Request, timeout time.Duration) clientop.Result 
 	return result
 }
 
+// guessTimeout limits the read for a guess, during which a script keeps others from running.
+const guessTimeout = 100 * time.Millisecond
+
+// guess implements schedule.Limits.Guess. An owner of the key answers from its own record.
+func (r *Runner) guess(database kvstore.Database, key kvstore.Key) clientop.GuardedValue {
+	q := &clientop.Request{Op: clientop.OpGuardedGet, Key: key, Guarded: &clientop.Guarded{Database: database, MayGuess: true, Peeks: true}}
+	q.Options.Fetch = clientop.FetchIfAllowed
+	if found := r.do(q, guessTimeout).Guarded; found != nil && found.Omitted == 0 {
+		return *found
+	}
+	return clientop.GuardedValue{}
+}
+
 // startAttempts gives each attempt a goroutine. waitedFor is what their jobs have waited for so far.
 func (r *Runner) startAttempts(attempts []*schedule.Transaction, waitedFor clientop.Cause) {
 	for _, q := range attempts {
@@ -201,7 +216,7 @@ func (r *Runner) runTransaction(q *schedule.Transaction, watch *schedule.Stopwat
 		}
 		watch.Sending(r.mono(), requests...)
 		var results []clientop.Result
-		if left, ok := kept.reserve(timeout, requests...); ok {
+		if left, ok := kept.reserve(timeout, q.IsHuge(), requests...); ok {
 			results = r.doAll(q, requests, left)
 		} else {
 			results = slices.Repeat([]clientop.Result{clientop.NotExecuted(contract.CodeOverloaded)}, len(requests))

@@ -15,7 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
-	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -37,7 +37,7 @@ func withSteps(t *testing.T, test func(t *testing.T, l *stepLog)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &stepLog{steps: map[clientop.StepKind][]string{}, results: map[string]schedule.Result{}}
 		l.answer = func(string, *clientop.GuardedStep) clientop.Result { return clientop.Result{} }
-		l.runner = New(Options{Backend: coretest.Backend(l.do), Timeout: timeout, MaxBytes: 100})
+		l.runner = New(Options{Backend: coretest.Backend(l.do), Timeout: timeout, MaxBytes: 100, Agreed: func() core.Format { return core.FormatNewest }})
 		test(t, l)
 		if n := l.runner.scheduler.Keys(); n > 0 {
 			t.Errorf("the scheduler remembers %d keys", n)
@@ -168,18 +168,12 @@ func TestLargeValueRefusesOnlyItsJobs(t *testing.T) {
 }
 
 func TestSizeOfValuesCountsForEachJob(t *testing.T) {
-	withSteps(t, func(t *testing.T, l *stepLog) {
-		largest := &clientop.GuardedValue{Type: types.Value, Version: 1, Data: make([]byte, clientop.SmallGuardedBytes)}
-		l.answer = func(string, *clientop.GuardedStep) clientop.Result {
-			return clientop.Result{Code: contract.CodeOK, Guarded: largest}
+	withMegabytes(t, func(t *testing.T, l *stepLog, _ *fetches) {
+		most := func(prefix string, further int) string {
+			return "a " + strings.Join(numbered(prefix+"%d", exec.MaxValuesBytes>>20+1+further), " ")
 		}
-		many := strings.Join(numbered("k%d", clientop.MaxTransactionKeys), " ")
-		l.run("strlen", many)
-		if reads := len(l.steps[clientop.ReadStep]); reads > schedule.MaxStepsAtOnce {
-			t.Errorf("a job reads %d MiB before it is refused", reads)
-		}
-		l.run("strlen", "a b", "a c d e f g", "a h i j k l m", "a n o p q r")
-		for keys, want := range map[string]bool{many: true, "a c d e f g": false, "a h i j k l m": true, "a n o p q r": false} {
+		l.run("strlen", "a b", most("c", 0), most("d", 1), most("e", 0))
+		for keys, want := range map[string]bool{most("c", 0): false, most("d", 1): true, most("e", 0): false} {
 			if r := l.results[keys]; r.Code != contract.CodeOK || r.Reply.Aborts != want {
 				t.Errorf("the job for %.20s ends with %v, %q", keys, r.Code, r.Reply.Data)
 			}
@@ -308,6 +302,18 @@ func TestExpiryAtAWrongClockFailsOnlyItsTransaction(t *testing.T) {
 		l.run("incr", "a d")
 		if other := l.results["a d"].Code; code != contract.CodeWrongClock || other != contract.CodeOK {
 			t.Errorf("the job with the expiry ends with %v, and the other one with %v", code, other)
+		}
+	})
+}
+
+func TestHugeTransactionWaitsForTheAgreement(t *testing.T) {
+	withSteps(t, func(t *testing.T, l *stepLog) {
+		l.runner = New(Options{Backend: coretest.Backend(l.do), Timeout: timeout, Agreed: func() core.Format { return core.FormatManyKeys - 1 }})
+		for _, keys := range [][]string{numbered("k%d", clientop.LargeTransactionKeys+1), numbered("%02000d", 300)} {
+			names := strings.Join(keys, " ")
+			if l.run("strlen", names); !strings.Contains(string(l.results[names].Reply.Data), "finish the upgrade") || len(l.steps) > 0 {
+				t.Errorf("a job with %d keys ends with %.100q after %d kinds of steps", len(keys), l.results[names].Reply.Data, len(l.steps))
+			}
 		}
 	})
 }

@@ -47,6 +47,7 @@ type GuardedStats struct {
 	Evictions                 uint64 // versions that an owner has tried to evict
 	Delayed                   uint64 // forwarded writes that were slowed down
 	Incidents                 uint64 // that proposals have triggered
+	SharedReads               uint64 // keys in the questions that reads have shared
 	Seals                     uint64 // that lists have asked owners to store
 	LargeValues               LargeValueStats
 	Redis                     RedisStats
@@ -57,10 +58,10 @@ type GuardedStats struct {
 func (s *GuardedStats) String() string {
 	return fmt.Sprintf("%d reads, %d lists, %d counts, %d writes won, %d lost, %d unknown (%d accepted by an owner), %d requests without a majority, %d of %d answers undisturbed; "+
 		"%d locks (%d after one had expired), %d renewals; %d rounds (%d short, and %d that fell back), %d conflicts, %d repeats; %d guards, %d keys copied, %d erased; "+
-		"%d disks renewed, %d old copies that a peer could prove; %d evictions, %d delayed writes; %d incidents; %d seals; large values %+v",
+		"%d disks renewed, %d old copies that a peer could prove; %d evictions, %d delayed writes; %d incidents; %d seals; %d keys in shared reads; large values %+v",
 		s.Reads, s.Lists, s.Counts, s.Won, s.Lost, s.Unknown, s.TookEffect, s.Refused, s.Undisturbed, s.Answers, s.Locks, s.Expired, s.Renewals,
 		s.Work.Rounds, s.Work.Short, s.Work.FellBack, s.Work.Conflicts, s.Work.Repeated, s.Guards, s.Work.Copied, s.Work.Erased, s.Renewed, s.ProvenCopies,
-		s.Evictions, s.Delayed, s.Incidents, s.Seals, s.LargeValues)
+		s.Evictions, s.Delayed, s.Incidents, s.Seals, s.SharedReads, s.LargeValues)
 }
 
 // WithGuarded adds clients of guarded keys to a plan, and returns it.
@@ -410,6 +411,8 @@ func (g *guardedRun) noteSend(p *process, e *core.Envelope) {
 		g.noteAccept(m)
 	case *core.Accepted:
 		g.noteVote(p, m)
+	case *core.ReadMany:
+		g.stats.SharedReads += uint64(len(m.Keys))
 	case *core.Scan:
 		if m.Seals {
 			g.stats.Seals++

@@ -75,7 +75,8 @@ func checkGuardedCoverage(t *testing.T, s *sim.GuardedStats) {
 		"transactions across keys": s.Redis.Across, "reservations": s.Redis.Reservations, "decided transactions": s.Redis.Decisions,
 		"large transactions": s.Redis.Large, "interrupted attempts": s.Redis.Interrupted, "discarded runs": s.Redis.Discarded, "transactions that had to succeed": s.Redis.Contended,
 		"scripts with counted keys": s.Redis.Counted, "blocks of pipelines": s.Redis.Blocks, "divided commands": s.Redis.Divided,
-		"unordered commands": s.Redis.Unordered,
+		"unordered commands": s.Redis.Unordered, "shared reads": s.SharedReads, "commits at held keys": s.Redis.HeldCommits,
+		"reads with a pause": s.Redis.Pauses, "guesses": s.Redis.Guesses,
 	} {
 		if n == 0 {
 			t.Errorf("guarded keys had no %s", what)

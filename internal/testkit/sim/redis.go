@@ -23,6 +23,10 @@ type RedisStats struct {
 	Discarded                           uint64 // runs of scripts that have used unread keys
 	Counted                             uint64 // among Across: a crowd has named their keys after one counter
 	Reservations                        uint64
+	Pauses                              uint64 // reads that have paused the writes of their key
+	HeldCommits                         uint64 // at a held key, after other keys were verified
+	Guesses                             uint64 // of unread keys
+	Huge                                uint64 // among Across
 	Decisions                           uint64 // messages that ask the last key, because a hold or a receipt was left
 
 	// These count the commands of pipelines.
@@ -36,9 +40,11 @@ type RedisStats struct {
 func (s *RedisStats) String() string {
 	return fmt.Sprintf("%d replies, %d unknown, %d transactions aborted; %d shared requests, %d writes after a loss; "+
 		"across keys %d replies (%d large, %d that had to succeed, %d of them during faults), %d unknown, %d failed, %d interrupted, %d reservations, %d decisions, %d discarded runs, %d with counted keys; "+
+		"%d huge transactions, %d commits at held keys, %d reads with a pause, %d guesses; "+
 		"in pipelines %d replies (%d unordered), %d unknown, %d blocks, %d divided commands",
 		s.Replies, s.Unknown, s.Aborted, s.Shared, s.Retries, s.Across, s.Large, s.Contended, s.ContendedInFaults,
-		s.AcrossUnknown, s.AcrossFailed, s.Interrupted, s.Reservations, s.Decisions, s.Discarded, s.Counted, s.Pipelined, s.Unordered, s.PipelinedUnknown, s.Blocks, s.Divided)
+		s.AcrossUnknown, s.AcrossFailed, s.Interrupted, s.Reservations, s.Decisions, s.Discarded, s.Counted,
+		s.Huge, s.HeldCommits, s.Pauses, s.Guesses, s.Pipelined, s.Unordered, s.PipelinedUnknown, s.Blocks, s.Divided)
 }
 
 // guardedSender submits a guarded request at a running process. It calls done with the result, unless the process crashes first.

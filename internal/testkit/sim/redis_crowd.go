@@ -16,6 +16,9 @@ const (
 	crowdShare = 16
 	maxCrowds  = 2
 
+	// One in hugeShare large transactions is huge. Its keys make a run much longer.
+	hugeShare = 16
+
 	// crowdCalls is the number of transactions of each client.
 	crowdCalls = 3
 )
@@ -55,6 +58,9 @@ func (r *redisRun) newCrowd(clients int, large bool) *redisCrowd {
 		keys := pick(r.rng, 1, 1, 2)
 		if large && i == 0 {
 			keys = clientop.SmallTransactionKeys + pick(r.rng, 0, 200)
+			if r.rng.IntN(hugeShare) == 0 && r.w.hasAgreed() {
+				keys = clientop.LargeTransactionKeys
+			}
 		}
 		var own []int
 		for range keys {

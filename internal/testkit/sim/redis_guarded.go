@@ -63,8 +63,9 @@ type redisRun struct {
 	all       []*redisKey
 	crowds    []*redisCrowd
 	pipelines []*pipelineKeys
-	nodes     map[redisServer]*redisNode // of their latest starts
-	serial    int                        // makes values unique
+	nodes     map[redisServer]*redisNode       // of their latest starts
+	lastRead  map[string]clientop.GuardedValue // by key
+	serial    int                              // makes values unique
 	busyUntil time.Duration
 	working   bool
 
@@ -174,6 +175,7 @@ func newRedisRun(w *world, send guardedSender, stats *RedisStats) *redisRun {
 	r := &redisRun{
 		w: w, send: send, rng: core.Stream(w.plan.Seed, "sim/guarded/redis"), stats: stats,
 		commands: commands, scripts: script.NewEngine(commands), nodes: map[redisServer]*redisNode{},
+		lastRead: map[string]clientop.GuardedValue{},
 	}
 	if !w.manual {
 		w.queue.push(w.plan.Warmup+faultPoll, r.pollFaults)
@@ -495,6 +497,9 @@ func (r *redisRun) countAcross(job *schedule.Job, o redisOutcome) {
 		if len(job.Others) >= clientop.SmallTransactionKeys {
 			r.stats.Large++
 		}
+		if len(job.Others) >= clientop.LargeTransactionKeys {
+			r.stats.Huge++
+		}
 	}
 }
 
@@ -517,14 +522,20 @@ func (r *redisRun) add(s redisServer, job *schedule.Job) {
 		n.queues[key].Add(job)
 	default:
 		n.users[key] = job.Connection
-		n.queues[key] = schedule.NewKeyQueue(s.limits(), job.Database, kvstore.NewKey(key), r.rng)
+		n.queues[key] = schedule.NewKeyQueue(r.limitsOf(s), job.Database, kvstore.NewKey(key), r.rng)
 		n.queues[key].Add(job)
 		r.step(n, key)
 	}
 }
 
-func (s redisServer) limits() schedule.Limits {
-	return schedule.Limits{Timeout: s.timeout, MaxBytes: clientop.MaxGuardedBytes, Agreed: func() core.Format { return s.p.agreed }}
+func (r *redisRun) limitsOf(s redisServer) schedule.Limits {
+	return schedule.Limits{Timeout: s.timeout, MaxBytes: clientop.MaxGuardedBytes, Agreed: func() core.Format { return s.p.agreed }, Guess: r.guess}
+}
+
+// guess returns what any process has last read for a key, which may be long outdated.
+func (r *redisRun) guess(_ kvstore.Database, key kvstore.Key) clientop.GuardedValue {
+	r.stats.Guesses++
+	return r.lastRead[key.String()]
 }
 
 // nodeOf returns the queues of a running process.
@@ -533,7 +544,7 @@ func (r *redisRun) nodeOf(s redisServer) *redisNode {
 	if n := r.nodes[s]; n == nil || n.gen != p.gen {
 		n = &redisNode{
 			redisServer: s, gen: p.gen, queues: map[string]*schedule.KeyQueue{}, users: map[string]clientop.Connection{},
-			scheduler: schedule.NewScheduler(s.limits(), r.rng),
+			scheduler: schedule.NewScheduler(r.limitsOf(s), r.rng),
 			clock:     func() core.Now { return core.Now{Mono: r.w.mono(p), Wall: r.w.wall(p)} },
 		}
 		n.pipelines = schedule.NewPipelines(n.scheduler, n.userOf)
@@ -613,18 +624,31 @@ func (r *redisRun) sendAll(n *redisNode, queue redisQueue, requests []*clientop.
 	}
 	check()
 	for i, q := range requests {
-		if q.Guarded.Write.Losses > 0 {
-			r.stats.Retries++
-		}
-		if q.Guarded.Step != nil && q.Guarded.Step.Losses > 0 {
-			r.stats.Reservations++
-		}
+		r.stats.count(q.Guarded)
 		r.send(n.p, q, timeout, func(result clientop.Result) {
+			if v := result.Guarded; q.Op == clientop.OpGuardedGet && v != nil && v.Omitted == 0 {
+				r.lastRead[q.Key.String()] = *v
+			}
 			if !ended && step.Add(n.clock(), i, result) {
 				ended = true
 				done(step.Results)
 			}
 		})
+	}
+}
+
+// count counts a request.
+func (s *RedisStats) count(q *clientop.Guarded) {
+	switch {
+	case q.Write.Losses > 0:
+		s.Retries++
+	case q.Step == nil:
+	case q.Step.Losses > 0:
+		s.Reservations++
+	case q.Pauses:
+		s.Pauses++
+	case q.Step.Installs:
+		s.HeldCommits++
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 // SETRANGE creates the value.
 
 // oversizedLength is the length of that value before the first byte is appended.
-const oversizedLength = clientop.MaxTransactionBytes + 1
+const oversizedLength = clientop.MaxStepBytes + 1
 
 // oversizedMember is the member of a crowd that has such a value.
 type oversizedMember struct {

@@ -20,6 +20,7 @@ const (
 	noHold = iota
 	smallHold
 	largeHold
+	hugeHold // a large one, whose patience follows in milliseconds
 )
 
 // Hold keeps all other requests from a key until it is known whether a transaction has committed. It is immutable.
@@ -29,6 +30,7 @@ type Hold struct {
 	LastStamp uint64
 	value     *clientop.GuardedValue // that the key gets after a commit; nil: the transaction has only read it
 	Large     bool                   // see clientop.GuardedStep.Large
+	Patience  time.Duration          // see clientop.GuardedStep.Patience
 }
 
 // Receipt proves that a transaction has committed. It stays in the state of the last key until all holds have ended.
@@ -54,18 +56,24 @@ func (s *State) DeriveStamp(accepted core.Ballot) {
 
 // WouldAccept reports whether a hold or a commit finds the key as its transaction has read it, and has space for its receipt.
 func (s *State) WouldAccept(step *clientop.GuardedStep) bool {
-	if s.Hold != nil || s.Stamp != step.Stamp {
+	isUnchanged := s.Hold == nil && s.Stamp == step.Stamp
+	if step.Installs {
+		isUnchanged = s.isHeldBy(step.ID)
+	}
+	if !isUnchanged {
 		return false
 	}
-	if step.Kind == clientop.HoldStep || len(step.Held) == 0 {
+	if step.Kind == clientop.HoldStep || len(step.Held) == 0 || len(s.Receipts) == 0 {
 		return true
 	}
 	size := Receipt{step.ID, step.Held}.size()
 	for _, other := range s.Receipts {
 		size += other.size()
 	}
-	return size <= clientop.MaxReceiptBytes
+	return size <= clientop.SharedReceiptBytes
 }
+
+func (s *State) isHeldBy(attempt uint64) bool { return s.Hold != nil && s.Hold.ID == attempt }
 
 // tryStep executes a hold or a commit if the state accepts it, and reports whether it did.
 func (s *State) tryStep(step *clientop.GuardedStep, value *clientop.GuardedValue, version uint64) bool {
@@ -76,10 +84,13 @@ func (s *State) tryStep(step *clientop.GuardedStep, value *clientop.GuardedValue
 	case !s.WouldAccept(step):
 		return false
 	case step.Kind == clientop.HoldStep:
-		s.Hold = &Hold{ID: step.ID, Last: step.Last, LastStamp: step.LastStamp, value: value, Large: step.Large}
+		s.Hold = &Hold{ID: step.ID, Last: step.Last, LastStamp: step.LastStamp, value: value, Large: step.Large, Patience: step.Patience}
 	default:
 		if len(step.Held) > 0 {
 			s.Receipts = append(s.Receipts, Receipt{step.ID, step.Held})
+		}
+		if step.Installs {
+			value, s.Hold = s.Hold.value, nil
 		}
 		s.install(value, version)
 	}
@@ -108,10 +119,14 @@ func (s *State) CleanUp(step *clientop.GuardedStep, next uint64) contract.Code {
 	switch {
 	case step.Kind == clientop.DecideStep && !slices.ContainsFunc(s.Receipts, isReceipt):
 		s.abort(step.Stamp, next)
+		if s.isHeldBy(step.ID) {
+			// The commit at a held key ignores the stamp. It would succeed after the caller has ended another hold without its value.
+			s.Hold = nil
+		}
 		return contract.CodeConditionFailed
 	case step.Kind == clientop.DropReceiptStep:
 		s.Receipts = slices.DeleteFunc(s.Receipts, isReceipt)
-	case s.Hold == nil || s.Hold.ID != step.ID:
+	case !s.isHeldBy(step.ID):
 	case step.Kind == clientop.InstallStep:
 		s.install(s.Hold.value, next)
 		s.Hold = nil
@@ -163,11 +178,15 @@ func (s *State) appendTransactions(b []byte) []byte {
 	if s.Hold == nil {
 		return AppendNumbers(b, noHold)
 	}
-	kind := uint64(smallHold)
-	if s.Hold.Large {
-		kind = largeHold
+	switch {
+	case s.Hold.Patience > 0:
+		b = AppendNumbers(b, hugeHold, uint64(s.Hold.Patience.Milliseconds()))
+	case s.Hold.Large:
+		b = AppendNumbers(b, largeHold)
+	default:
+		b = AppendNumbers(b, smallHold)
 	}
-	b = appendBytes(AppendNumbers(b, kind, s.Hold.ID, s.Hold.LastStamp), s.Hold.Last.Bytes())
+	b = appendBytes(AppendNumbers(b, s.Hold.ID, s.Hold.LastStamp), s.Hold.Last.Bytes())
 	v := s.Hold.value
 	if v == nil {
 		return AppendNumbers(b, 0)
@@ -182,18 +201,22 @@ func (d *Decoder) transactions(s *State) {
 	s.Stamp = d.Uvarint(math.MaxInt64)
 	s.Value.Time = int64(d.Uvarint(math.MaxInt64))
 	s.aborted = time.Duration(d.Uvarint(uint64(KeepOutcomes)))
-	for n := d.Uvarint(clientop.MaxReceiptBytes / clientop.ReceiptOverhead); n > 0 && d.Err() == nil; n-- {
+	for n := d.Uvarint(clientop.SharedReceiptBytes / clientop.ReceiptOverhead); n > 0 && d.Err() == nil; n-- {
 		r := Receipt{ID: d.Uvarint(math.MaxUint64)}
 		for n := d.Uvarint(clientop.MaxTransactionKeys); n > 0 && d.Err() == nil; n-- {
 			r.Held = append(r.Held, d.key())
 		}
 		s.Receipts = append(s.Receipts, r)
 	}
-	kind := d.Uvarint(largeHold)
+	kind := d.Uvarint(hugeHold)
 	if kind == noHold {
 		return
 	}
-	s.Hold = &Hold{ID: d.Uvarint(math.MaxUint64), LastStamp: d.Uvarint(math.MaxInt64), Last: d.key(), Large: kind == largeHold}
+	var patience time.Duration
+	if kind == hugeHold {
+		patience = time.Duration(d.Uvarint(uint64(clientop.MaxPatience.Milliseconds()))) * time.Millisecond
+	}
+	s.Hold = &Hold{ID: d.Uvarint(math.MaxUint64), LastStamp: d.Uvarint(math.MaxInt64), Last: d.key(), Large: kind >= largeHold, Patience: patience}
 	if d.Uvarint(1) == 1 {
 		typ, fromRedis := d.valueType()
 		s.Hold.value = &clientop.GuardedValue{

@@ -32,7 +32,7 @@ func difference(first fields, others []fields) fields {
 }
 
 // apply returns the result for the sets with some keys, or an error line.
-func (op setOperation) apply(vs Values, keys [][]byte) (fields, string) {
+func (op setOperation) apply(vs *Values, keys [][]byte) (fields, string) {
 	var sets []fields
 	for _, name := range slices.Concat(keys[:1], Distinct(keys[1:])) { // a repeated key would only cost time
 		members, line := vs.view(name).members()
@@ -46,7 +46,7 @@ func (op setOperation) apply(vs Values, keys [][]byte) (fields, string) {
 
 // replyWith returns the handler of SUNION, SINTER or SDIFF.
 func replyWith(op setOperation) atomicHandler {
-	return func(vs Values, keys [][]byte, _ Env) Reply {
+	return func(vs *Values, keys [][]byte, _ Env) Reply {
 		members, line := op.apply(vs, keys)
 		if line != "" {
 			return Error(line)
@@ -62,7 +62,7 @@ func replyWith(op setOperation) atomicHandler {
 // storeResult returns the handler of SUNIONSTORE, SINTERSTORE or SDIFFSTORE. The result replaces the first key, whatever its
 // type, and has no TTL.
 func storeResult(name string, op setOperation) atomicHandler {
-	return func(vs Values, keys [][]byte, env Env) Reply {
+	return func(vs *Values, keys [][]byte, env Env) Reply {
 		members, line := op.apply(vs, keys[1:])
 		if line != "" {
 			return Error(line)
@@ -86,7 +86,7 @@ func (k *key) members() (fields, string) {
 	return members, ""
 }
 
-func sintercard(vs Values, args [][]byte, _ Env) Reply {
+func sintercard(vs *Values, args [][]byte, _ Env) Reply {
 	keys, options := splitCounted(args)
 	limit, line := parseLimit(options)
 	if line != "" {

@@ -36,9 +36,13 @@ type Env struct {
 	// Lookups counts the keys that commands find and miss. It may be nil.
 	Lookups *Lookups
 	// Values has the keys of a command with Others, or of a script within another command.
-	Values Values
+	Values *Values
 	// Previews says that a discarded run leaves its changes in Values. The caller must not store them.
 	Previews bool
+	// Guess returns what an unread key probably has, so that a run which is discarded finds the further keys. It may be nil.
+	Guess func(key []byte) clientop.GuardedValue
+	// Divisible says that the command is divided if its values are large, so it has a lower limit.
+	Divisible bool
 	// Work adds up the scripts and writes of a transaction. It is nil outside of one.
 	Work *Work
 	// Spare is memory that nothing refers to, and that the command may use for its new value. It is nil within scripts and transactions.
@@ -51,7 +55,7 @@ type Env struct {
 type Work struct {
 	Steps  int
 	Time   time.Duration
-	Copied int64 // bytes of large values
+	Copied int64 // bytes of large values, and of the copies of all values that let a script be undone
 }
 
 // Apply returns the new value and the reply. It does not judge whether v has expired: the owners of the key do that. A value
@@ -130,7 +134,7 @@ func Transaction(commands []Command, watches []*Watch) Command {
 			names = names.With(c.Names)
 		}
 	}
-	t := OnKeys(keys, func(vs Values, env Env) Reply {
+	t := OnKeys(keys, func(vs *Values, env Env) Reply {
 		for _, w := range watches {
 			if !w.holds(&vs.use(w.Key).GuardedValue, env.Mono) {
 				return Reply{Kind: KindNullArray}
@@ -146,23 +150,26 @@ func Transaction(commands []Command, watches []*Watch) Command {
 }
 
 // runAll executes the commands of a transaction, and returns its reply.
-func (vs Values) runAll(commands []Command, env Env) Reply {
+func (vs *Values) runAll(commands []Command, env Env) Reply {
 	undo := vs.Mark(env)
 	env.Work = &Work{}
-	var unread [][]byte
+	var unread KeySet
 	replies := collect(len(commands), func(i int) Reply {
 		// The transaction goes on after a discarded script, so that one run finds the unread keys of all scripts.
 		reply := vs.Run(&commands[i], env)
 		for _, key := range reply.UnreadKeys() {
-			if len(unread) < clientop.MaxTransactionKeys && !Contains(unread, key) {
-				unread = append(unread, key)
+			if len(unread.Keys) < clientop.MaxTransactionKeys {
+				unread.Add(key)
 			}
+		}
+		if env.Work.Copied > maxCopiedBytes {
+			return tooManyCopies()
 		}
 		return reply
 	})
-	if len(unread) > 0 {
-		vs.Discard(vs, undo, env)
-		return Unread(unread)
+	if len(unread.Keys) > 0 {
+		vs.Discard(len(vs.All), undo, env)
+		return Unread(unread.Keys)
 	}
 	if replies.Kind != KindArray {
 		undo()

@@ -21,7 +21,7 @@ func (s *Spec) ParseIn(selected kvstore.DatabaseNumber, args [][]byte) (Command,
 }
 
 // copyValue is COPY.
-func copyValue(vs Values, args [][]byte, env Env) Reply {
+func copyValue(vs *Values, args [][]byte, env Env) Reply {
 	replaces := false
 	for i, option := range args[2:] {
 		switch hasValue := i+3 < len(args); {

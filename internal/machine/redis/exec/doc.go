@@ -6,6 +6,7 @@
 //
 //	command.go     what a command is, and transactions
 //	values.go      the keys of a transaction or script, on which it runs its commands
+//	keyset.go      sets of key names
 //	unread.go      the keys that a script uses without declaring them
 //	several.go     the commands with several keys
 //	algebra.go     SUNION and its like

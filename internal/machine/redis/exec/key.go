@@ -21,7 +21,7 @@ type key struct {
 // put replaces the value, and keeps its expiry.
 func (k *key) put(kind kinds.Kind, data []byte) {
 	k.Type, k.Data, k.Version = kind.Type(), data, 0
-	k.FromRedis = k.marksValues()
+	k.Omitted, k.FromRedis = 0, k.marksValues()
 }
 
 // marksValues reports whether new values record that a Redis client has written them. Only the database that other interfaces use

@@ -10,7 +10,13 @@ import (
 
 const (
 	// MaxValuesBytes limits the values of a transaction or script together, apart from the largest ones; see Env.LargeValues.
-	MaxValuesBytes = clientop.MaxTransactionBytes
+	MaxValuesBytes = 32 << 20
+
+	// SmallValuesBytes is that limit for ordinary keys, and for a command that can be divided.
+	SmallValuesBytes = 4 << 20
+
+	// markBytes is about what Values.Mark copies for each key.
+	markBytes = 128
 
 	// maxLargeValues is enough for RENAME, which may replace one large value by another.
 	maxLargeValues = 2
@@ -84,16 +90,23 @@ func (e *Env) Allows(t Tally) bool {
 	for _, bytes := range t.largest[:e.LargeValues()] {
 		counted -= bytes
 	}
-	return counted <= MaxValuesBytes
+	return counted <= e.maxValuesBytes()
+}
+
+func (e *Env) maxValuesBytes() int {
+	if e.isGuarded() && !e.Divisible {
+		return MaxValuesBytes
+	}
+	return SmallValuesBytes
 }
 
 // TooLargeValues returns the error for values that Allows refuses.
 func (e *Env) TooLargeValues() Reply {
 	exception := ""
 	if e.isGuarded() {
-		exception = ", apart from the two largest"
+		exception = ", apart from the two largest and those that it only deletes"
 	}
-	return Abort(fmt.Sprintf("ERR the keys of a transaction or script can have at most %d MiB together%s; nothing was written", MaxValuesBytes>>20, exception))
+	return Abort(fmt.Sprintf("ERR the keys of a transaction or script can have at most %d MiB together%s; nothing was written", e.maxValuesBytes()>>20, exception))
 }
 
 // noteWrite counts a write that has left a value of so many bytes, and reports whether the transaction may go on. w may be nil: a
@@ -106,7 +119,14 @@ func (w *Work) noteWrite(bytes int) bool {
 	return w.Copied <= maxCopiedBytes
 }
 
+// noteMark counts a Mark of some keys. w may be nil.
+func (w *Work) noteMark(keys int) {
+	if w != nil {
+		w.Copied += int64(keys) * markBytes
+	}
+}
+
 func tooManyCopies() Reply {
-	return Abort(fmt.Sprintf("ERR each write copies its whole key, and a transaction can copy at most %d GiB; nothing was written, "+
+	return Abort(fmt.Sprintf("ERR each write copies its whole key, each script copies the list of all keys, and a transaction can copy at most %d GiB; nothing was written, "+
 		"so change several members or fields with one command", maxCopiedBytes>>30))
 }

@@ -86,15 +86,16 @@ func TestRepliesHaveSpaceForTheLargestCollection(t *testing.T) {
 }
 
 func TestLimitsOfTransactions(t *testing.T) {
-	const small, large = MaxValuesBytes / 2, clientop.MaxGuardedBytes
+	const small, large = SmallValuesBytes / 2, clientop.MaxGuardedBytes
 	for _, tt := range []struct {
 		env   Env
 		sizes []int
 		want  bool
 	}{
-		{guardedEnv(), []int{small, large, small, large}, true},
-		{guardedEnv(), []int{1, small, large, small, large}, false},
-		{guardedEnv(), []int{large, large, large}, false},
+		{guardedEnv(), []int{large, large, large, large}, true},
+		{guardedEnv(), []int{1, large, large, large, large}, false},
+		{Env{Divisible: true}, []int{small, large, small, large}, true},
+		{Env{Divisible: true}, []int{1, small, large, small, large}, false},
 		{Env{Recording: new(Recording)}, []int{small, small}, true},
 		{Env{Recording: new(Recording)}, []int{small, small, 1}, false},
 	} {

@@ -25,7 +25,7 @@ func sadd(c collection, members [][]byte) Reply {
 	return c.putFields(added)
 }
 
-func (t Table) smove(vs Values, args [][]byte, env Env) Reply {
+func (t Table) smove(vs *Values, args [][]byte, env Env) Reply {
 	from, to, member := args[0], args[1], args[2]
 	source, line := vs.view(from).open(kinds.Set)
 	switch {
@@ -40,7 +40,7 @@ func (t Table) smove(vs Values, args [][]byte, env Env) Reply {
 	case bytes.Equal(from, to):
 		return truth(true)
 	}
-	undo := vs.Mark(env)
+	undo := vs.markKeys(args[:2], env)
 	reply := t.run(vs, env, "srem", from, member)
 	if reply.Kind != KindError {
 		reply = t.run(vs, env, "sadd", to, member)

@@ -12,7 +12,7 @@ import (
 )
 
 // atomicHandler executes a command that needs its keys together. args begin after its name.
-type atomicHandler func(vs Values, args [][]byte, env Env) Reply
+type atomicHandler func(vs *Values, args [][]byte, env Env) Reply
 
 // atomicHandlers returns the handlers of all such commands.
 func (t Table) atomicHandlers() map[string]atomicHandler {
@@ -21,10 +21,10 @@ func (t Table) atomicHandlers() map[string]atomicHandler {
 	zdiff := sortedOperation{combine: (*combination).difference}
 	return map[string]atomicHandler{
 		"copy": copyValue,
-		"rename": func(vs Values, keys [][]byte, env Env) Reply {
+		"rename": func(vs *Values, keys [][]byte, env Env) Reply {
 			return rename(vs.use(keys[0]), vs.use(keys[1]), false, &env)
 		},
-		"renamenx": func(vs Values, keys [][]byte, env Env) Reply {
+		"renamenx": func(vs *Values, keys [][]byte, env Env) Reply {
 			return rename(vs.use(keys[0]), vs.use(keys[1]), true, &env)
 		},
 		"msetnx":      t.msetnx,
@@ -61,7 +61,7 @@ func (s *Spec) parseSeveral(args [][]byte) (Command, string) {
 	if Contains(keys, nil) {
 		return Command{}, ErrEmptyKey
 	}
-	c := OnKeys(keys, func(vs Values, env Env) Reply {
+	c := OnKeys(keys, func(vs *Values, env Env) Reply {
 		switch {
 		case s.atomic == nil:
 			return s.runForEach(vs, args, env)
@@ -70,6 +70,7 @@ func (s *Spec) parseSeveral(args [][]byte) (Command, string) {
 			return Refusal(refusal.NeedsGuarded, "ERR "+strings.ToUpper(s.Name)+" is not supported in scripts for ordinary keys; "+refusal.UseGuarded)
 		}
 		for i, key := range keys {
+			vs.Find(key).demand()
 			if s.AccessTo(i) == commands.Reads {
 				env.Lookups.add(vs.Find(key).isVisible())
 			}
@@ -89,12 +90,12 @@ func splitCounted(args [][]byte) (keys, options [][]byte) {
 }
 
 // view returns a key for a command that only reads it.
-func (vs Values) view(name []byte) *key {
+func (vs *Values) view(name []byte) *key {
 	return &key{GuardedValue: Visible(vs.use(name).GuardedValue)}
 }
 
 // replace gives a key the value that write leaves in a missing key, whatever type and TTL it had. After an error, it is unchanged.
-func (vs Values) replace(name []byte, command string, env Env, write func(*key) Reply) Reply {
+func (vs *Values) replace(name []byte, command string, env Env, write func(*key) Reply) Reply {
 	store := Command{Key: name, Apply: func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply) {
 		k := key{Env: env, command: command}
 		reply := write(&k)
@@ -104,14 +105,17 @@ func (vs Values) replace(name []byte, command string, env Env, write func(*key) 
 }
 
 // run executes a command for one key as a step of another command. Its number of arguments must be right.
-func (t Table) run(vs Values, env Env, name string, args ...[]byte) Reply {
+func (t Table) run(vs *Values, env Env, name string, args ...[]byte) Reply {
 	c, _ := t[name].Parse(append([][]byte{[]byte(name)}, args...))
 	return vs.Run(&c, env)
 }
 
 // runForEach executes MGET, MSET, DEL or EXISTS for one key after the other. After an error, no key has changed.
-func (s *Spec) runForEach(vs Values, args [][]byte, env Env) (all Reply) {
-	undo, size := vs.Mark(env), 0
+func (s *Spec) runForEach(vs *Values, args [][]byte, env Env) (all Reply) {
+	undo, size := func() {}, 0
+	if s.Has(commands.Writes) {
+		undo = vs.markKeys(firstOfEach(args, s.Step()), env)
+	}
 	for part := range slices.Chunk(args, s.Step()) {
 		c, _ := s.Parse(append([][]byte{[]byte(s.Name)}, part...)) // it has one key and the right number of arguments
 		r := vs.Run(&c, env)
@@ -127,7 +131,15 @@ func (s *Spec) runForEach(vs Values, args [][]byte, env Env) (all Reply) {
 	return all
 }
 
-func (t Table) msetnx(vs Values, args [][]byte, env Env) Reply {
+// firstOfEach returns the first of every n arguments.
+func firstOfEach(args [][]byte, n int) (first [][]byte) {
+	for part := range slices.Chunk(args, n) {
+		first = append(first, part[0])
+	}
+	return first
+}
+
+func (t Table) msetnx(vs *Values, args [][]byte, env Env) Reply {
 	for pair := range slices.Chunk(args, 2) {
 		if vs.use(pair[0]).isVisible() {
 			return truth(false)

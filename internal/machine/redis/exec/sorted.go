@@ -176,7 +176,7 @@ func zpop(d direction) handler {
 }
 
 // zmpop is ZPOPMIN or ZPOPMAX for the first key that exists.
-func (t Table) zmpop(vs Values, args [][]byte, env Env) Reply {
+func (t Table) zmpop(vs *Values, args [][]byte, env Env) Reply {
 	keys, options := splitCounted(args)
 	command, n, line := parseMultiPop(options)
 	if line != "" {

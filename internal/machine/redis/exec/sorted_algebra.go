@@ -70,7 +70,7 @@ func zeroIfNaN(score float64) float64 {
 }
 
 // newCombination reads the sets or sorted sets with some keys. It also returns an error, or null.
-func newCombination(vs Values, keys [][]byte, env Env) (*combination, Reply) {
+func newCombination(vs *Values, keys [][]byte, env Env) (*combination, Reply) {
 	// A repeated key changes the scores, so it cannot be skipped. It counts for the limit each time, which bounds the work.
 	var sizes Tally
 	for _, name := range keys {
@@ -152,7 +152,7 @@ func (c *combination) weigh(weights [][]byte) (line string) {
 }
 
 // run passes the members of the result to then, ordered by rank. args begin with the number of keys.
-func (op sortedOperation) run(vs Values, args [][]byte, env Env, showsScores bool, then func(r ranking, withScores bool) Reply) Reply {
+func (op sortedOperation) run(vs *Values, args [][]byte, env Env, showsScores bool, then func(r ranking, withScores bool) Reply) Reply {
 	keys, options := splitCounted(args)
 	c, failure := newCombination(vs, keys, env)
 	if c == nil {
@@ -167,13 +167,13 @@ func (op sortedOperation) run(vs Values, args [][]byte, env Env, showsScores boo
 }
 
 // reply is ZUNION, ZINTER or ZDIFF.
-func (op sortedOperation) reply(vs Values, args [][]byte, env Env) Reply {
+func (op sortedOperation) reply(vs *Values, args [][]byte, env Env) Reply {
 	return op.run(vs, args, env, true, ranking.reply)
 }
 
 // store returns the handler of ZUNIONSTORE, ZINTERSTORE or ZDIFFSTORE.
 func (op sortedOperation) store(name string) atomicHandler {
-	return func(vs Values, args [][]byte, env Env) Reply {
+	return func(vs *Values, args [][]byte, env Env) Reply {
 		return op.run(vs, args[1:], env, false, func(r ranking, _ bool) Reply { return vs.replace(args[0], name, env, r.save) })
 	}
 }
@@ -189,7 +189,7 @@ func (r ranking) save(k *key) Reply {
 	return count(len(r))
 }
 
-func zintercard(vs Values, args [][]byte, env Env) Reply {
+func zintercard(vs *Values, args [][]byte, env Env) Reply {
 	keys, options := splitCounted(args)
 	c, failure := newCombination(vs, keys, env)
 	if c == nil {

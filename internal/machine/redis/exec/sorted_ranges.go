@@ -147,7 +147,7 @@ func rangeHandler(by measure, d direction, mayOrder bool) handler {
 	}
 }
 
-func zrangestore(vs Values, args [][]byte, env Env) Reply {
+func zrangestore(vs *Values, args [][]byte, env Env) Reply {
 	o := rangeOptions{limit: -1}
 	if line := cmp.Or(o.parse(args[4:], true), o.check()); line != "" {
 		return Error(line)

@@ -14,17 +14,16 @@ func Unread(keys [][]byte) Reply {
 	return r
 }
 
-// Discard ends a run that has used unread keys, with the result of vs.Mark. changed has the values of that run, and begins with the keys of vs.
-func (vs Values) Discard(changed Values, undo func(), env Env) {
+// Discard ends a run that has used unread keys, with the result of vs.Mark. It keeps the first n keys.
+func (vs *Values) Discard(n int, undo func(), env Env) {
+	vs.All, vs.positions = vs.All[:n], nil
 	if !env.Previews {
 		undo()
 		return
 	}
-	changed = slices.Clone(changed[:len(vs)])
+	changed := slices.Clone(vs.All)
 	undo() // for the messages
-	for i := range vs {
-		vs[i].GuardedValue = changed[i].GuardedValue
-	}
+	copy(vs.All, changed)
 }
 
 // UnreadKeys returns the argument of Unread, or nil for other replies.
@@ -39,18 +38,23 @@ func (r Reply) UnreadKeys() (keys [][]byte) {
 
 // WithKeys returns a script or transaction as a command for other keys. They must include its own, and these must come first.
 func (c Command) WithKeys(keys [][]byte) Command {
-	wider := OnKeys(keys, func(vs Values, env Env) Reply { return vs.Run(&c, env) })
+	wider := OnKeys(keys, func(vs *Values, env Env) Reply { return vs.Run(&c, env) })
 	wider.ReadOnly = c.ReadOnly
 	wider.Branches = c.Branches
 	wider.WatchesMissing = c.WatchesMissing
 	return wider
 }
 
-// TryUse marks a key as used. It returns false if the key is not one of vs.
-func (vs Values) TryUse(key []byte) bool {
-	i := slices.IndexFunc(vs, hasKey(key))
-	if i >= 0 {
-		vs[i].Used = true
+// UseOrAdd marks a key as used. If it is not one of vs, it adds the key with a guess, or else as missing, and returns false.
+func (vs *Values) UseOrAdd(key []byte, env *Env) (wasRead bool) {
+	if v := vs.Find(key); v != nil {
+		v.Used = true
+		return true
 	}
-	return i >= 0
+	added := Value{Key: key}
+	if env.Guess != nil {
+		added.GuardedValue = env.Guess(key)
+	}
+	vs.All = append(vs.All, added)
+	return false
 }

@@ -20,6 +20,10 @@ const (
 	// maxWrittenBytes is the size of the new values after which no further job runs in an attempt, so that its holds stay short.
 	maxWrittenBytes = 1 << 20
 
+	// maxPauses limits attempt.pauses. Writes that a pause does not stop, such as those of transactions that have reserved their keys,
+	// then make the attempt reserve its keys too.
+	maxPauses = 8
+
 	// noResult is the code of a request whose attempt was interrupted.
 	noResult contract.Code = 0
 )
@@ -31,10 +35,14 @@ type attempt struct {
 	keys            []kvstore.Key
 	age             uint32 // for its WaitStep
 	losses          uint32
-	hasTurn         bool // it has waited on the waitlist of a key
-	holdsFirstAlone bool // it sends the other holds when the first one has succeeded
-	probesDisks     bool // its probe is a write
-	headsOnly       bool // no job needs the data of a value
+	agreed          core.Format
+	patience        time.Duration // for its steps
+	pauses          int           // how often it has read all keys again while their writes were paused
+	holdsLast       bool          // it holds the last key too, because it verifies others
+	hasTurn         bool          // it has waited on the waitlist of a key
+	holdsFirstAlone bool          // it sends the other holds when the first one has succeeded
+	probesDisks     bool          // its probe is a write
+	headsOnly       bool          // no job needs the data of a value
 	isBlock         bool
 	onlyReads       bool // none of its jobs can write
 	watchesMissing  bool // one of its jobs has the WATCH of a missing key
@@ -51,14 +59,14 @@ type attempt struct {
 
 	read      []clientop.GuardedValue // with their stamps
 	readSizes exec.Tally              // of their data
-	values    exec.Values             // after the jobs
+	values    []exec.Value            // after the jobs
 
 	fetchedBytes int   // of the values that it has read a second time
-	oversized    []int // the keys with values above clientop.MaxTransactionBytes that the jobs work on
+	oversized    []int // the keys with values above clientop.MaxStepBytes that the jobs work on
 
 	uses     []keyUse // that the jobs have declared; keys that previews have found have none
 	used     []int    // by the jobs, in the order of their writes
-	verified []int    // further used keys, which a block has only read
+	verified []int    // further used keys, which the jobs have only read
 
 	// These are ascending.
 	reserved []int // the keys that may have a reservation, or a place on their waitlist
@@ -78,12 +86,13 @@ const (
 	reading          // all keys, and after previews those that they have found
 	running          // the jobs
 	checking         // the jobs have written nothing, so it only reads the stamps again
-	holding          // the used keys but the last one
-	verifying        // a block reads the stamps of the keys that it does not hold
+	holding          // the used keys, usually without the last one
+	verifying        // it reads the stamps of the keys that it does not hold
 	committing       // it writes the last used key
 	installing       // it ends the holds with their values
 	dropping         // the receipt
 	releasing        // it ends the holds without their values, and the reservations
+	resuming         // it ends its pause
 	ended
 )
 
@@ -143,6 +152,29 @@ func (a *attempt) prepareValues(now core.Now) {
 	}
 }
 
+// chooseUsed chooses the keys that the attempt holds or commits at, and those that it verifies.
+func (a *attempt) chooseUsed() {
+	var written, read []int
+	for i := range a.values {
+		switch {
+		case a.writes(i):
+			written = append(written, i)
+		case a.values[i].Used:
+			read = append(read, i)
+		}
+	}
+	// After a loss, the keys that were only read may be hot. A hold is then safer than a check, unless they are too many.
+	mayVerify := a.agreed >= core.FormatManyKeys && (a.losses == 0 || a.isHuge())
+	if len(written) == 0 || len(read) == 0 || !mayVerify {
+		a.used = slices.Sorted(slices.Values(slices.Concat(written, read)))
+		return
+	}
+	// The attempt takes effect at the moment of its last hold: the keys that it has read were unchanged then, and nobody has seen a
+	// written key since. If the last key were not held, a client could change a verified key, and then still find the old value there.
+	a.holdsLast = true
+	a.used, a.verified = written, read
+}
+
 // plan chooses the phase that follows the jobs.
 func (a *attempt) plan() {
 	if slices.ContainsFunc(a.used, a.writes) {
@@ -180,10 +212,13 @@ func (a *attempt) advance() {
 	case verifying:
 		a.enter(committing)
 	case committing:
+		a.held = a.othersHeld()
 		a.enter(installing)
 	case installing:
 		a.enter(dropping)
 	case checking, dropping, releasing:
+		a.enter(resuming)
+	case resuming:
 		a.enter(ended)
 	case beginning, probing, running, ended:
 	}
@@ -201,6 +236,9 @@ func (a *attempt) targets() (keys []int) {
 	case checking:
 		return a.used
 	case holding:
+		if a.holdsLast {
+			return a.used
+		}
 		return a.used[:len(a.used)-1]
 	case verifying:
 		return a.verified
@@ -218,14 +256,38 @@ func (a *attempt) targets() (keys []int) {
 		keys = slices.Concat(a.held, a.reserved)
 		slices.Sort(keys)
 		return slices.Compact(keys)
+	case resuming:
+		for i := 0; a.pauses > 0 && i < len(a.keys); i++ {
+			keys = append(keys, i)
+		}
 	case beginning, running, ended:
 	}
 	return keys
 }
 
+// othersHeld returns the keys that may have a hold, without the last one.
+func (a *attempt) othersHeld() []int {
+	return slices.DeleteFunc(slices.Clone(a.held), func(i int) bool { return i == a.last() })
+}
+
+// mayPause reports whether an attempt whose check has failed can read all keys again, while their proposers hold back new writes.
+func (a *attempt) mayPause() bool {
+	return a.phase == checking && a.onlyReads && !a.isBlock && a.losses == 0 && a.pauses < maxPauses && a.agreed >= core.FormatManyKeys
+}
+
+// readAgain forgets all values, and reads them with a pause.
+func (a *attempt) readAgain() {
+	a.pauses++
+	a.read, a.readSizes, a.fetchedBytes, a.oversized, a.used = nil, exec.Tally{}, 0, nil, nil
+	a.enter(reading)
+}
+
 // nextRequests returns the next requests of the present phase.
 func (a *attempt) nextRequests() []*clientop.Request {
 	n := min(len(a.remaining), MaxStepsAtOnce)
+	if a.phase == resuming { // writes are waiting, and these requests need no answer from an owner
+		n = len(a.remaining)
+	}
 	if a.phase == holding && len(a.held) == 0 && a.holdsFirstAlone {
 		n = 1
 	}
@@ -248,12 +310,12 @@ func (a *attempt) step(i int) (s clientop.GuardedStep) {
 			s.Losses = a.losses
 		}
 	case holding:
-		// A key that was only read is held too, so that it cannot change before the commit. Otherwise a client could
+		// A key that was only read and is not verified is held too, so that it cannot change before the commit. Otherwise a client could
 		// delete x, see that y is missing, and then see a transaction copy x to y.
 		s = clientop.GuardedStep{Kind: clientop.HoldStep, Stamp: a.read[i].Stamp, Writes: a.writes(i), Last: a.keys[a.last()], LastStamp: a.read[a.last()].Stamp}
 	case committing:
-		s = clientop.GuardedStep{Kind: clientop.CommitStep, Stamp: a.read[i].Stamp, Writes: a.writes(i)}
-		for _, held := range a.held {
+		s = clientop.GuardedStep{Kind: clientop.CommitStep, Stamp: a.read[i].Stamp, Writes: a.writes(i) && !a.holdsLast, Installs: a.holdsLast}
+		for _, held := range a.othersHeld() {
 			s.Held = append(s.Held, a.keys[held])
 		}
 	case installing:
@@ -262,7 +324,9 @@ func (a *attempt) step(i int) (s clientop.GuardedStep) {
 		s.Kind = clientop.DropReceiptStep
 	case releasing, probing: // a probe has nothing to release, but the owners sync their disks for it
 		s.Kind = clientop.ReleaseStep
-	case beginning, running, checking, verifying, ended:
+	case checking, verifying:
+		s.Verifies = a.agreed >= core.FormatManyKeys
+	case beginning, running, resuming, ended:
 	}
 	return s
 }
@@ -275,14 +339,16 @@ func (a *attempt) request(i int, s clientop.GuardedStep) *clientop.Request {
 		return probe
 	}
 	s.ID = a.id
-	s.Large = a.isLarge() || len(a.oversized) > 0
+	s.Large, s.Patience = a.isLarge() || len(a.oversized) > 0, a.patience
 	q := &clientop.Request{Op: clientop.OpGuardedWrite, Key: a.keys[i], Guarded: &clientop.Guarded{Database: a.database, Step: &s}}
 	if s.Kind == clientop.ReadStep || s.Kind == clientop.WaitStep {
 		q.Op = clientop.OpGuardedGet
 		s.AnySize = slices.Contains(a.oversized, i)
 		a.chooseFetch(q, i)
 		q.Guarded.Peeks = i < len(a.uses) && !a.uses[i].counts
-		q.Guarded.AtAnyOwner = a.staysUnheld(i)
+		s.Passive = a.staysUnheld(i)
+		q.Guarded.Pauses, q.Guarded.Resumes = a.pauses > 0 && a.phase == reading, a.phase == resuming
+		q.Guarded.AtAnyOwner = s.Passive && !q.Guarded.Pauses
 	}
 	if s.Writes {
 		v := forWrite(a.read[i], a.values[i].GuardedValue)
@@ -290,7 +356,7 @@ func (a *attempt) request(i int, s clientop.GuardedStep) *clientop.Request {
 		v.Stamp = 0
 		q.Guarded.Write.Value = v
 	}
-	if !s.CleansUp() {
+	if !s.CleansUp() && a.phase != resuming {
 		// The owners remember an abort only for some minutes. A process that has stood still for longer could commit
 		// after its holds were ended, and only the last key would change.
 		q.Guarded.Until = a.until
@@ -357,5 +423,5 @@ func (a *attempt) lostKeys(results []clientop.Result) (keys []int) {
 
 // lacksReceiptSpace reports whether the last key has refused the commit although it is unchanged.
 func (a *attempt) lacksReceiptSpace(results []clientop.Result) bool {
-	return a.phase == committing && results[0].Code == contract.CodeConditionFailed && results[0].Guarded.Stamp == a.read[a.last()].Stamp
+	return a.phase == committing && !a.holdsLast && results[0].Code == contract.CodeConditionFailed && results[0].Guarded.Stamp == a.read[a.last()].Stamp
 }

@@ -40,6 +40,8 @@ type Limits struct {
 	MaxBytes int           // largest string
 	// Agreed returns the format that all members read at present. It may be nil, and must be safe for concurrent use.
 	Agreed func() core.Format
+	// Guess returns what a guarded key probably has, or a missing value. It may wait briefly, and may be nil. No reply or write depends on it.
+	Guess func(database kvstore.Database, key kvstore.Key) clientop.GuardedValue
 }
 
 // AgreedFormat returns the result of Agreed, or 0 without that function.
@@ -78,7 +80,7 @@ type history struct {
 	answeredAt time.Duration // Mono at which a request has last ended in another way
 	lostAt     time.Duration // Mono at which writes have last kept losing, or have waited for others
 	writeTime  time.Duration // how long the latest successful write took
-	extraTime  time.Duration // that jobs get because the latest values were large
+	extraTime  time.Duration // that jobs get because the latest values were large, or the keys were many
 	pause      time.Duration // the latest one; 0: the node has accepted the latest request
 }
 

@@ -1,9 +1,6 @@
 package schedule
 
 import (
-	"slices"
-	"time"
-
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -19,9 +16,6 @@ import (
 const (
 	// maxBlockBytes is the size of the replies and new values after which no further member runs. A block that reads more was too large.
 	maxBlockBytes = 1 << 20
-
-	// minVerifyTime is the least time that a block waits for the keys that it verifies.
-	minVerifyTime = 50 * time.Millisecond
 )
 
 // block is a job with members.
@@ -144,7 +138,6 @@ func (q *Transaction) runOrFetchBlock(b *block, env exec.Env, clock func() core.
 	q.attempt.prepareValues(clock())
 	q.runBlock(b, members, env, clock)
 	q.ran = 1
-	q.orderBlockWrites()
 	q.plan()
 }
 
@@ -176,38 +169,6 @@ func (q *Transaction) writtenBy(j *Job) (n int) {
 		}
 	}
 	return n
-}
-
-// orderBlockWrites is orderWrites for a block, which does not hold the keys that it has only read.
-//
-// It holds all keys that it writes, then verifies the stamps of the others, and commits at one of these others. It takes effect at the
-// moment of its last hold: the keys that it has read were unchanged then, and nobody has seen a written key since. That would be wrong if
-// the last key, which is never held, were written too.
-func (q *Transaction) orderBlockWrites() {
-	a := &q.attempt
-	var written, read []int
-	for i := range a.values {
-		switch {
-		case a.writes(i):
-			written = append(written, i)
-		case a.values[i].Used:
-			read = append(read, i)
-		}
-	}
-	byUses := func(i, j int) int { return a.uses[i].jobs - a.uses[j].jobs }
-	slices.SortStableFunc(written, byUses) // others most likely need the most used key, so it is best not held
-	slices.SortStableFunc(read, byUses)    // and best not written
-	if len(written) == 0 || len(read) == 0 {
-		a.used = slices.Concat(written, read)
-		return
-	}
-	a.used = append(written, read[0])
-	a.verified = read[1:]
-}
-
-// verifyTime limits the requests that verify keys. They wait for the holds of other blocks, which may wait for the holds of this one.
-func (a *attempt) verifyTime(now core.Now) time.Duration {
-	return max(minVerifyTime, 2*(now.Mono-a.began))
 }
 
 // cancelBlock ends the attempt of a block that has certainly not committed because of some keys.

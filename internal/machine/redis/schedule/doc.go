@@ -22,7 +22,8 @@
 //	watch.go       the WATCH of a missing key needs a Transaction, even if it has one key
 //	fetch.go       a large value is read in a second step, when its size is known and there is memory for it
 //	extend.go      a script that uses a key without declaring it runs again with that key
-//	preview.go     if these keys change from run to run, the Transaction reads them itself
+//	preview.go     a Transaction reads such keys itself, if they are few
+//	huge.go        an attempt with thousands of keys gets more time
 //	blame.go       if a shared request fails because of some jobs, the others run again
 //	stalled.go     the jobs of a key that does not answer step aside
 //	abandoned.go   after a pause of the node, the writes of closed connections are dropped

@@ -1,7 +1,6 @@
 package schedule
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
@@ -20,13 +19,15 @@ func (j *Job) Extend(unread [][]byte) string {
 	// An earlier run may have collected keys that the real values do not lead to. They must not use up the limits.
 	keys := j.declared.Keys()
 	for _, key := range j.Keys()[len(keys):] {
-		if !exec.Contains(j.idle, key) {
+		if !j.idle[string(key)] {
 			keys = append(keys, key)
 		}
 	}
 	// The same holds for this run, apart from its first unread key. So the others are left out if they do not fit.
+	names := nameBytes(keys)
 	for i, key := range unread {
-		line := CheckKeys(append(keys, key))
+		names += clientop.ReceiptOverhead + len(key)
+		line := CheckKeyCount(len(keys)+1, names)
 		if line != "" && i == 0 {
 			return line
 		}
@@ -43,31 +44,15 @@ func (j *Job) Extend(unread [][]byte) string {
 // wasRerunTooOften reports whether the job has spent most of its timeout on runs that were discarded. A single one is usual, and
 // takes long only for other reasons.
 func (j *Job) wasRerunTooOften(timeout time.Duration) bool {
-	return j.reruns > 1 && j.Spent > timeout/2
+	return j.reruns+j.previews > 1 && j.Spent >= timeout/2
 }
 
 // noteIdleKeys remembers which keys a discarded run has not used.
-func (j *Job) noteIdleKeys(values exec.Values) {
-	j.idle = nil
-	for i := range values {
-		if !values[i].Used {
-			j.idle = append(j.idle, values[i].Key)
+func (j *Job) noteIdleKeys(values *exec.Values) {
+	j.idle = map[string]bool{}
+	for i := range values.All {
+		if !values.All[i].Used {
+			j.idle[string(values.All[i].Key)] = true
 		}
 	}
-}
-
-// CheckKeys returns an error line if one job cannot have all these keys. It would otherwise hold them all before its commit fails.
-func CheckKeys(keys [][]byte) string {
-	if len(keys) > clientop.MaxTransactionKeys {
-		return exec.TooManyKeys()
-	}
-	receipt := 0 // the last key of a transaction stores the names of the others
-	for _, key := range keys {
-		receipt += clientop.ReceiptOverhead + len(key)
-	}
-	if receipt > clientop.MaxReceiptBytes {
-		return fmt.Sprintf("ERR the names of the keys of a transaction or script can have at most %d KiB together, with %d further bytes for each; "+
-			"send fewer keys at a time", clientop.MaxReceiptBytes>>10, clientop.ReceiptOverhead)
-	}
-	return ""
 }

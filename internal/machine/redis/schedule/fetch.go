@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
@@ -10,9 +11,18 @@ import (
 
 // The first read of a key gets a small value, or only the size of a large one. The jobs may not need its data at all. Otherwise a second
 // read fetches it, when there is memory for it. So a transaction knows all sizes before it has any large value.
+//
+// A script or transaction may only delete most of its values. So if it has many or they are too large, it first runs without their
+// data, and the attempt fetches what that run has wanted.
 
-// maxFetchedBytes limits the large values of an attempt, unless its first job needs more.
-const maxFetchedBytes = clientop.MaxTransactionBytes
+const (
+	// maxFetchedBytes limits the large values of an attempt, unless its first job needs more. After so many bytes of small values, its
+	// first reads get only sizes too.
+	maxFetchedBytes = exec.SmallValuesBytes
+
+	// maxDeletedBytes limits the values that a job deletes without reading them, because each hold stores its value again.
+	maxDeletedBytes = 1 << 30
+)
 
 func needsData(j *Job) bool { return !j.HeadOnly }
 
@@ -64,7 +74,7 @@ func (a *attempt) chooseFetch(read *clientop.Request, i int) {
 		read.Options.Fetch = clientop.FetchHead
 	case i < len(a.read):
 		read.ExpectedBytes = a.read[i].Size()
-	case a.headsOnly:
+	case a.headsOnly, a.readSizes.Total() > maxFetchedBytes:
 		read.Options.Fetch = clientop.FetchHead
 	default:
 		read.Options.Fetch = clientop.FetchIfAllowed
@@ -86,12 +96,12 @@ func (q *Transaction) planFetches(jobs []*Job) (fitting []*Job, keys []int) {
 	if !slices.ContainsFunc(a.read, func(v clientop.GuardedValue) bool { return v.Omitted > 0 }) {
 		return jobs, nil
 	}
-	var counted []int
+	counted := map[int]bool{}
 	total := a.fetchedBytes
 	for n, j := range jobs {
 		omitted, more := q.omittedKeysOf(j), 0
 		for _, i := range omitted {
-			if !slices.Contains(counted, i) {
+			if !counted[i] {
 				more += a.read[i].Size()
 			}
 		}
@@ -100,12 +110,14 @@ func (q *Transaction) planFetches(jobs []*Job) (fitting []*Job, keys []int) {
 			break
 		}
 		total += more
-		counted = append(counted, omitted...)
-		if needsData(j) {
+		for _, i := range omitted {
+			counted[i] = true
+		}
+		if needsData(j) && !q.fetchesOnDemand(j) {
 			keys = append(keys, omitted...)
 		}
 	}
-	a.noteOversized(counted)
+	a.noteOversized(slices.Sorted(maps.Keys(counted)))
 	q.noteSize(a.readSizes.Total() + total)
 	slices.Sort(keys)
 	return jobs, slices.Compact(keys)
@@ -113,27 +125,72 @@ func (q *Transaction) planFetches(jobs []*Job) (fitting []*Job, keys []int) {
 
 // omittedKeysOf returns the keys with omitted values that a job will work on. There are none if its values are too large for it.
 func (q *Transaction) omittedKeysOf(j *Job) (keys []int) {
-	if j.onlyPeeks() {
+	if j.onlyPeeks() || !q.hasSpaceFor(j, q.limits.env()) {
 		return nil
 	}
-	var sizes exec.Tally
 	for _, k := range j.present() {
-		i := q.indexes[k]
-		sizes.Add(q.attempt.read[i].Size())
-		if q.attempt.read[i].Omitted > 0 {
+		if i := q.indexes[k]; q.attempt.read[i].Omitted > 0 {
 			keys = append(keys, i)
 		}
-	}
-	if env := q.limits.env(); !env.Allows(sizes) {
-		return nil
 	}
 	return keys
 }
 
-// noteOversized notes which of some keys have a value above clientop.MaxTransactionBytes.
+// sizesOf adds up the sizes that the attempt has read for the keys of a job.
+func (q *Transaction) sizesOf(j *Job) (sizes exec.Tally) {
+	for _, k := range j.present() {
+		sizes.Add(q.attempt.read[q.indexes[k]].Size())
+	}
+	return sizes
+}
+
+// hasSpaceFor reports whether the sizes of a job's values let it run.
+func (q *Transaction) hasSpaceFor(j *Job, env exec.Env) bool {
+	sizes := q.sizesOf(j)
+	if env.Divisible = j.Divide != nil; env.Divisible {
+		return j.onlyPeeks() || env.Allows(sizes)
+	}
+	return j.ReadOnly || sizes.Total() <= maxDeletedBytes
+}
+
+// fetchesOnDemand reports whether a job first runs without the data of its large values.
+func (q *Transaction) fetchesOnDemand(j *Job) bool {
+	env := q.limits.env()
+	return j.Divide == nil && (j.Branches && len(j.present()) > clientop.SmallTransactionKeys || !env.Allows(q.sizesOf(j)))
+}
+
+func isWanted(v exec.Value) bool { return v.Wanted }
+
+// fetchWanted goes on after a run of a job that has lacked data. own has the values of that run.
+func (q *Transaction) fetchWanted(j *Job, own *exec.Values, env exec.Env) runOutcome {
+	a := &q.attempt
+	var sizes exec.Tally
+	var wanted []int
+	for n, k := range j.present() {
+		i := q.indexes[k]
+		if own.All[n].Wanted {
+			wanted = append(wanted, i)
+			sizes.Add(a.read[i].Size())
+		} else {
+			sizes.Add(len(a.values[i].Data))
+		}
+	}
+	switch {
+	case q.ran > 0, q.block() != nil:
+		return postponed
+	case !env.Allows(sizes):
+		j.reply = env.TooLargeValues()
+		j.noteRun(false)
+		return replied
+	}
+	a.phase, a.remaining = reading, wanted
+	return fetching
+}
+
+// noteOversized notes which of some keys have a value above clientop.MaxStepBytes.
 func (a *attempt) noteOversized(keys []int) {
 	for _, i := range keys {
-		if a.read[i].Size() > clientop.MaxTransactionBytes {
+		if a.read[i].Size() > clientop.MaxStepBytes {
 			a.oversized = append(a.oversized, i)
 		}
 	}
@@ -148,9 +205,4 @@ func (q *Transaction) refuseJobsWith(keys []int) {
 	}
 	q.jobs = slices.Concat(refused, others)
 	q.end(len(refused), Result{Result: clientop.NotExecuted(contract.CodeOK)})
-}
-
-// lacksData reports whether a job needs data that one of its values lacks.
-func lacksData(j *Job, own exec.Values) bool {
-	return needsData(j) && slices.ContainsFunc(own, func(v exec.Value) bool { return v.Omitted > 0 })
 }

@@ -17,48 +17,47 @@ type group struct {
 	jobs     []*Job // a block is one job
 	running  int    // the number of jobs that Pipeline.Finish has not got
 
-	// firstDiscarded is the position of the first job whose latest run was discarded, or math.MaxInt. Only jobs with the same keys
-	// use it, and those never run at the same time.
-	firstDiscarded int
+	// firstDelayed is the position of the first job that must run again, or math.MaxInt. The later jobs must not overtake it. Only a
+	// group with scripts uses it. All its jobs have the same keys, so they never run at the same time.
+	firstDelayed int
+	hasScripts   bool
 }
 
 // newGroup returns the group of some jobs that start now.
 func (p *Pipeline) newGroup(lanes []*lane, jobs []*Job) *group {
-	g := &group{pipeline: p, lanes: lanes, jobs: jobs, running: len(jobs), firstDiscarded: math.MaxInt}
-	mayDiscard := len(jobs) > 1 && slices.ContainsFunc(jobs, func(j *Job) bool { return j.Branches })
+	g := &group{pipeline: p, lanes: lanes, jobs: jobs, running: len(jobs), firstDelayed: math.MaxInt}
+	g.hasScripts = slices.ContainsFunc(jobs, func(j *Job) bool { return j.Branches })
 	for i, j := range jobs {
-		j.place.group = g
-		if mayDiscard {
-			j.place.apply = j.Apply
-			j.Apply = g.inTurn(i, j.Apply)
-		}
+		j.place.group, j.place.position = g, i
 	}
 	return g
 }
 
-// inTurn returns the Apply of the job at a position, with a step that discards its run if an earlier job must run again.
-func (g *group) inTurn(position int, apply exec.Apply) exec.Apply {
-	return func(v clientop.GuardedValue, env exec.Env) (clientop.GuardedValue, exec.Reply) {
-		if g.firstDiscarded < position {
-			return v, exec.Unread(nil)
-		}
-		v, reply := apply(v, env)
-		switch {
-		case reply.Kind == exec.KindDiscarded:
-			g.firstDiscarded = position
-		case g.firstDiscarded == position:
-			g.firstDiscarded = math.MaxInt
-		}
-		return v, reply
+// followsDelayed reports whether an earlier job of the job's group must run again. The job then returns to its Pipeline.
+func (j *Job) followsDelayed() bool {
+	g := j.place.group
+	return g != nil && g.firstDelayed < j.place.position
+}
+
+// noteRun notes whether the job must run again, outside of its present request or attempt.
+func (j *Job) noteRun(isDelayed bool) {
+	switch g := j.place.group; {
+	case g == nil || !g.hasScripts:
+	case isDelayed:
+		g.firstDelayed = min(g.firstDelayed, j.place.position)
+	case g.firstDelayed == j.place.position:
+		g.firstDelayed = math.MaxInt
 	}
+}
+
+// mayUseAnyKey reports whether all earlier jobs of the job's connection have ended, or run before it in its group.
+func (j *Job) mayUseAnyKey() bool {
+	g := j.place.group
+	return g == nil || j.reruns > 0 || g.pipeline.isInOrder(g.lanes)
 }
 
 // endRun takes the result of one job. It changes only that job, because the user need not hold the lock of the Pipeline.
 func (g *group) endRun(j *Job, r Result) {
-	if j.place.apply != nil {
-		j.Apply = j.place.apply
-		j.place.apply = nil
-	}
 	if j.block != nil {
 		j.place.left = j.block.end(r)
 	} else {
@@ -91,7 +90,8 @@ func (j *Job) endOrRepeat(r Result) []*Job {
 		return j.Divide()
 	case r.Code == contract.CodeOK && r.Reply.Kind == exec.KindDiscarded:
 		unread := r.Reply.UnreadKeys()
-		if len(unread) == 0 { // it has only followed a discarded job
+		if len(unread) == 0 { // it has only followed a delayed job
+			j.forgetPreviews()
 			return []*Job{j}
 		}
 		line := j.Extend(unread)

@@ -42,9 +42,10 @@ type Job struct {
 	refused bool       // it has shared a request that an overloaded node has refused
 	lap     lap        // Stopwatch.Start sets it
 
-	declared *exec.Command   // the command as it was before Extend; nil: it still is
-	idle     [][]byte        // the keys that the latest discarded run has not used
+	declared *exec.Command   // the command as it was before Extend or its first preview; nil: it still is
+	idle     map[string]bool // the keys that the latest discarded run has not used
 	reruns   int             // the calls of Extend
+	previews int             // how many of its runs were previews
 	found    []*scheduledKey // after a preview: the undeclared keys on which it runs in its present attempt; otherwise nil
 
 	// The Scheduler sets these fields of a job with several keys.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -67,11 +68,10 @@ type place struct {
 	blockers int    // while it waits: the number of its lanes that run a group, or have an earlier job
 	parked   bool   // no lane blocks it, but it waits until it is the oldest job of the connection
 	group    *group // nil unless it runs
+	position int    // in that group
 	left     []*Job // that must run in its place, after its run has ended
 	ended    bool
 	delayed  bool // see Job.WasDelayed
-
-	apply exec.Apply // its own, while its group has replaced it; otherwise nil
 }
 
 // New returns an empty Pipeline. Job.End calls jobEnded for each job that Next has returned.
@@ -306,6 +306,8 @@ func sharesRequest(a, b *Job) bool {
 	case a.Divide != nil, b.Divide != nil:
 		// The second job would overtake the parts of the first.
 		return false
+	case len(a.Others) >= clientop.LargeTransactionKeys:
+		return false
 	case a.Database != b.Database, len(a.Others) != len(b.Others), a.NeedsTransaction() != b.NeedsTransaction():
 		return false
 	}
@@ -313,7 +315,9 @@ func sharesRequest(a, b *Job) bool {
 }
 
 func hasCommonKey(a, b *Job) bool {
-	return a.Database == b.Database && (a.hasKey(b.Key) || slices.ContainsFunc(b.Others, a.hasKey))
+	keys := exec.KeySet{Keys: a.Others}
+	has := func(key []byte) bool { return slices.Equal(a.Key, key) || keys.Has(key) }
+	return a.Database == b.Database && (has(b.Key) || slices.ContainsFunc(b.Others, has))
 }
 
 func (j *Job) hasKey(key []byte) bool {

@@ -2,26 +2,49 @@ package schedule
 
 import (
 	"slices"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // A script may name a key after a counter, or after the head of a queue. Extend alone would give all waiting scripts the same key. One of
 // them would commit, and the key of the others would be outdated again.
 //
-// So if a job leaves a key from Extend unused and needs another one, its run is a preview: the following jobs see its changes, and
-// therefore ask for different keys. The attempt reads all keys that its previews have found, and runs the jobs again on the values that it
+// So in a Transaction, a run that needs an unread key is a preview: the following jobs see its changes, and therefore ask for different
+// keys. The attempt reads all keys that its previews have found, and runs the jobs again on the values that it
 // has read. Only a round without any preview can commit.
 //
-// Found keys do not wait in the Scheduler, and belong only to that attempt. This keeps the order of a connection, because a job gets
-// Extend only if it may then use any key: its user adds it again when all earlier jobs of its connection have ended.
+// Found keys do not wait in the Scheduler, and belong only to that attempt. This keeps the order of a connection, because only a job
+// whose earlier jobs have ended, or run before it in the same attempt, has previews.
 
 // MaxPreviewRounds limits the rounds with previews, during which other nodes wait for the keys. A script needs one for each name that it reads
 // from a found key.
 const MaxPreviewRounds = 4
+
+const (
+	// A script that has needed further keys roundsBeforeGuesses times probably follows a chain. Its next runs guess each unread key, for at most
+	// maxGuessTime. A run for each key would take time that grows with the square of the chain.
+	roundsBeforeGuesses = 2
+	maxGuessTime        = 100 * time.Millisecond
+)
+
+// guessFor returns exec.Env.Guess for the next run of a job.
+func (q *Transaction) guessFor(j *Job, clock func() core.Now) func([]byte) clientop.GuardedValue {
+	if q.limits.Guess == nil || q.rounds+j.reruns < roundsBeforeGuesses {
+		return nil
+	}
+	until := clock().Mono + maxGuessTime
+	return func(key []byte) clientop.GuardedValue {
+		if clock().Mono > until {
+			return clientop.GuardedValue{}
+		}
+		return q.limits.Guess(j.Database, kvstore.NewKey(key))
+	}
+}
 
 // undeclared returns the queues of the keys that the job has got from Extend.
 func (j *Job) undeclared() []*scheduledKey {
@@ -52,18 +75,16 @@ func (q *Transaction) leavesSpaceForPreviews(j *Job, keys int) bool {
 
 // findKeys decides whether the discarded run of a job is a preview, and then adds its unread keys to the job and to the attempt. own has
 // the values of that run.
-func (q *Transaction) findKeys(j *Job, own exec.Values) runOutcome {
+func (q *Transaction) findKeys(j *Job, own *exec.Values) runOutcome {
 	present := j.present()
 	var found []*scheduledKey
 	for i := len(j.declaredQueues()); i < len(present); i++ {
-		if own[i].Used {
+		if own.All[i].Used {
 			found = append(found, present[i])
 		}
 	}
 	unread := j.reply.UnreadKeys()
-	hasOutdatedKey := j.found != nil || len(found) < len(j.undeclared())
-	if !hasOutdatedKey || len(unread) == 0 {
-		// The next run will probably need the same keys. In the Scheduler, it shares an attempt with the other jobs that need them.
+	if q.block() != nil || !j.mayUseAnyKey() {
 		return replied
 	}
 	fits := len(q.queues)+len(unread) <= clientop.SmallTransactionKeys
@@ -76,7 +97,11 @@ func (q *Transaction) findKeys(j *Job, own exec.Values) runOutcome {
 	for _, key := range unread {
 		found = append(found, q.queueOf(name{j.Database, string(key)}))
 	}
+	if j.declared == nil {
+		j.declared = new(j.Command)
+	}
 	j.found = found
+	j.previews++
 	return previewed
 }
 
@@ -105,6 +130,13 @@ func (j *Job) keepFoundKeys() {
 	j.Command = j.declared.WithKeys(keys)
 }
 
+// forgetPreviews lets a job that returns to its Pipeline share a group again, unless it has keys from Extend.
+func (j *Job) forgetPreviews() {
+	if j.declared != nil && j.reruns == 0 {
+		j.Command, j.declared = *j.declared, nil
+	}
+}
+
 // loseFoundKeys prepares the next run of the jobs that have lost at a found key, which the next attempt will not have.
 func (q *Transaction) loseFoundKeys() {
 	lost := q.handover.lost
@@ -114,17 +146,18 @@ func (q *Transaction) loseFoundKeys() {
 		switch {
 		case i < 0:
 			staying = append(staying, j)
-		case q.attempt.losses == 0:
+		case q.attempt.losses == 0 && (j.reruns > 0 || slices.ContainsFunc(j.queues, func(k *scheduledKey) bool { return lost[k] })):
 			// Another node has probably found the same name, so the next attempt must wait for its turn at the key that gives the names.
 			for _, k := range j.queues[:max(1, len(j.declaredQueues()))] {
 				lost[k] = true
 			}
 			staying = append(staying, j)
 		default:
-			// That key was reserved, so others compete for the found key itself. The job must wait for it like for any other key.
+			// That key was reserved or is unchanged, so others compete for the found key itself. The job must wait for it like for any other key.
 			j.keepFoundKeys()
 			j.idle = nil
 			j.reply = exec.Unread([][]byte{[]byte(j.found[i].name.key)})
+			j.noteRun(true)
 			returning = append(returning, j)
 		}
 	}

@@ -202,6 +202,8 @@ func (q *Transaction) fits(j *Job, maxKeys int) bool {
 	case j.block != nil, q.block() != nil:
 		// A block gives up at the first failure, and the other jobs would lose their attempt with it.
 		return false
+	case keys > clientop.LargeTransactionKeys:
+		return false
 	case keys > clientop.SmallTransactionKeys:
 		// A large attempt is slow, and may be refused as a whole. That must not happen to a job with other keys.
 		return keys == len(q.queues) && keys == len(j.queues)

@@ -14,10 +14,15 @@ type spareValues struct {
 
 // apply applies a job, and sets its reply.
 func (s *spareValues) apply(j *Job, before clientop.GuardedValue, env exec.Env) (after clientop.GuardedValue) {
+	if j.followsDelayed() {
+		j.reply = exec.Unread(nil)
+		return before
+	}
 	if j.Quick { // a script would write into the buffer from which it reads
 		env.Spare = s.spare
 	}
 	after, j.reply = j.Apply(before, env)
+	j.noteRun(j.reply.Kind == exec.KindDiscarded)
 	exec.NoteRemoval(&before, &after)
 	switch {
 	case !j.Quick || j.reply.Kind != exec.KindInteger || !after.Kind().IsCollection() || len(after.Data) == 0:

@@ -92,6 +92,9 @@ func (s *Scheduler) startProbe(q *Transaction, k *scheduledKey) (probe *Transact
 		return nil, nil
 	}
 	q.jobs = others
+	for _, j := range stalled {
+		j.noteRun(true) // a preview may have found the key, so the later jobs of its connection need not have it
+	}
 	for _, j := range slices.Clone(k.waiting) {
 		for _, queue := range j.queues {
 			queue.waiting = slices.DeleteFunc(queue.waiting, func(other *Job) bool { return other == j })

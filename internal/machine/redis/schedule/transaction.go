@@ -13,7 +13,7 @@ import (
 )
 
 // maxSharedReceipt is the largest receipt that goes to a shared key, which must also store those of the following attempts.
-const maxSharedReceipt = clientop.MaxReceiptBytes / 8
+const maxSharedReceipt = clientop.SharedReceiptBytes / 8
 
 // Transaction makes one attempt to run some jobs with several guarded keys, as a single transaction on all their keys. The README of
 // package guarded has the protocol. A Scheduler creates it, and says how to run it.
@@ -81,8 +81,6 @@ func (q *Transaction) next(clock func() core.Now) ([]*clientop.Request, time.Dur
 			q.begin(now)
 		case a.phase == running:
 			q.run(clock, now)
-		case a.phase == verifying:
-			return a.nextRequests(), min(q.left(now, q.jobs[0]), a.verifyTime(now))
 		default:
 			q.sentAt = now.Mono
 			return a.nextRequests(), q.left(now, q.jobs[0])
@@ -122,8 +120,17 @@ func (q *Transaction) begin(now core.Now) {
 	}
 	*a = attempt{id: a.id, hasTurn: a.hasTurn, database: q.jobs[0].Database, began: now.Mono, until: core.Never, checkBy: core.Never}
 	a.headsOnly = !slices.ContainsFunc(q.jobs, needsData)
+	a.agreed = q.limits.AgreedFormat()
 	q.sortKeys()
 	q.noteUses()
+	if line := a.checkFormat(); line != "" {
+		q.refuseAll(exec.Abort(line))
+		return
+	}
+	if q.IsHuge() {
+		a.patience = q.patience()
+		q.noteSize(0)
+	}
 	var lost []int
 	for i, k := range q.queues {
 		if h.lost[k] {
@@ -209,6 +216,7 @@ func (q *Transaction) noteUses() {
 			case !isKnown: // a probe has only one of the keys
 			case a.isBlock:
 				a.uses[i] = j.block.uses[n]
+				q.sharers[i] = a.uses[i].jobs
 			default:
 				a.uses[i].add(j)
 			}
@@ -232,24 +240,22 @@ func (q *Transaction) mostShared(keys []int) int {
 // orderWrites chooses the order in which the attempt writes the keys that its jobs have used.
 func (q *Transaction) orderWrites() {
 	a := &q.attempt
+	a.chooseUsed()
 	receipt := 0
-	for i := range a.values {
-		if a.values[i].Used {
-			a.used = append(a.used, i)
-			receipt += clientop.ReceiptOverhead + a.keys[i].Len()
-		}
+	for _, i := range a.used {
+		receipt += clientop.ReceiptOverhead + a.keys[i].Len()
 	}
 	if len(a.used) == 0 {
 		return
 	}
 	if receipt <= maxSharedReceipt {
-		// The last key is never held, so the next attempt can use it at once. And if the key of a single job were the last one, its
+		// The last key is the first that the next attempt can use. And if the key of a single job were the last one, its
 		// failure would leave the outcome unknown for all jobs, and the shared key held.
 		last := q.mostShared(a.used)
 		a.used = append(slices.DeleteFunc(a.used, func(i int) bool { return i == last }), last)
 	}
 	// Of two attempts with the same keys, one should lose before it holds any. With reservations, a loss is too rare for this delay.
-	a.holdsFirstAlone = a.losses == 0 && q.sharers[a.used[0]] == len(q.jobs)
+	a.holdsFirstAlone = a.losses == 0 && !a.isBlock && q.sharers[a.used[0]] == len(q.jobs)
 }
 
 // queuesAt returns the queues of some keys of the attempt.
@@ -285,7 +291,12 @@ func (q *Transaction) run(clock func() core.Now, now core.Now) {
 	q.ran = 0
 	hasPreview := false
 	for _, j := range jobs {
+		env.Guess = q.guessFor(j, clock)
 		outcome := q.runJob(j, env)
+		if outcome == fetching {
+			q.ran = 1
+			return
+		}
 		if outcome == postponed {
 			break
 		}
@@ -306,12 +317,16 @@ func (q *Transaction) run(clock func() core.Now, now core.Now) {
 			q.unused[k.name] = true
 		}
 	}
-	q.orderWrites()
 	q.plan()
 }
 
 // plan goes on after the jobs have run.
 func (q *Transaction) plan() {
+	q.orderWrites()
+	if a := &q.attempt; len(a.used) > clientop.MaxWrittenKeys && slices.ContainsFunc(a.used, a.writes) {
+		q.refuseAll(tooManyWrites())
+		return
+	}
 	q.attempt.plan()
 	if q.attempt.isDecided() { // the jobs have used no key
 		q.reply(clientop.NotExecuted(contract.CodeOK))
@@ -325,39 +340,47 @@ const (
 	replied   runOutcome = iota // the job has its reply, which may be that of a discarded run
 	previewed                   // all jobs must run again, when the attempt has read further keys
 	postponed                   // the job has changed nothing; it and those behind it wait for the next attempt
+	fetching                    // the first job has changed nothing, and runs again when the attempt has fetched the data that it wants
 )
 
 // runJob runs a job on its own keys alone. The keys of other jobs must not count for its limits, nor for the TIME of its scripts.
 func (q *Transaction) runJob(j *Job, env exec.Env) runOutcome {
 	j.needs = needs{space: !j.ReadOnly} // each hold needs space
-	queues := j.present()
-	own := make(exec.Values, len(queues))
-	for i, k := range queues {
-		own[i] = q.attempt.values[q.indexes[k]]
-		own[i].Used = false // by this job
-	}
-	if !j.onlyPeeks() && !env.Allows(own.Tally()) {
-		j.reply = env.TooLargeValues()
+	if j.followsDelayed() {
+		j.reply = exec.Unread(nil)
 		return replied
 	}
-	if lacksData(j, own) { // its values were too large for it, until an earlier job has changed one
-		return postponed
+	env.Previews, env.Divisible = true, j.Divide != nil
+	if !q.hasSpaceFor(j, env) {
+		j.reply = env.TooLargeValues()
+		j.noteRun(false)
+		return replied
 	}
-	env.Previews = true
+	queues := j.present()
+	own := &exec.Values{All: make([]exec.Value, len(queues))}
+	for i, k := range queues {
+		own.All[i] = q.attempt.values[q.indexes[k]]
+		own.All[i].Used = false // by this job
+	}
 	j.reply = own.Run(&j.Command, env)
 	outcome := replied
-	if j.reply.Kind == exec.KindDiscarded {
+	switch {
+	case slices.ContainsFunc(own.All, isWanted):
+		return q.fetchWanted(j, own, env)
+	case j.reply.Kind == exec.KindDiscarded:
 		outcome = q.findKeys(j, own)
 		if outcome != previewed { // nothing depends on its keys, so the attempt need not hold or check them
 			j.noteIdleKeys(own)
+			j.noteRun(true)
 			return outcome
 		}
 	}
+	j.noteRun(false)
 	for i, k := range queues {
 		v := &q.attempt.values[q.indexes[k]]
-		j.needs.add(&v.GuardedValue, &own[i].GuardedValue)
-		v.GuardedValue = own[i].GuardedValue
-		v.Used = v.Used || own[i].Used
+		j.needs.add(&v.GuardedValue, &own.All[i].GuardedValue)
+		v.GuardedValue = own.All[i].GuardedValue
+		v.Used = v.Used || own.All[i].Used
 	}
 	return outcome
 }
@@ -385,14 +408,18 @@ func (q *Transaction) Finish(now core.Now, results []clientop.Result) time.Durat
 	case a.lacksReceiptSpace(results):
 		return q.giveUp(now, clientop.NotExecuted(contract.CodeOverloaded), a.asked)
 	}
-	if lost := a.lostKeys(results); len(lost) > 0 {
+	switch lost := a.lostKeys(results); {
+	case len(lost) > 0 && a.mayPause():
+		q.rounds = 0
+		a.readAgain()
+	case len(lost) > 0:
 		q.lose(now, lost)
-		return 0
-	}
-	if a.phase == committing {
+	case a.phase == committing:
 		q.writeTime = now.Mono - q.sentAt
+		q.proceed(results)
+	default:
+		q.proceed(results)
 	}
-	q.proceed(results)
 	return 0
 }
 
@@ -424,11 +451,6 @@ func (q *Transaction) proceed(results []clientop.Result) {
 	case a.phase == reading:
 		a.noteReads(results)
 		q.noteSize(a.readSizes.Total() + a.fetchedBytes)
-		// The remaining keys could have hundreds of megabytes. All jobs of a large attempt have the same keys, so none can run.
-		if env := q.limits.env(); a.isLarge() && !env.Allows(a.readSizes) {
-			q.refuseAll(env.TooLargeValues())
-			return
-		}
 	case a.phase == checking && len(a.remaining) == 0:
 		// The values have existed together only if all keys are unchanged, and not just those of the latest requests.
 		q.reply(clientop.NotExecuted(contract.CodeOK))

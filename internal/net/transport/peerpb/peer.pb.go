@@ -912,6 +912,8 @@ type Envelope struct {
 	//	*Envelope_Scan
 	//	*Envelope_Scanned
 	//	*Envelope_Postponed
+	//	*Envelope_ReadMany
+	//	*Envelope_ReadManyReply
 	//	*Envelope_CellsAsk
 	//	*Envelope_CellsReply
 	//	*Envelope_Slice
@@ -1441,6 +1443,24 @@ func (x *Envelope) GetPostponed() *Postponed {
 	return nil
 }
 
+func (x *Envelope) GetReadMany() *ReadMany {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_ReadMany); ok {
+			return x.ReadMany
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetReadManyReply() *ReadManyReply {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_ReadManyReply); ok {
+			return x.ReadManyReply
+		}
+	}
+	return nil
+}
+
 func (x *Envelope) GetCellsAsk() *CellsAsk {
 	if x != nil {
 		if x, ok := x.Message.(*Envelope_CellsAsk); ok {
@@ -1747,6 +1767,14 @@ type Envelope_Postponed struct {
 	Postponed *Postponed `protobuf:"bytes,85,opt,name=postponed,proto3,oneof"`
 }
 
+type Envelope_ReadMany struct {
+	ReadMany *ReadMany `protobuf:"bytes,86,opt,name=read_many,json=readMany,proto3,oneof"`
+}
+
+type Envelope_ReadManyReply struct {
+	ReadManyReply *ReadManyReply `protobuf:"bytes,87,opt,name=read_many_reply,json=readManyReply,proto3,oneof"`
+}
+
 type Envelope_CellsAsk struct {
 	CellsAsk *CellsAsk `protobuf:"bytes,57,opt,name=cells_ask,json=cellsAsk,proto3,oneof"`
 }
@@ -1890,6 +1918,10 @@ func (*Envelope_Scan) isEnvelope_Message() {}
 func (*Envelope_Scanned) isEnvelope_Message() {}
 
 func (*Envelope_Postponed) isEnvelope_Message() {}
+
+func (*Envelope_ReadMany) isEnvelope_Message() {}
+
+func (*Envelope_ReadManyReply) isEnvelope_Message() {}
 
 func (*Envelope_CellsAsk) isEnvelope_Message() {}
 
@@ -5556,7 +5588,15 @@ type ProposedStep struct {
 	// Large says that the attempt has more than 128 keys, or a value above 4 MiB.
 	Large bool `protobuf:"varint,9,opt,name=large,proto3" json:"large,omitempty"`
 	// AnySize lets a read get a value above 4 MiB. It needs the format 22.
-	AnySize       bool `protobuf:"varint,10,opt,name=any_size,json=anySize,proto3" json:"any_size,omitempty"`
+	AnySize bool `protobuf:"varint,10,opt,name=any_size,json=anySize,proto3" json:"any_size,omitempty"`
+	// The remaining fields need format 23. Passive says that the attempt will not write the key of a read.
+	Passive bool `protobuf:"varint,11,opt,name=passive,proto3" json:"passive,omitempty"`
+	// Verifies says that a read only compares the stamp, and does not wait for a hold.
+	Verifies bool `protobuf:"varint,12,opt,name=verifies,proto3" json:"verifies,omitempty"`
+	// Installs says that the key of a commit is held, and gets the value of its hold.
+	Installs bool `protobuf:"varint,13,opt,name=installs,proto3" json:"installs,omitempty"`
+	// Patience is for how many further milliseconds other requests wait for the attempt.
+	Patience      uint32 `protobuf:"varint,14,opt,name=patience,proto3" json:"patience,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5661,6 +5701,326 @@ func (x *ProposedStep) GetAnySize() bool {
 	return false
 }
 
+func (x *ProposedStep) GetPassive() bool {
+	if x != nil {
+		return x.Passive
+	}
+	return false
+}
+
+func (x *ProposedStep) GetVerifies() bool {
+	if x != nil {
+		return x.Verifies
+	}
+	return false
+}
+
+func (x *ProposedStep) GetInstalls() bool {
+	if x != nil {
+		return x.Installs
+	}
+	return false
+}
+
+func (x *ProposedStep) GetPatience() uint32 {
+	if x != nil {
+		return x.Patience
+	}
+	return 0
+}
+
+// ReadMany asks an owner which ballots it has accepted for some guarded keys. It needs format 23.
+type ReadMany struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Guard *GuardName             `protobuf:"bytes,1,opt,name=guard,proto3" json:"guard,omitempty"`
+	Keys  []*KeyRead             `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	// Pause, unless it is 0, names an attempt for which the receiver holds back new writes of these keys.
+	Pause uint64 `protobuf:"fixed64,3,opt,name=pause,proto3" json:"pause,omitempty"`
+	// Resume ends that pause. Such a message has no keys and no reply.
+	Resume        bool `protobuf:"varint,4,opt,name=resume,proto3" json:"resume,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadMany) Reset() {
+	*x = ReadMany{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadMany) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadMany) ProtoMessage() {}
+
+func (x *ReadMany) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadMany.ProtoReflect.Descriptor instead.
+func (*ReadMany) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *ReadMany) GetGuard() *GuardName {
+	if x != nil {
+		return x.Guard
+	}
+	return nil
+}
+
+func (x *ReadMany) GetKeys() []*KeyRead {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *ReadMany) GetPause() uint64 {
+	if x != nil {
+		return x.Pause
+	}
+	return 0
+}
+
+func (x *ReadMany) GetResume() bool {
+	if x != nil {
+		return x.Resume
+	}
+	return false
+}
+
+// KeyRead is one key of a ReadMany.
+type KeyRead struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Database uint32                 `protobuf:"varint,1,opt,name=database,proto3" json:"database,omitempty"`
+	Key      []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// Allowance is 0 if the sender needs no state. Otherwise it is the size of the largest value whose data it gets.
+	Allowance uint32 `protobuf:"varint,3,opt,name=allowance,proto3" json:"allowance,omitempty"`
+	// Peeks says that the read is not a use of the key.
+	Peeks bool `protobuf:"varint,4,opt,name=peeks,proto3" json:"peeks,omitempty"`
+	// AtProposer says that the read must wait for the requests that the receiver is running or keeping for the key.
+	AtProposer    bool `protobuf:"varint,5,opt,name=at_proposer,json=atProposer,proto3" json:"at_proposer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyRead) Reset() {
+	*x = KeyRead{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyRead) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyRead) ProtoMessage() {}
+
+func (x *KeyRead) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyRead.ProtoReflect.Descriptor instead.
+func (*KeyRead) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *KeyRead) GetDatabase() uint32 {
+	if x != nil {
+		return x.Database
+	}
+	return 0
+}
+
+func (x *KeyRead) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *KeyRead) GetAllowance() uint32 {
+	if x != nil {
+		return x.Allowance
+	}
+	return 0
+}
+
+func (x *KeyRead) GetPeeks() bool {
+	if x != nil {
+		return x.Peeks
+	}
+	return false
+}
+
+func (x *KeyRead) GetAtProposer() bool {
+	if x != nil {
+		return x.AtProposer
+	}
+	return false
+}
+
+// ReadManyReply answers a ReadMany.
+type ReadManyReply struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Disk  uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
+	// States has one element for each key.
+	States []*KeyState `protobuf:"bytes,2,rep,name=states,proto3" json:"states,omitempty"`
+	// Shards is the number of the owner's shards. A partition belongs to the shard whose number is its remainder.
+	Shards        uint32 `protobuf:"varint,3,opt,name=shards,proto3" json:"shards,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadManyReply) Reset() {
+	*x = ReadManyReply{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadManyReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadManyReply) ProtoMessage() {}
+
+func (x *ReadManyReply) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadManyReply.ProtoReflect.Descriptor instead.
+func (*ReadManyReply) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
+}
+
+func (x *ReadManyReply) GetDisk() uint64 {
+	if x != nil {
+		return x.Disk
+	}
+	return 0
+}
+
+func (x *ReadManyReply) GetStates() []*KeyState {
+	if x != nil {
+		return x.States
+	}
+	return nil
+}
+
+func (x *ReadManyReply) GetShards() uint32 {
+	if x != nil {
+		return x.Shards
+	}
+	return 0
+}
+
+// KeyState answers a KeyRead. Its other fields are as in Prepared, and are only set with settled.
+type KeyState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Settled says that the owner has the accepted ballot on its disk, and knows of no later round.
+	Settled       bool   `protobuf:"varint,1,opt,name=settled,proto3" json:"settled,omitempty"`
+	Accepted      uint64 `protobuf:"varint,2,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	Lived         uint64 `protobuf:"varint,3,opt,name=lived,proto3" json:"lived,omitempty"`
+	State         []byte `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	Omitted       uint32 `protobuf:"varint,5,opt,name=omitted,proto3" json:"omitted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyState) Reset() {
+	*x = KeyState{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyState) ProtoMessage() {}
+
+func (x *KeyState) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyState.ProtoReflect.Descriptor instead.
+func (*KeyState) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *KeyState) GetSettled() bool {
+	if x != nil {
+		return x.Settled
+	}
+	return false
+}
+
+func (x *KeyState) GetAccepted() uint64 {
+	if x != nil {
+		return x.Accepted
+	}
+	return 0
+}
+
+func (x *KeyState) GetLived() uint64 {
+	if x != nil {
+		return x.Lived
+	}
+	return 0
+}
+
+func (x *KeyState) GetState() []byte {
+	if x != nil {
+		return x.State
+	}
+	return nil
+}
+
+func (x *KeyState) GetOmitted() uint32 {
+	if x != nil {
+		return x.Omitted
+	}
+	return 0
+}
+
 // ProposedWrite is a put or delete of a guarded key.
 type ProposedWrite struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -5679,7 +6039,7 @@ type ProposedWrite struct {
 
 func (x *ProposedWrite) Reset() {
 	*x = ProposedWrite{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5691,7 +6051,7 @@ func (x *ProposedWrite) String() string {
 func (*ProposedWrite) ProtoMessage() {}
 
 func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5704,7 +6064,7 @@ func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedWrite.ProtoReflect.Descriptor instead.
 func (*ProposedWrite) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ProposedWrite) GetCondition() WriteIf {
@@ -5771,7 +6131,7 @@ type ProposedValue struct {
 
 func (x *ProposedValue) Reset() {
 	*x = ProposedValue{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5783,7 +6143,7 @@ func (x *ProposedValue) String() string {
 func (*ProposedValue) ProtoMessage() {}
 
 func (x *ProposedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5796,7 +6156,7 @@ func (x *ProposedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedValue.ProtoReflect.Descriptor instead.
 func (*ProposedValue) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ProposedValue) GetType() uint32 {
@@ -5897,7 +6257,7 @@ type Proposed struct {
 
 func (x *Proposed) Reset() {
 	*x = Proposed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5909,7 +6269,7 @@ func (x *Proposed) String() string {
 func (*Proposed) ProtoMessage() {}
 
 func (x *Proposed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5922,7 +6282,7 @@ func (x *Proposed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposed.ProtoReflect.Descriptor instead.
 func (*Proposed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Proposed) GetCode() Code {
@@ -5985,7 +6345,7 @@ type Postponed struct {
 
 func (x *Postponed) Reset() {
 	*x = Postponed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5997,7 +6357,7 @@ func (x *Postponed) String() string {
 func (*Postponed) ProtoMessage() {}
 
 func (x *Postponed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6010,7 +6370,7 @@ func (x *Postponed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Postponed.ProtoReflect.Descriptor instead.
 func (*Postponed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Postponed) GetBytes() uint32 {
@@ -6032,7 +6392,7 @@ type GuardName struct {
 
 func (x *GuardName) Reset() {
 	*x = GuardName{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6044,7 +6404,7 @@ func (x *GuardName) String() string {
 func (*GuardName) ProtoMessage() {}
 
 func (x *GuardName) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6057,7 +6417,7 @@ func (x *GuardName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardName.ProtoReflect.Descriptor instead.
 func (*GuardName) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *GuardName) GetNumber() uint64 {
@@ -6101,7 +6461,7 @@ type Prepare struct {
 
 func (x *Prepare) Reset() {
 	*x = Prepare{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6113,7 +6473,7 @@ func (x *Prepare) String() string {
 func (*Prepare) ProtoMessage() {}
 
 func (x *Prepare) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6126,7 +6486,7 @@ func (x *Prepare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepare.ProtoReflect.Descriptor instead.
 func (*Prepare) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Prepare) GetGuard() *GuardName {
@@ -6232,7 +6592,7 @@ type Prepared struct {
 
 func (x *Prepared) Reset() {
 	*x = Prepared{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6244,7 +6604,7 @@ func (x *Prepared) String() string {
 func (*Prepared) ProtoMessage() {}
 
 func (x *Prepared) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6257,7 +6617,7 @@ func (x *Prepared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepared.ProtoReflect.Descriptor instead.
 func (*Prepared) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Prepared) GetDisk() uint64 {
@@ -6386,7 +6746,7 @@ type Accept struct {
 
 func (x *Accept) Reset() {
 	*x = Accept{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6398,7 +6758,7 @@ func (x *Accept) String() string {
 func (*Accept) ProtoMessage() {}
 
 func (x *Accept) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6411,7 +6771,7 @@ func (x *Accept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accept.ProtoReflect.Descriptor instead.
 func (*Accept) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Accept) GetGuard() *GuardName {
@@ -6535,7 +6895,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6547,7 +6907,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6560,7 +6920,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Accepted) GetDisk() uint64 {
@@ -6619,7 +6979,7 @@ type Erase struct {
 
 func (x *Erase) Reset() {
 	*x = Erase{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6631,7 +6991,7 @@ func (x *Erase) String() string {
 func (*Erase) ProtoMessage() {}
 
 func (x *Erase) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6644,7 +7004,7 @@ func (x *Erase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erase.ProtoReflect.Descriptor instead.
 func (*Erase) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Erase) GetGuard() *GuardName {
@@ -6705,7 +7065,7 @@ type Scan struct {
 
 func (x *Scan) Reset() {
 	*x = Scan{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6717,7 +7077,7 @@ func (x *Scan) String() string {
 func (*Scan) ProtoMessage() {}
 
 func (x *Scan) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6730,7 +7090,7 @@ func (x *Scan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scan.ProtoReflect.Descriptor instead.
 func (*Scan) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Scan) GetGuard() *GuardName {
@@ -6850,7 +7210,7 @@ type Scanned struct {
 
 func (x *Scanned) Reset() {
 	*x = Scanned{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6862,7 +7222,7 @@ func (x *Scanned) String() string {
 func (*Scanned) ProtoMessage() {}
 
 func (x *Scanned) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6875,7 +7235,7 @@ func (x *Scanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scanned.ProtoReflect.Descriptor instead.
 func (*Scanned) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Scanned) GetDisk() uint64 {
@@ -6967,7 +7327,7 @@ type KeyCount struct {
 
 func (x *KeyCount) Reset() {
 	*x = KeyCount{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6979,7 +7339,7 @@ func (x *KeyCount) String() string {
 func (*KeyCount) ProtoMessage() {}
 
 func (x *KeyCount) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6992,7 +7352,7 @@ func (x *KeyCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCount.ProtoReflect.Descriptor instead.
 func (*KeyCount) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *KeyCount) GetKeys() uint64 {
@@ -7027,7 +7387,7 @@ type AcceptedState struct {
 
 func (x *AcceptedState) Reset() {
 	*x = AcceptedState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7039,7 +7399,7 @@ func (x *AcceptedState) String() string {
 func (*AcceptedState) ProtoMessage() {}
 
 func (x *AcceptedState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7052,7 +7412,7 @@ func (x *AcceptedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptedState.ProtoReflect.Descriptor instead.
 func (*AcceptedState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *AcceptedState) GetDatabase() uint32 {
@@ -7111,7 +7471,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7123,7 +7483,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7136,7 +7496,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{68}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Vote) GetBallot() *Ballot {
@@ -7180,7 +7540,7 @@ type Voted struct {
 
 func (x *Voted) Reset() {
 	*x = Voted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7192,7 +7552,7 @@ func (x *Voted) String() string {
 func (*Voted) ProtoMessage() {}
 
 func (x *Voted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7205,7 +7565,7 @@ func (x *Voted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voted.ProtoReflect.Descriptor instead.
 func (*Voted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{69}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Voted) GetBallot() *Ballot {
@@ -7268,7 +7628,7 @@ type Ballot struct {
 
 func (x *Ballot) Reset() {
 	*x = Ballot{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7280,7 +7640,7 @@ func (x *Ballot) String() string {
 func (*Ballot) ProtoMessage() {}
 
 func (x *Ballot) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7293,7 +7653,7 @@ func (x *Ballot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ballot.ProtoReflect.Descriptor instead.
 func (*Ballot) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{70}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Ballot) GetRound() uint64 {
@@ -7326,7 +7686,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7338,7 +7698,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7351,7 +7711,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{71}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Refused) GetWhy() Refusal {
@@ -7392,7 +7752,7 @@ type Gossip struct {
 
 func (x *Gossip) Reset() {
 	*x = Gossip{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7404,7 +7764,7 @@ func (x *Gossip) String() string {
 func (*Gossip) ProtoMessage() {}
 
 func (x *Gossip) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7417,7 +7777,7 @@ func (x *Gossip) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gossip.ProtoReflect.Descriptor instead.
 func (*Gossip) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{72}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Gossip) GetState() *GossipState {
@@ -7437,7 +7797,7 @@ type GossipReply struct {
 
 func (x *GossipReply) Reset() {
 	*x = GossipReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7449,7 +7809,7 @@ func (x *GossipReply) String() string {
 func (*GossipReply) ProtoMessage() {}
 
 func (x *GossipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7462,7 +7822,7 @@ func (x *GossipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipReply.ProtoReflect.Descriptor instead.
 func (*GossipReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{73}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *GossipReply) GetState() *GossipState {
@@ -7529,7 +7889,7 @@ type GossipState struct {
 
 func (x *GossipState) Reset() {
 	*x = GossipState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7541,7 +7901,7 @@ func (x *GossipState) String() string {
 func (*GossipState) ProtoMessage() {}
 
 func (x *GossipState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7554,7 +7914,7 @@ func (x *GossipState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipState.ProtoReflect.Descriptor instead.
 func (*GossipState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{74}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *GossipState) GetCluster() uint64 {
@@ -7736,7 +8096,7 @@ type SiteVersion struct {
 
 func (x *SiteVersion) Reset() {
 	*x = SiteVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7748,7 +8108,7 @@ func (x *SiteVersion) String() string {
 func (*SiteVersion) ProtoMessage() {}
 
 func (x *SiteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7761,7 +8121,7 @@ func (x *SiteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteVersion.ProtoReflect.Descriptor instead.
 func (*SiteVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{75}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *SiteVersion) GetName() string {
@@ -7824,7 +8184,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7836,7 +8196,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7849,7 +8209,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{76}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Bucket) GetIndex() uint32 {
@@ -7894,7 +8254,7 @@ type RecordVersion struct {
 
 func (x *RecordVersion) Reset() {
 	*x = RecordVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[77]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7906,7 +8266,7 @@ func (x *RecordVersion) String() string {
 func (*RecordVersion) ProtoMessage() {}
 
 func (x *RecordVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[77]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7919,7 +8279,7 @@ func (x *RecordVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordVersion.ProtoReflect.Descriptor instead.
 func (*RecordVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{77}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RecordVersion) GetMember() uint64 {
@@ -8027,7 +8387,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[78]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8039,7 +8399,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[78]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8052,7 +8412,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{78}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Member) GetId() string {
@@ -8350,7 +8710,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[79]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8362,7 +8722,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[79]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8375,7 +8735,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{79}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Fill) GetPartitions() uint32 {
@@ -8460,7 +8820,7 @@ type Options struct {
 
 func (x *Options) Reset() {
 	*x = Options{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[80]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8472,7 +8832,7 @@ func (x *Options) String() string {
 func (*Options) ProtoMessage() {}
 
 func (x *Options) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[80]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8485,7 +8845,7 @@ func (x *Options) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Options.ProtoReflect.Descriptor instead.
 func (*Options) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{80}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Options) GetR() uint32 {
@@ -8587,7 +8947,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[81]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8599,7 +8959,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[81]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8612,7 +8972,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{81}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Result) GetCode() Code {
@@ -8700,7 +9060,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"PartAnswer\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\x06R\amessage\x12\x18\n" +
-	"\arefused\x18\x02 \x01(\bR\arefused\"\x99\x19\n" +
+	"\arefused\x18\x02 \x01(\bR\arefused\"\x91\x1a\n" +
 	"\bEnvelope\x12\x10\n" +
 	"\x03req\x18\x01 \x01(\x06R\x03req\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12#\n" +
@@ -8763,6 +9123,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04scan\x186 \x01(\v2\x0f.dynamo.v1.ScanH\x00R\x04scan\x12.\n" +
 	"\ascanned\x187 \x01(\v2\x12.dynamo.v1.ScannedH\x00R\ascanned\x124\n" +
 	"\tpostponed\x18U \x01(\v2\x14.dynamo.v1.PostponedH\x00R\tpostponed\x122\n" +
+	"\tread_many\x18V \x01(\v2\x13.dynamo.v1.ReadManyH\x00R\breadMany\x12B\n" +
+	"\x0fread_many_reply\x18W \x01(\v2\x18.dynamo.v1.ReadManyReplyH\x00R\rreadManyReply\x122\n" +
 	"\tcells_ask\x189 \x01(\v2\x13.dynamo.v1.CellsAskH\x00R\bcellsAsk\x128\n" +
 	"\vcells_reply\x18: \x01(\v2\x15.dynamo.v1.CellsReplyH\x00R\n" +
 	"cellsReply\x12(\n" +
@@ -9050,7 +9412,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04step\x18\b \x01(\v2\x17.dynamo.v1.ProposedStepR\x04step\x12\x14\n" +
 	"\x05peeks\x18\t \x01(\bR\x05peeks\x12\x1c\n" +
 	"\tallowance\x18\n" +
-	" \x01(\rR\tallowance\"\xf0\x01\n" +
+	" \x01(\rR\tallowance\"\xde\x02\n" +
 	"\fProposedStep\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x16\n" +
@@ -9063,7 +9425,33 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04held\x18\b \x03(\fR\x04held\x12\x14\n" +
 	"\x05large\x18\t \x01(\bR\x05large\x12\x19\n" +
 	"\bany_size\x18\n" +
-	" \x01(\bR\aanySize\"\xb9\x01\n" +
+	" \x01(\bR\aanySize\x12\x18\n" +
+	"\apassive\x18\v \x01(\bR\apassive\x12\x1a\n" +
+	"\bverifies\x18\f \x01(\bR\bverifies\x12\x1a\n" +
+	"\binstalls\x18\r \x01(\bR\binstalls\x12\x1a\n" +
+	"\bpatience\x18\x0e \x01(\rR\bpatience\"\x8c\x01\n" +
+	"\bReadMany\x12*\n" +
+	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12&\n" +
+	"\x04keys\x18\x02 \x03(\v2\x12.dynamo.v1.KeyReadR\x04keys\x12\x14\n" +
+	"\x05pause\x18\x03 \x01(\x06R\x05pause\x12\x16\n" +
+	"\x06resume\x18\x04 \x01(\bR\x06resume\"\x8c\x01\n" +
+	"\aKeyRead\x12\x1a\n" +
+	"\bdatabase\x18\x01 \x01(\rR\bdatabase\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\x12\x1c\n" +
+	"\tallowance\x18\x03 \x01(\rR\tallowance\x12\x14\n" +
+	"\x05peeks\x18\x04 \x01(\bR\x05peeks\x12\x1f\n" +
+	"\vat_proposer\x18\x05 \x01(\bR\n" +
+	"atProposer\"h\n" +
+	"\rReadManyReply\x12\x12\n" +
+	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12+\n" +
+	"\x06states\x18\x02 \x03(\v2\x13.dynamo.v1.KeyStateR\x06states\x12\x16\n" +
+	"\x06shards\x18\x03 \x01(\rR\x06shards\"\x86\x01\n" +
+	"\bKeyState\x12\x18\n" +
+	"\asettled\x18\x01 \x01(\bR\asettled\x12\x1a\n" +
+	"\baccepted\x18\x02 \x01(\x04R\baccepted\x12\x14\n" +
+	"\x05lived\x18\x03 \x01(\x04R\x05lived\x12\x14\n" +
+	"\x05state\x18\x04 \x01(\fR\x05state\x12\x18\n" +
+	"\aomitted\x18\x05 \x01(\rR\aomitted\"\xb9\x01\n" +
 	"\rProposedWrite\x120\n" +
 	"\tcondition\x18\x01 \x01(\x0e2\x12.dynamo.v1.WriteIfR\tcondition\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12.\n" +
@@ -9445,7 +9833,7 @@ func file_dynamo_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 82)
+var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
 var file_dynamo_v1_peer_proto_goTypes = []any{
 	(Phase)(0),               // 0: dynamo.v1.Phase
 	(State)(0),               // 1: dynamo.v1.State
@@ -9510,34 +9898,38 @@ var file_dynamo_v1_peer_proto_goTypes = []any{
 	(*Trim)(nil),             // 60: dynamo.v1.Trim
 	(*Propose)(nil),          // 61: dynamo.v1.Propose
 	(*ProposedStep)(nil),     // 62: dynamo.v1.ProposedStep
-	(*ProposedWrite)(nil),    // 63: dynamo.v1.ProposedWrite
-	(*ProposedValue)(nil),    // 64: dynamo.v1.ProposedValue
-	(*Proposed)(nil),         // 65: dynamo.v1.Proposed
-	(*Postponed)(nil),        // 66: dynamo.v1.Postponed
-	(*GuardName)(nil),        // 67: dynamo.v1.GuardName
-	(*Prepare)(nil),          // 68: dynamo.v1.Prepare
-	(*Prepared)(nil),         // 69: dynamo.v1.Prepared
-	(*Accept)(nil),           // 70: dynamo.v1.Accept
-	(*Accepted)(nil),         // 71: dynamo.v1.Accepted
-	(*Erase)(nil),            // 72: dynamo.v1.Erase
-	(*Scan)(nil),             // 73: dynamo.v1.Scan
-	(*Scanned)(nil),          // 74: dynamo.v1.Scanned
-	(*KeyCount)(nil),         // 75: dynamo.v1.KeyCount
-	(*AcceptedState)(nil),    // 76: dynamo.v1.AcceptedState
-	(*Vote)(nil),             // 77: dynamo.v1.Vote
-	(*Voted)(nil),            // 78: dynamo.v1.Voted
-	(*Ballot)(nil),           // 79: dynamo.v1.Ballot
-	(*Refused)(nil),          // 80: dynamo.v1.Refused
-	(*Gossip)(nil),           // 81: dynamo.v1.Gossip
-	(*GossipReply)(nil),      // 82: dynamo.v1.GossipReply
-	(*GossipState)(nil),      // 83: dynamo.v1.GossipState
-	(*SiteVersion)(nil),      // 84: dynamo.v1.SiteVersion
-	(*Bucket)(nil),           // 85: dynamo.v1.Bucket
-	(*RecordVersion)(nil),    // 86: dynamo.v1.RecordVersion
-	(*Member)(nil),           // 87: dynamo.v1.Member
-	(*Fill)(nil),             // 88: dynamo.v1.Fill
-	(*Options)(nil),          // 89: dynamo.v1.Options
-	(*Result)(nil),           // 90: dynamo.v1.Result
+	(*ReadMany)(nil),         // 63: dynamo.v1.ReadMany
+	(*KeyRead)(nil),          // 64: dynamo.v1.KeyRead
+	(*ReadManyReply)(nil),    // 65: dynamo.v1.ReadManyReply
+	(*KeyState)(nil),         // 66: dynamo.v1.KeyState
+	(*ProposedWrite)(nil),    // 67: dynamo.v1.ProposedWrite
+	(*ProposedValue)(nil),    // 68: dynamo.v1.ProposedValue
+	(*Proposed)(nil),         // 69: dynamo.v1.Proposed
+	(*Postponed)(nil),        // 70: dynamo.v1.Postponed
+	(*GuardName)(nil),        // 71: dynamo.v1.GuardName
+	(*Prepare)(nil),          // 72: dynamo.v1.Prepare
+	(*Prepared)(nil),         // 73: dynamo.v1.Prepared
+	(*Accept)(nil),           // 74: dynamo.v1.Accept
+	(*Accepted)(nil),         // 75: dynamo.v1.Accepted
+	(*Erase)(nil),            // 76: dynamo.v1.Erase
+	(*Scan)(nil),             // 77: dynamo.v1.Scan
+	(*Scanned)(nil),          // 78: dynamo.v1.Scanned
+	(*KeyCount)(nil),         // 79: dynamo.v1.KeyCount
+	(*AcceptedState)(nil),    // 80: dynamo.v1.AcceptedState
+	(*Vote)(nil),             // 81: dynamo.v1.Vote
+	(*Voted)(nil),            // 82: dynamo.v1.Voted
+	(*Ballot)(nil),           // 83: dynamo.v1.Ballot
+	(*Refused)(nil),          // 84: dynamo.v1.Refused
+	(*Gossip)(nil),           // 85: dynamo.v1.Gossip
+	(*GossipReply)(nil),      // 86: dynamo.v1.GossipReply
+	(*GossipState)(nil),      // 87: dynamo.v1.GossipState
+	(*SiteVersion)(nil),      // 88: dynamo.v1.SiteVersion
+	(*Bucket)(nil),           // 89: dynamo.v1.Bucket
+	(*RecordVersion)(nil),    // 90: dynamo.v1.RecordVersion
+	(*Member)(nil),           // 91: dynamo.v1.Member
+	(*Fill)(nil),             // 92: dynamo.v1.Fill
+	(*Options)(nil),          // 93: dynamo.v1.Options
+	(*Result)(nil),           // 94: dynamo.v1.Result
 }
 var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	12,  // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
@@ -9548,11 +9940,11 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	38,  // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
 	41,  // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
 	42,  // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
-	80,  // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
+	84,  // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
 	43,  // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
 	44,  // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
-	81,  // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
-	82,  // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
+	85,  // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
+	86,  // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
 	45,  // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
 	46,  // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
 	28,  // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
@@ -9570,8 +9962,8 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	58,  // 27: dynamo.v1.Envelope.poll:type_name -> dynamo.v1.Poll
 	59,  // 28: dynamo.v1.Envelope.polled:type_name -> dynamo.v1.Polled
 	60,  // 29: dynamo.v1.Envelope.trim:type_name -> dynamo.v1.Trim
-	77,  // 30: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
-	78,  // 31: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
+	81,  // 30: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
+	82,  // 31: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
 	49,  // 32: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
 	50,  // 33: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
 	26,  // 34: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
@@ -9579,85 +9971,90 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	30,  // 36: dynamo.v1.Envelope.barrier:type_name -> dynamo.v1.Barrier
 	31,  // 37: dynamo.v1.Envelope.barrier_reply:type_name -> dynamo.v1.BarrierReply
 	61,  // 38: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
-	65,  // 39: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
-	68,  // 40: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
-	69,  // 41: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
-	70,  // 42: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
-	71,  // 43: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
-	72,  // 44: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
-	73,  // 45: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
-	74,  // 46: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
-	66,  // 47: dynamo.v1.Envelope.postponed:type_name -> dynamo.v1.Postponed
-	32,  // 48: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
-	33,  // 49: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
-	47,  // 50: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
-	21,  // 51: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
-	22,  // 52: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
-	24,  // 53: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
-	25,  // 54: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
-	13,  // 55: dynamo.v1.Envelope.published:type_name -> dynamo.v1.Published
-	18,  // 56: dynamo.v1.Envelope.script_ask:type_name -> dynamo.v1.ScriptAsk
-	19,  // 57: dynamo.v1.Envelope.script_reply:type_name -> dynamo.v1.ScriptReply
-	14,  // 58: dynamo.v1.Envelope.subscribers:type_name -> dynamo.v1.Subscribers
-	15,  // 59: dynamo.v1.Envelope.subscribers_reply:type_name -> dynamo.v1.SubscribersReply
-	16,  // 60: dynamo.v1.Envelope.clients_ask:type_name -> dynamo.v1.ClientsAsk
-	17,  // 61: dynamo.v1.Envelope.clients_reply:type_name -> dynamo.v1.ClientsReply
-	48,  // 62: dynamo.v1.Follow.repairs:type_name -> dynamo.v1.Item
-	48,  // 63: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
-	23,  // 64: dynamo.v1.Followed.marks:type_name -> dynamo.v1.RowMark
-	36,  // 65: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
-	2,   // 66: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
-	89,  // 67: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
-	90,  // 68: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
-	48,  // 69: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
-	48,  // 70: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
-	20,  // 71: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
-	48,  // 72: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
-	54,  // 73: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
-	54,  // 74: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
-	54,  // 75: dynamo.v1.Poll.keys:type_name -> dynamo.v1.KeyDigest
-	48,  // 76: dynamo.v1.Polled.copies:type_name -> dynamo.v1.Item
-	54,  // 77: dynamo.v1.Trim.keys:type_name -> dynamo.v1.KeyDigest
-	63,  // 78: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
-	62,  // 79: dynamo.v1.Propose.step:type_name -> dynamo.v1.ProposedStep
-	8,   // 80: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
-	64,  // 81: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
-	4,   // 82: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
-	64,  // 83: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
-	67,  // 84: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
-	67,  // 85: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
-	67,  // 86: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
-	67,  // 87: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
-	76,  // 88: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
-	33,  // 89: dynamo.v1.Scanned.cells:type_name -> dynamo.v1.CellsReply
-	75,  // 90: dynamo.v1.Scanned.count:type_name -> dynamo.v1.KeyCount
-	79,  // 91: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
-	79,  // 92: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
-	79,  // 93: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
-	79,  // 94: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
-	6,   // 95: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
-	83,  // 96: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
-	83,  // 97: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
-	87,  // 98: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
-	0,   // 99: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
-	85,  // 100: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
-	86,  // 101: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
-	84,  // 102: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
-	0,   // 103: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
-	1,   // 104: dynamo.v1.Member.state:type_name -> dynamo.v1.State
-	0,   // 105: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
-	88,  // 106: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
-	3,   // 107: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
-	7,   // 108: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
-	4,   // 109: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
-	5,   // 110: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
-	9,   // 111: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
-	9,   // 112: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
-	112, // [112:113] is the sub-list for method output_type
-	111, // [111:112] is the sub-list for method input_type
-	111, // [111:111] is the sub-list for extension type_name
-	111, // [111:111] is the sub-list for extension extendee
-	0,   // [0:111] is the sub-list for field type_name
+	69,  // 39: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
+	72,  // 40: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
+	73,  // 41: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
+	74,  // 42: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
+	75,  // 43: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
+	76,  // 44: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
+	77,  // 45: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
+	78,  // 46: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
+	70,  // 47: dynamo.v1.Envelope.postponed:type_name -> dynamo.v1.Postponed
+	63,  // 48: dynamo.v1.Envelope.read_many:type_name -> dynamo.v1.ReadMany
+	65,  // 49: dynamo.v1.Envelope.read_many_reply:type_name -> dynamo.v1.ReadManyReply
+	32,  // 50: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
+	33,  // 51: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
+	47,  // 52: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
+	21,  // 53: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
+	22,  // 54: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
+	24,  // 55: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
+	25,  // 56: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
+	13,  // 57: dynamo.v1.Envelope.published:type_name -> dynamo.v1.Published
+	18,  // 58: dynamo.v1.Envelope.script_ask:type_name -> dynamo.v1.ScriptAsk
+	19,  // 59: dynamo.v1.Envelope.script_reply:type_name -> dynamo.v1.ScriptReply
+	14,  // 60: dynamo.v1.Envelope.subscribers:type_name -> dynamo.v1.Subscribers
+	15,  // 61: dynamo.v1.Envelope.subscribers_reply:type_name -> dynamo.v1.SubscribersReply
+	16,  // 62: dynamo.v1.Envelope.clients_ask:type_name -> dynamo.v1.ClientsAsk
+	17,  // 63: dynamo.v1.Envelope.clients_reply:type_name -> dynamo.v1.ClientsReply
+	48,  // 64: dynamo.v1.Follow.repairs:type_name -> dynamo.v1.Item
+	48,  // 65: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
+	23,  // 66: dynamo.v1.Followed.marks:type_name -> dynamo.v1.RowMark
+	36,  // 67: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
+	2,   // 68: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
+	93,  // 69: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
+	94,  // 70: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
+	48,  // 71: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
+	48,  // 72: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
+	20,  // 73: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
+	48,  // 74: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
+	54,  // 75: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
+	54,  // 76: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
+	54,  // 77: dynamo.v1.Poll.keys:type_name -> dynamo.v1.KeyDigest
+	48,  // 78: dynamo.v1.Polled.copies:type_name -> dynamo.v1.Item
+	54,  // 79: dynamo.v1.Trim.keys:type_name -> dynamo.v1.KeyDigest
+	67,  // 80: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
+	62,  // 81: dynamo.v1.Propose.step:type_name -> dynamo.v1.ProposedStep
+	71,  // 82: dynamo.v1.ReadMany.guard:type_name -> dynamo.v1.GuardName
+	64,  // 83: dynamo.v1.ReadMany.keys:type_name -> dynamo.v1.KeyRead
+	66,  // 84: dynamo.v1.ReadManyReply.states:type_name -> dynamo.v1.KeyState
+	8,   // 85: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
+	68,  // 86: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
+	4,   // 87: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
+	68,  // 88: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
+	71,  // 89: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
+	71,  // 90: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
+	71,  // 91: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
+	71,  // 92: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
+	80,  // 93: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
+	33,  // 94: dynamo.v1.Scanned.cells:type_name -> dynamo.v1.CellsReply
+	79,  // 95: dynamo.v1.Scanned.count:type_name -> dynamo.v1.KeyCount
+	83,  // 96: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
+	83,  // 97: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
+	83,  // 98: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
+	83,  // 99: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
+	6,   // 100: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
+	87,  // 101: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
+	87,  // 102: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
+	91,  // 103: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
+	0,   // 104: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
+	89,  // 105: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
+	90,  // 106: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
+	88,  // 107: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
+	0,   // 108: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
+	1,   // 109: dynamo.v1.Member.state:type_name -> dynamo.v1.State
+	0,   // 110: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
+	92,  // 111: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
+	3,   // 112: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
+	7,   // 113: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
+	4,   // 114: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
+	5,   // 115: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
+	9,   // 116: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
+	9,   // 117: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
+	117, // [117:118] is the sub-list for method output_type
+	116, // [116:117] is the sub-list for method input_type
+	116, // [116:116] is the sub-list for extension type_name
+	116, // [116:116] is the sub-list for extension extendee
+	0,   // [0:116] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_peer_proto_init() }
@@ -9710,6 +10107,8 @@ func file_dynamo_v1_peer_proto_init() {
 		(*Envelope_Scan)(nil),
 		(*Envelope_Scanned)(nil),
 		(*Envelope_Postponed)(nil),
+		(*Envelope_ReadMany)(nil),
+		(*Envelope_ReadManyReply)(nil),
 		(*Envelope_CellsAsk)(nil),
 		(*Envelope_CellsReply)(nil),
 		(*Envelope_Slice)(nil),
@@ -9732,7 +10131,7 @@ func file_dynamo_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_peer_proto_rawDesc), len(file_dynamo_v1_peer_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   82,
+			NumMessages:   86,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

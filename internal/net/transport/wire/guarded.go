@@ -22,7 +22,7 @@ const (
 	guardBytes        = fieldBytes + varintBytes + fixedBytes
 	guardedKeyBytes   = flagBytes + fieldBytes
 	guardedValueBytes = 2*fieldBytes + 2*flagBytes + 2*fixedBytes + 5*varintBytes
-	guardedStepBytes  = 2*fieldBytes + 2*flagBytes + fixedBytes + 3*varintBytes
+	guardedStepBytes  = 2*fieldBytes + 5*flagBytes + fixedBytes + 4*varintBytes
 	guardedWriteBytes = fieldBytes + flagBytes + 3*varintBytes + guardedValueBytes
 )
 
@@ -37,7 +37,7 @@ func guardedSize(m core.Message) int {
 		if m.Step != nil {
 			size += guardedStepBytes + len(m.Step.Last.Bytes())
 			for _, key := range m.Step.Held {
-				size += max(fieldBytes+key.Len(), MaxBatchBytes/maxElements) // a batch must not exceed maxElements
+				size += max(fieldBytes+key.Len(), minElementBytes)
 			}
 		}
 		return size
@@ -45,6 +45,10 @@ func guardedSize(m core.Message) int {
 		return 2*flagBytes + fixedBytes + 3*varintBytes + guardedValueBytes + len(m.Value.Data)
 	case *core.Postponed:
 		return varintBytes
+	case *core.ReadMany:
+		return readManySize(m)
+	case *core.ReadManyReply:
+		return readManyReplySize(m)
 	case *core.Prepare:
 		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 4*varintBytes + 3*flagBytes
 	case *core.Prepared:
@@ -86,6 +90,10 @@ func encodeGuarded(out *peerpb.Envelope, m core.Message) {
 		}}
 	case *core.Postponed:
 		out.Message = &peerpb.Envelope_Postponed{Postponed: &peerpb.Postponed{Bytes: uint32(m.Bytes)}}
+	case *core.ReadMany:
+		out.Message = &peerpb.Envelope_ReadMany{ReadMany: encodeReadMany(m)}
+	case *core.ReadManyReply:
+		out.Message = &peerpb.Envelope_ReadManyReply{ReadManyReply: encodeReadManyReply(m)}
 	case *core.Prepare:
 		out.Message = &peerpb.Envelope_Prepare{Prepare: &peerpb.Prepare{
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), First: uint64(m.First), Last: uint64(m.Last),
@@ -151,7 +159,7 @@ func encodeStep(s *clientop.GuardedStep) *peerpb.ProposedStep {
 	}
 	out := &peerpb.ProposedStep{
 		Kind: uint32(s.Kind), Id: s.ID, Losses: s.Losses, Stamp: s.Stamp, Writes: s.Writes, Last: s.Last.Bytes(), LastStamp: s.LastStamp,
-		Large: s.Large, AnySize: s.AnySize,
+		Large: s.Large, AnySize: s.AnySize, Passive: s.Passive, Verifies: s.Verifies, Installs: s.Installs, Patience: uint32(s.Patience.Milliseconds()),
 	}
 	for _, key := range s.Held {
 		out.Held = append(out.Held, key.Bytes())
@@ -188,6 +196,10 @@ func guardedMessage(in *peerpb.Envelope) (m core.Message, reply bool, err error)
 		return asReply(proposed(in.Proposed))
 	case *peerpb.Envelope_Postponed:
 		return asReply(postponed(in.Postponed))
+	case *peerpb.Envelope_ReadMany:
+		return asRequest(readMany(in.ReadMany))
+	case *peerpb.Envelope_ReadManyReply:
+		return asReply(readManyReply(in.ReadManyReply))
 	case *peerpb.Envelope_Prepare:
 		return asRequest(prepare(in.Prepare))
 	case *peerpb.Envelope_Prepared:
@@ -234,6 +246,7 @@ func guardedStep(in *peerpb.ProposedStep, hasWrite bool) (*clientop.GuardedStep,
 	}
 	out := &clientop.GuardedStep{
 		Kind: kind, ID: in.Id, Losses: in.Losses, Stamp: in.Stamp, Writes: in.Writes, Large: in.Large, AnySize: in.AnySize, LastStamp: in.LastStamp,
+		Passive: in.Passive, Verifies: in.Verifies, Installs: in.Installs, Patience: min(time.Duration(in.Patience)*time.Millisecond, clientop.MaxPatience),
 	}
 	for _, name := range in.Held {
 		key, err := kvstore.ParseKey(name)

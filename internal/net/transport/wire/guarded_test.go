@@ -57,7 +57,7 @@ func genGuarded(t *rapid.T) core.Message {
 	guard := ring.Name{Number: rapid.Uint64Max(decision.MaxGuardNumber).Draw(t, "guard"), Digest: rapid.Uint64().Draw(t, "digest")}
 	disk, yes := rapid.Uint64().Draw(t, "disk"), rapid.Bool().Draw(t, "granted or done")
 	a, b := genGuardedBallot(t), genGuardedBallot(t)
-	switch rapid.IntRange(0, 9).Draw(t, "guarded kind") {
+	switch rapid.IntRange(0, 11).Draw(t, "guarded kind") {
 	case 0:
 		return genPropose(t)
 	case 1:
@@ -75,6 +75,10 @@ func genGuarded(t *rapid.T) core.Message {
 		return &core.Erase{Guard: guard, Key: genGuardedKey(t), Ballot: a}
 	case 7:
 		return &core.Postponed{Bytes: rapid.IntRange(0, core.MaxGuardedStateBytes).Draw(t, "bytes")}
+	case 10:
+		return &core.ReadMany{Guard: guard, Keys: []core.KeyRead{{Key: genGuardedKey(t), Peeks: yes}, {Key: genGuardedKey(t)}}, Pause: disk}
+	case 11:
+		return &core.ReadManyReply{Disk: disk, States: []core.KeyState{{Settled: yes, Accepted: a, State: genBytes(t, "state")}, {}}}
 	case 8:
 		database := kvstore.Database(rapid.Uint8Max(kvstore.MaxDatabase).Draw(t, "database"))
 		m := &core.Scan{Guard: guard, After: genGuardedAfter(t), Database: database, ListOptions: genList(t).ListOptions}
@@ -107,7 +111,7 @@ func guardedSamples() []core.Message {
 	value.FromRedis = true
 	step := &clientop.GuardedStep{
 		Kind: clientop.HoldStep, ID: 1, Losses: 2, Stamp: 3, Writes: true, Last: kvstore.NewKey("last"), LastStamp: 4, Held: []kvstore.Key{kvstore.NewKey("held")},
-		Large: true, AnySize: true,
+		Large: true, AnySize: true, Patience: time.Second, Passive: true, Verifies: true, Installs: true,
 	}
 	return []core.Message{
 		&core.Propose{
@@ -116,6 +120,8 @@ func guardedSamples() []core.Message {
 		},
 		&core.Proposed{Code: contract.CodeConditionFailed, Value: value.Within(1), Again: true, Start: 1, Clock: 2, Delay: 3, AcceptedWithin: 4},
 		&core.Postponed{Bytes: 1},
+		&core.ReadMany{Guard: guard, Keys: []core.KeyRead{{Key: key, Allowance: 1, Peeks: true, AtProposer: true}}, Pause: 2, Resume: true},
+		&core.ReadManyReply{Disk: 1, Shards: 2, States: []core.KeyState{{Settled: true, Accepted: 3, Lived: 4, State: state, Omitted: 5}}},
 		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2, Cleans: true, Peeks: true, Known: 3, OnlyUse: true, Allowance: 4},
 		&core.Prepared{
 			Disk: 1, Granted: true, Promised: 3, Accepted: 2, State: state, Omitted: 7,
@@ -157,7 +163,7 @@ func breakGuarded() map[string]breaks {
 		"the key of a scan: the key has 0": breaking(func(m *peerpb.Envelope_Scan) { m.Scan.After = nil }),
 		"a hold names no last key":         breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Step.Last = nil }),
 		"only holds and commits":           breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Write = nil }),
-		"a commit has 1024 held keys":      breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Step.Held = slices.Repeat(m.Propose.Step.Held, 1024) }),
+		"a commit has 20000 held keys":      breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Step.Held = slices.Repeat(m.Propose.Step.Held, 20000) }),
 		"a restored version is":            breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Write.Above = clientop.MaxRestoredVersion + 1 }),
 		"an answer is postponed for":       breaking(func(m *peerpb.Envelope_Postponed) { m.Postponed.Bytes = core.MaxGuardedStateBytes + 1 }),
 		"a guarded value has 16777217":     breaking(func(m *peerpb.Envelope_Proposed) { m.Proposed.Value.Data = make([]byte, clientop.MaxGuardedBytes+1) }),

@@ -24,6 +24,9 @@ const (
 	envelopePropose     = 47
 	proposeStep         = 8
 	stepHeld            = 8
+	envelopeReadMany    = 86
+	envelopeManyReply   = 87
+	manyKeys            = 2 // also the states of the reply
 	envelopeScan        = 54
 	envelopeScanned     = 55
 	scannedStates       = 2
@@ -83,6 +86,8 @@ func (s *scan) envelope(b []byte) (message protowire.Number, err error) {
 			return s.count(v, listedItems, listedItems)
 		case envelopePropose:
 			return s.propose(v)
+		case envelopeReadMany, envelopeManyReply:
+			return s.count(v, manyKeys, manyKeys)
 		case envelopeScanned:
 			return s.count(v, scannedStates, scannedStates)
 		case envelopeConfirm:

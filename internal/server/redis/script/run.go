@@ -2,7 +2,6 @@ package script
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/lua"
@@ -25,8 +24,10 @@ type Call struct {
 // Command returns the command that runs the script. It keeps the keys and arguments.
 func (s *Script) Command(call Call) exec.Command {
 	call.ReadOnly = call.ReadOnly || s.readOnly
-	c := exec.OnKeys(call.Keys, func(values exec.Values, env exec.Env) exec.Reply {
-		r := &run{script: s, Call: call, read: values, values: slices.Clip(values), env: env}
+	declared := exec.Distinct(call.Keys)
+	c := exec.OnKeys(declared, func(values *exec.Values, env exec.Env) exec.Reply {
+		r := &run{script: s, Call: call, values: values, env: env}
+		r.declared.Keys = declared
 		return r.apply()
 	})
 	c.ReadOnly, c.Branches = call.ReadOnly, true
@@ -39,11 +40,11 @@ type run struct {
 	script *Script
 	env    exec.Env
 
-	read       exec.Values // of the keys that the node has read
-	values     exec.Values // the same as read; after the first unread key, a copy that has these keys too
-	unread     [][]byte    // the undeclared keys that the node has not read
-	time       int64       // the reply to TIME, in Unix nanoseconds
-	sawTime    bool        // the script has called TIME
+	declared   exec.KeySet
+	values     *exec.Values // of the keys that the node has read, and then of the unread ones
+	unread     [][]byte     // the undeclared keys that the node has not read
+	time       int64        // the reply to TIME, in Unix nanoseconds
+	sawTime    bool         // the script has called TIME
 	own        ownErrors
 	replyBytes int // memory of the reply so far
 }
@@ -67,7 +68,7 @@ func (r *run) apply() exec.Reply {
 	case len(r.unread) > 0:
 		// The script has taken these keys for missing ones, so even its errors mean nothing.
 		r.storeTime() // for a preview
-		r.read.Discard(r.values, undo, r.env)
+		r.values.Discard(len(r.values.All)-len(r.unread), undo, r.env)
 		return exec.Unread(r.unread)
 	case ok:
 		r.storeTime()

@@ -14,8 +14,8 @@ import (
 // loadTime sets the time of the run before any command, which could delete a key with its time.
 func (r *run) loadTime() {
 	r.time = cmp.Or(r.env.FirstRun, r.env.Now)
-	for i := range r.values {
-		r.time = max(r.time, r.values[i].Time)
+	for i := range r.values.All {
+		r.time = max(r.time, r.values.All[i].Time)
 	}
 }
 
@@ -36,8 +36,8 @@ func formatTime(nanoseconds int64) exec.Reply {
 
 // storeTime gives the time that the script has seen to the values that are about to be written.
 func (r *run) storeTime() {
-	for i := range r.values {
-		if v := &r.values[i]; r.sawTime && v.Exists() && v.Version == 0 {
+	for i := range r.values.All {
+		if v := &r.values.All[i]; r.sawTime && v.Exists() && v.Version == 0 {
 			v.Time = r.time
 		}
 	}

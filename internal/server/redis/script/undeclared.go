@@ -20,7 +20,7 @@ func (r *run) checkKey(command string, key []byte) exec.Reply {
 	switch {
 	case len(key) == 0:
 		return r.refuse(command, refusal.Limit, exec.ErrEmptyKey)
-	case exec.Contains(r.Keys, key):
+	case r.declared.Has(key):
 		return exec.Reply{}
 	case r.Database.IsOrdinary():
 		return r.refuse(command, refusal.UndeclaredKey, "ERR a script for ordinary keys can only use the keys in KEYS; "+refusal.UseGuarded)
@@ -32,15 +32,14 @@ func (r *run) checkKey(command string, key []byte) exec.Reply {
 	return exec.Reply{}
 }
 
-// addUnread treats a key as missing if the node has not read it. The script goes on, so that one run finds as many keys as possible.
+// addUnread treats a key as missing, or guesses its value, if the node has not read it. The script goes on, so that one run finds as many keys as possible.
 func (r *run) addUnread(l *lua.State, key []byte) {
 	// The next run keeps only the keys that are marked as used, even if this one stops before it executes their command.
-	if r.read.TryUse(key) || exec.Contains(r.unread, key) {
+	if r.values.UseOrAdd(key, &r.env) {
 		return
 	}
 	r.unread = append(r.unread, key)
-	r.values = append(r.values, exec.Value{Key: key})
-	if len(r.values) > clientop.MaxTransactionKeys {
+	if len(r.values.All) > clientop.MaxTransactionKeys {
 		l.Stop("the script has too many keys") // the client does not see this text, because the run is discarded
 	}
 }

@@ -517,6 +517,9 @@
   edits:
     - in: machine/guarded.rounds.readOwn
       start: own.batch = 0
+    - in: machine/guarded.Machine.answerKey
+      after: isDurable :=
+      code: isDurable = true
 
 - name: guess-answers
   mistake: A command that changes nothing gets its reply from the node's own record.
