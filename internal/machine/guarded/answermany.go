@@ -55,7 +55,7 @@ func (m *Machine) answerKey(now core.Now, read *core.KeyRead, pause uint64, out 
 	if !read.Peeks {
 		m.noteCacheRead(now, read.Key, v.State)
 	}
-	s = core.KeyState{Settled: true, Accepted: v.Accepted, Lived: m.lived(now, &v.Record)}
+	s = core.KeyState{Settled: true, Accepted: v.Accepted, Lived: m.lived(now, &v.Record), UnchangedFor: m.records.unchangedFor(now, read.Key.Data())}
 	if read.Allowance > 0 {
 		s.State, s.Omitted = stateWithin(v.State, read.Allowance)
 	}

@@ -144,6 +144,7 @@ func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
 	if sameOwners {
 		return
 	}
+	m.records.changedBy = now.Mono // other owners may have decided the keys so far
 	m.planTrees()
 	if m.damaged != 0 && v.MayVoteOnGuardedKeys() && v.Acceptor != m.damaged { // the lost records are void now
 		for _, key := range m.records.damaged {
@@ -219,7 +220,7 @@ func (m *Machine) Durable(now core.Now, n uint64, out *core.Out) {
 	if m.records.pending() == 0 {
 		return
 	}
-	m.records.durable(n)
+	m.records.durable(now, n)
 	if m.copier.durable <= n {
 		m.copier.durable = 0
 	}

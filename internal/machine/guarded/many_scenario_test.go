@@ -23,6 +23,9 @@ func manyKeysScenarios() []coretest.Scenario {
 		{Name: "shared-read-held", Bug: "shared-read-held", Run: sharedReadHeld},
 		{Name: "shared-read-expired", Bug: "shared-read-expired", Run: sharedReadExpired},
 		{Name: "shared-read-other-shard", Bug: "shared-read-other-shard", Run: sharedReadOtherShard},
+		{Name: "reads-never-checked", Bug: "reads-never-checked", Run: readsNeverChecked},
+		{Name: "old-change-forgotten", Bug: "old-change-forgotten", Run: oldChangeForgotten},
+		{Name: "unchanged-at-one-owner", Bug: "unchanged-at-one-owner", Run: unchangedAtOneOwner},
 		{Name: "read-keys-not-verified", Bug: "read-keys-not-verified", Run: readKeysNotVerified},
 		{Name: "last-key-not-held", Bug: "last-key-not-held", Run: lastKeyNotHeld},
 		{Name: "abort-keeps-hold", Bug: "abort-keeps-hold", Run: abortKeepsHold},
@@ -96,6 +99,64 @@ func sharedReadOtherShard(t *testing.T) string {
 		return "a shard answers for a key whose latest votes it does not know"
 	}
 	return ""
+}
+
+// tokenReader returns a transaction that is about to count x and y. y has had a token for a while.
+func tokenReader(t *testing.T) (*cluster, *transaction) {
+	t.Helper()
+	c := newCluster(t, "abc")
+	c.judge("a", "bc", core.Alive)
+	c.at("y").set("abc", value("token"))
+	c.Now += time.Second
+	return c, c.begin(countBoth)
+}
+
+// moveTokenBetweenReads lets a transaction find both keys missing. afterMove runs before its second read.
+func moveTokenBetweenReads(t *testing.T, afterMove func(*Machine)) string {
+	t.Helper()
+	c, reader := tokenReader(t)
+	x := reader.do(0)
+	c.Now += time.Millisecond
+	c.begin("redis.call('rename', 'y', 'x')").finish()
+	for _, name := range each("abc") {
+		afterMove(c.nodes[name].Machine)
+	}
+	reader.answer(x, reader.do(1))
+	if n := reader.finish().Reply.Number; n != 1 {
+		return fmt.Sprintf("a transaction finds %d tokens", n)
+	}
+	return ""
+}
+
+func readsNeverChecked(t *testing.T) string { return moveTokenBetweenReads(t, func(*Machine) {}) }
+
+func oldChangeForgotten(t *testing.T) string {
+	return moveTokenBetweenReads(t, func(m *Machine) { m.records.evict(0) })
+}
+
+// Only a has accepted x when the read arrives, so a read of b and c may still find nothing.
+func unchangedAtOneOwner(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.Now += time.Second
+	c.create("a", "x")
+	c.Deliver(without[*core.Accept]("ab"))
+	c.Deliver(among("a"))
+	c.restart("a")
+	c.Now += 2 * time.Millisecond
+	c.judge("a", "b", core.Alive)
+	r := c.submit("a", &clientop.Request{Op: clientop.OpGuardedGet, Guarded: &clientop.Guarded{}})
+	c.Now += time.Millisecond
+	if c.await(r); r.UnchangedFor > 0 {
+		return "a read says that its value was decided before it arrived"
+	}
+	return ""
+}
+
+func TestUnchangedKeysNeedNoCheck(t *testing.T) {
+	_, reader := tokenReader(t)
+	if reader.step(); len(reader.pending) > 0 || reader.result.Reply.Number != 1 {
+		t.Errorf("after its reads, the transaction has %d further requests and the result %+v", len(reader.pending), reader.result)
+	}
 }
 
 // deleteSourceBefore deletes x, and then sees y missing, before a step of a transaction that copies x to y.

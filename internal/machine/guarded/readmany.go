@@ -26,6 +26,7 @@ type sharedRead struct {
 	awaited int // the number of answers that are missing; 0: it is not being tested
 	// found has the ballot of the first answer, the state of the answer that has one, and the highest age.
 	found core.KeyState
+	since time.Duration // Mono since which all owners that have answered have had that state
 }
 
 // readQuestion is a ReadMany with the reads that wait for its answer. It takes further keys until the drain ends.
@@ -139,7 +140,7 @@ func (r *request) askSelf(now core.Now, read *core.KeyRead, out *core.Out) bool 
 	if !own.Settled || size > m.config.SmallBytes || keystate.HoldIn(own.State) != nil {
 		return false
 	}
-	r.shared.found = own
+	r.shared.found, r.shared.since = own, now.Mono-own.UnchangedFor
 	r.shared.awaited--
 	return true
 }
@@ -287,6 +288,7 @@ func (r *request) takeState(now core.Now, s *core.KeyState, out *core.Out) {
 		return
 	}
 	found.Settled, found.Accepted, found.Lived = true, s.Accepted, max(found.Lived, s.Lived)
+	r.shared.since = max(r.shared.since, now.Mono-s.UnchangedFor/2) // the peer's clock may run faster
 	if s.State != nil {
 		found.State, found.Omitted = s.State, s.Omitted
 	}
@@ -314,6 +316,7 @@ func (r *request) endTest(now core.Now, out *core.Out) {
 	}
 	r.reportUse(now, &v, out)
 	m.counters.Rounds++
+	r.unchangedFor = max(0, r.Arrived-r.shared.since)
 	r.finish(now, codeOfRead(&v), &v, out)
 }
 

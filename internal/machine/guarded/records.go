@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/share"
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
@@ -58,11 +59,15 @@ type records struct {
 	pinned  map[string]keystate.Record // durable records, also missing ones, that a running round will need again; by store key
 	tenures map[ring.Partition]tenure
 	damaged [][]byte // store keys of records that the disk has lost
+
+	// changedBy is a Mono since which no record has changed that is not in recent.
+	changedBy time.Duration
 }
 
 type recentWrite struct {
-	value []byte // nil: the record is removed
-	batch uint64
+	value     []byte // nil: the record is removed
+	batch     uint64
+	durableAt time.Duration // Mono; only set when the batch is durable
 }
 
 type recentKey struct {
@@ -105,6 +110,11 @@ func (s *records) get(key []byte, out *core.Out) (value []byte, batch uint64, ok
 	return nil, 0, false
 }
 
+// unchangedFor returns a time for which a durable record has stayed the same, or has been missing.
+func (s *records) unchangedFor(now core.Now, key []byte) time.Duration {
+	return now.Mono - max(s.changedBy, s.recent[string(key)].durableAt)
+}
+
 // isInMemory reports whether get probably needs no read of the store.
 func (s *records) isInMemory(key []byte) bool {
 	_, found := s.recent[string(key)]
@@ -129,7 +139,7 @@ func fail(err error, out *core.Out) bool {
 func (s *records) put(key, value []byte, out *core.Out) uint64 {
 	out.Writes, out.Sync = append(out.Writes, kvstore.Write{Key: key, Value: value, Delete: value == nil}), true
 	name, bytes := string(key), len(key)+len(value)+writeOverhead
-	s.recent[name] = recentWrite{value, s.batch}
+	s.recent[name] = recentWrite{value: value, batch: s.batch}
 	delete(s.pinned, name)
 	s.order, s.bytes = append(s.order, recentKey{name, s.batch, bytes}), s.bytes+bytes
 	return s.batch
@@ -143,8 +153,14 @@ func (s *records) replace(key kvstore.GuardedKey, old, value []byte, out *core.O
 }
 
 // durable is called when batch n is durable, and with it all before it.
-func (s *records) durable(n uint64) {
+func (s *records) durable(now core.Now, n uint64) {
 	invariant.Check(n < s.batch, "a batch ends before it becomes durable")
+	for i := len(s.order) - 1; i >= 0 && s.order[i].batch > s.synced; i-- {
+		if w := s.recent[s.order[i].key]; w.batch <= n {
+			w.durableAt = now.Mono
+			s.recent[s.order[i].key] = w
+		}
+	}
 	s.synced = n
 	s.evict(s.limit)
 }
@@ -163,6 +179,7 @@ func (s *records) evict(keep int) {
 		oldest := s.order[0]
 		if w := s.recent[oldest.key]; w.batch == oldest.batch {
 			s.cache.CacheRecord(oldest.key, w.value)
+			s.changedBy = max(s.changedBy, w.durableAt)
 			delete(s.recent, oldest.key)
 		}
 		s.order[0], s.order, s.bytes = recentKey{}, s.order[1:], s.bytes-oldest.bytes

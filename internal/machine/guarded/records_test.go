@@ -31,7 +31,7 @@ func TestRecentWritesAreLimited(t *testing.T) {
 	}
 	s.evict(0)
 	expect("1", value, 1) // it is not durable
-	s.durable(1)
+	s.durable(core.Now{}, 1)
 	expect("1", nil, 0)
 	expect("7", value, 0)
 	s.evict(0)

@@ -76,8 +76,9 @@ type request struct {
 	// checks says that the request is a create that only reads its key so far; see probablyLoses.
 	checks bool
 
-	shared   sharedRead
-	transfer transfer // at the node asked last
+	shared       sharedRead
+	unchangedFor time.Duration // see clientop.Result
+	transfer     transfer      // at the node asked last
 
 	needsClock *contact // the node asked last, while the write waits for its clock
 	// unanswered has the limits of the writes that other nodes may still begin. Until then the client gets no error, because
@@ -487,7 +488,7 @@ func (r *request) answer(code contract.Code, value *clientop.GuardedValue, out *
 			result.Code = codeOfUnknown(code)
 		}
 	}
-	result.Stalled = r.stalled
+	result.Stalled, result.UnchangedFor = r.stalled, r.unchangedFor
 	result.Contended = r.contended && result.Code == contract.CodeTimeout
 	m.finishAt(r.replyAt, r.Request, result, out)
 }

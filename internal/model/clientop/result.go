@@ -78,6 +78,9 @@ type Result struct {
 	// Guarded is the result of OpGuardedGet and OpGuardedWrite, and GuardedPage that of OpGuardedList.
 	Guarded     *GuardedValue
 	GuardedPage *GuardedPage
+	// UnchangedFor, unless it is 0, says that a guarded key has had the value of a read from so long before Request.Arrived until after it.
+	// It does not travel between nodes.
+	UnchangedFor time.Duration
 	// Measured is for operators. The shell completes it from Request.Timing.
 	Measured Measured
 }

@@ -48,6 +48,8 @@ type KeyState struct {
 	Lived    time.Duration
 	State    []byte
 	Omitted  int
+	// UnchangedFor is a time for which the owner has had this record.
+	UnchangedFor time.Duration
 }
 
 func (*ReadMany) message()      {}

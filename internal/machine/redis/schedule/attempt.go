@@ -52,6 +52,9 @@ type attempt struct {
 	// checkBy is the same for a cache, whose records are erased sooner.
 	checkBy time.Duration
 
+	// These are Monos of the node. Each key has had the value that was read from at most unchangedSince until at least firstReadAt.
+	unchangedSince, firstReadAt time.Duration
+
 	phase     phase
 	remaining []int               // the keys that have not got their request of this phase
 	asked     []int               // the keys of sent
@@ -177,12 +180,18 @@ func (a *attempt) chooseUsed() {
 
 // plan chooses the phase that follows the jobs.
 func (a *attempt) plan() {
-	if slices.ContainsFunc(a.used, a.writes) {
+	switch {
+	case slices.ContainsFunc(a.used, a.writes):
 		a.enter(holding)
-	} else {
+	case a.hasReadOneMoment() && len(a.reserved) == 0: // a check would also end the reservations
+		a.enter(resuming)
+	default:
 		a.enter(checking)
 	}
 }
+
+// hasReadOneMoment reports whether all keys have had their values when the first read began.
+func (a *attempt) hasReadOneMoment() bool { return a.unchangedSince < a.firstReadAt }
 
 // abandon ends an attempt that has certainly not committed.
 func (a *attempt) abandon() { a.enter(releasing) }
@@ -278,6 +287,7 @@ func (a *attempt) mayPause() bool {
 // readAgain forgets all values, and reads them with a pause.
 func (a *attempt) readAgain() {
 	a.pauses++
+	a.unchangedSince, a.firstReadAt = 0, core.Never
 	a.read, a.readSizes, a.fetchedBytes, a.oversized, a.used = nil, exec.Tally{}, 0, nil, nil
 	a.enter(reading)
 }
@@ -384,6 +394,8 @@ func (a *attempt) noteReads(results []clientop.Result) {
 			a.readSizes.Add(len(r.Guarded.Data))
 		}
 		a.until = min(a.until, a.sent[n].Arrived+id.MaxMessageAge)
+		a.firstReadAt = min(a.firstReadAt, a.sent[n].Arrived)
+		a.unchangedSince = max(a.unchangedSince, a.sent[n].Arrived-r.UnchangedFor)
 		if r.Guarded.Stamp == 0 {
 			a.checkBy = min(a.checkBy, a.sent[n].Arrived+RemovalMemory(a.database))
 		}

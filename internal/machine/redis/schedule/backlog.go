@@ -180,7 +180,7 @@ func (q *backlog) end(n int, r Result) {
 	for _, j := range q.jobs[:n] {
 		own := r
 		own.Reply = j.reply
-		if j.wasRerunTooOften(q.limits.Timeout) {
+		if j.wasRerunTooOften(q.limits.Timeout, r.Delay) {
 			own.Delay = Reruns
 		}
 		j.End(own)

@@ -4,15 +4,19 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 )
 
 // Without blocks, each group of a Pipeline takes a round trip. A block takes three or four, and two or three times as much work per key.
 // It also makes others wait for its keys. So a pipeline forms blocks only of keys that nobody else seems to use, and only while they succeed.
+// A block that only reads usually takes one round trip and less work, and holds no key.
 
 const (
 	// minSaved is the number of groups that a block must replace. For fewer, it is slower than they are.
 	minSaved = 8
+	// minSavedReads is the same for a block that only reads.
+	minSavedReads = 3
 	// maxSaved is the most groups that a block replaces.
 	maxSaved = 256
 
@@ -44,14 +48,15 @@ func NewPipelines(s *Scheduler, userOf func(database kvstore.Database, key strin
 	return &Pipelines{scheduler: s, userOf: userOf, hotUntil: map[name]time.Duration{}}
 }
 
-// isHot reports whether the blocks of a connection must avoid a key.
-func (ps *Pipelines) isHot(now time.Duration, n name, c clientop.Connection) bool {
+// isHot reports whether a block of a connection must avoid a key.
+func (ps *Pipelines) isHot(now time.Duration, n name, c clientop.Connection, onlyReads bool) bool {
 	user, hasQueue := ps.userOf(n.database, n.key)
 	k := ps.scheduler.keys[n]
-	if hasQueue && user != c || k != nil && k.latest != c {
+	isShared := hasQueue && user != c || k != nil && k.latest != c
+	if isShared && !onlyReads { // many readers meet by chance, and delay each other little
 		ps.avoid(now, n)
 	}
-	return now < ps.hotUntil[n]
+	return isShared || now < ps.hotUntil[n]
 }
 
 // avoid keeps a key out of blocks for a while.
@@ -109,13 +114,30 @@ func (p *blockPlanner) next(now time.Duration, waiting []*Job) *block {
 		p.blocked--
 		return nil
 	}
-	if !p.isBusy || p.node.busy > maxBusyPipelines {
+	if p.isBusy && p.node.busy <= maxBusyPipelines {
+		if b := p.collect(now, waiting, minSaved); b != nil {
+			return b
+		}
+	}
+	if p.node.scheduler.limits.AgreedFormat() < core.FormatManyKeys { // each key would be read twice
 		return nil
 	}
-	b := newBlock(waiting[0])
-	isHot := func(n name) bool { return p.node.isHot(now, n, b.job.Connection) }
-	for i, j := range waiting {
-		beginsGroup := i == 0 || !sharesRequest(waiting[i-1], j)
+	reads := 0
+	for reads < min(len(waiting), maxSaved) && waiting[reads].ReadOnly {
+		reads++
+	}
+	return p.collect(now, waiting[:reads], minSavedReads)
+}
+
+// collect returns a block of the first of some jobs, or nil if it would replace fewer groups than needed.
+func (p *blockPlanner) collect(now time.Duration, jobs []*Job, needed int) *block {
+	if len(jobs) < needed {
+		return nil
+	}
+	b := newBlock(jobs[0])
+	for i, j := range jobs {
+		isHot := func(n name) bool { return p.node.isHot(now, n, b.job.Connection, b.job.ReadOnly && j.ReadOnly) }
+		beginsGroup := i == 0 || !sharesRequest(jobs[i-1], j)
 		if beginsGroup && b.saved == p.limit || !b.add(j, isHot) {
 			break
 		}
@@ -123,7 +145,7 @@ func (p *blockPlanner) next(now time.Duration, waiting []*Job) *block {
 			b.saved++
 		}
 	}
-	if b.saved < minSaved || len(b.job.Others) == 0 {
+	if b.saved < needed || len(b.job.Others) == 0 {
 		return nil
 	}
 	return b

@@ -41,10 +41,10 @@ func (j *Job) Extend(unread [][]byte) string {
 	return ""
 }
 
-// wasRerunTooOften reports whether the job has spent most of its timeout on runs that were discarded. A single one is usual, and
-// takes long only for other reasons.
-func (j *Job) wasRerunTooOften(timeout time.Duration) bool {
-	return j.reruns+j.previews > 1 && j.Spent >= timeout/2
+// wasRerunTooOften reports whether the job has spent its timeout on runs that were discarded. Two of them are usual, and take long only for
+// other reasons. delay is what its requests say.
+func (j *Job) wasRerunTooOften(timeout time.Duration, delay Delay) bool {
+	return j.reruns > 1 && j.Spent > timeout/2 || j.previews > 2 && delay == SlowCommands
 }
 
 // noteIdleKeys remembers which keys a discarded run has not used.

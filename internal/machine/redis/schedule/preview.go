@@ -34,7 +34,7 @@ const (
 
 // guessFor returns exec.Env.Guess for the next run of a job.
 func (q *Transaction) guessFor(j *Job, clock func() core.Now) func([]byte) clientop.GuardedValue {
-	if q.limits.Guess == nil || q.rounds+j.reruns < roundsBeforeGuesses {
+	if q.limits.Guess == nil || max(q.rounds, j.reruns) < roundsBeforeGuesses {
 		return nil
 	}
 	until := clock().Mono + maxGuessTime

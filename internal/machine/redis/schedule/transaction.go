@@ -118,7 +118,7 @@ func (q *Transaction) begin(now core.Now) {
 	if !a.hasTurn {
 		a.id = q.random.Uint64()
 	}
-	*a = attempt{id: a.id, hasTurn: a.hasTurn, database: q.jobs[0].Database, began: now.Mono, until: core.Never, checkBy: core.Never}
+	*a = attempt{id: a.id, hasTurn: a.hasTurn, database: q.jobs[0].Database, began: now.Mono, until: core.Never, checkBy: core.Never, firstReadAt: core.Never}
 	a.headsOnly = !slices.ContainsFunc(q.jobs, needsData)
 	a.agreed = q.limits.AgreedFormat()
 	q.sortKeys()
@@ -328,7 +328,7 @@ func (q *Transaction) plan() {
 		return
 	}
 	q.attempt.plan()
-	if q.attempt.isDecided() { // the jobs have used no key
+	if q.attempt.isDecided() { // the jobs have only read, and need no check
 		q.reply(clientop.NotExecuted(contract.CodeOK))
 	}
 }

@@ -5947,11 +5947,13 @@ func (x *ReadManyReply) GetShards() uint32 {
 type KeyState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Settled says that the owner has the accepted ballot on its disk, and knows of no later round.
-	Settled       bool   `protobuf:"varint,1,opt,name=settled,proto3" json:"settled,omitempty"`
-	Accepted      uint64 `protobuf:"varint,2,opt,name=accepted,proto3" json:"accepted,omitempty"`
-	Lived         uint64 `protobuf:"varint,3,opt,name=lived,proto3" json:"lived,omitempty"`
-	State         []byte `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
-	Omitted       uint32 `protobuf:"varint,5,opt,name=omitted,proto3" json:"omitted,omitempty"`
+	Settled  bool   `protobuf:"varint,1,opt,name=settled,proto3" json:"settled,omitempty"`
+	Accepted uint64 `protobuf:"varint,2,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	Lived    uint64 `protobuf:"varint,3,opt,name=lived,proto3" json:"lived,omitempty"`
+	State    []byte `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	Omitted  uint32 `protobuf:"varint,5,opt,name=omitted,proto3" json:"omitted,omitempty"`
+	// UnchangedFor is a number of nanoseconds for which the owner has had this record.
+	UnchangedFor  uint64 `protobuf:"varint,6,opt,name=unchanged_for,json=unchangedFor,proto3" json:"unchanged_for,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6017,6 +6019,13 @@ func (x *KeyState) GetState() []byte {
 func (x *KeyState) GetOmitted() uint32 {
 	if x != nil {
 		return x.Omitted
+	}
+	return 0
+}
+
+func (x *KeyState) GetUnchangedFor() uint64 {
+	if x != nil {
+		return x.UnchangedFor
 	}
 	return 0
 }
@@ -9445,13 +9454,14 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\rReadManyReply\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12+\n" +
 	"\x06states\x18\x02 \x03(\v2\x13.dynamo.v1.KeyStateR\x06states\x12\x16\n" +
-	"\x06shards\x18\x03 \x01(\rR\x06shards\"\x86\x01\n" +
+	"\x06shards\x18\x03 \x01(\rR\x06shards\"\xab\x01\n" +
 	"\bKeyState\x12\x18\n" +
 	"\asettled\x18\x01 \x01(\bR\asettled\x12\x1a\n" +
 	"\baccepted\x18\x02 \x01(\x04R\baccepted\x12\x14\n" +
 	"\x05lived\x18\x03 \x01(\x04R\x05lived\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\fR\x05state\x12\x18\n" +
-	"\aomitted\x18\x05 \x01(\rR\aomitted\"\xb9\x01\n" +
+	"\aomitted\x18\x05 \x01(\rR\aomitted\x12#\n" +
+	"\runchanged_for\x18\x06 \x01(\x04R\funchangedFor\"\xb9\x01\n" +
 	"\rProposedWrite\x120\n" +
 	"\tcondition\x18\x01 \x01(\x0e2\x12.dynamo.v1.WriteIfR\tcondition\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12.\n" +

@@ -5548,6 +5548,11 @@ func (m *KeyState) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.UnchangedFor != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.UnchangedFor))
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.Omitted != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Omitted))
 		i--
@@ -10515,6 +10520,9 @@ func (m *KeyState) SizeVT() (n int) {
 	}
 	if m.Omitted != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Omitted))
+	}
+	if m.UnchangedFor != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.UnchangedFor))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -24178,6 +24186,25 @@ func (m *KeyState) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Omitted |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field UnchangedFor", wireType)
+			}
+			m.UnchangedFor = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.UnchangedFor |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -121,7 +121,7 @@ func guardedSamples() []core.Message {
 		&core.Proposed{Code: contract.CodeConditionFailed, Value: value.Within(1), Again: true, Start: 1, Clock: 2, Delay: 3, AcceptedWithin: 4},
 		&core.Postponed{Bytes: 1},
 		&core.ReadMany{Guard: guard, Keys: []core.KeyRead{{Key: key, Allowance: 1, Peeks: true, AtProposer: true}}, Pause: 2, Resume: true},
-		&core.ReadManyReply{Disk: 1, Shards: 2, States: []core.KeyState{{Settled: true, Accepted: 3, Lived: 4, State: state, Omitted: 5}}},
+		&core.ReadManyReply{Disk: 1, Shards: 2, States: []core.KeyState{{Settled: true, Accepted: 3, Lived: 4, State: state, Omitted: 5, UnchangedFor: 6}}},
 		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2, Cleans: true, Peeks: true, Known: 3, OnlyUse: true, Allowance: 4},
 		&core.Prepared{
 			Disk: 1, Granted: true, Promised: 3, Accepted: 2, State: state, Omitted: 7,
@@ -163,7 +163,7 @@ func breakGuarded() map[string]breaks {
 		"the key of a scan: the key has 0": breaking(func(m *peerpb.Envelope_Scan) { m.Scan.After = nil }),
 		"a hold names no last key":         breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Step.Last = nil }),
 		"only holds and commits":           breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Write = nil }),
-		"a commit has 20000 held keys":      breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Step.Held = slices.Repeat(m.Propose.Step.Held, 20000) }),
+		"a commit has 20000 held keys":     breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Step.Held = slices.Repeat(m.Propose.Step.Held, 20000) }),
 		"a restored version is":            breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Write.Above = clientop.MaxRestoredVersion + 1 }),
 		"an answer is postponed for":       breaking(func(m *peerpb.Envelope_Postponed) { m.Postponed.Bytes = core.MaxGuardedStateBytes + 1 }),
 		"a guarded value has 16777217":     breaking(func(m *peerpb.Envelope_Proposed) { m.Proposed.Value.Data = make([]byte, clientop.MaxGuardedBytes+1) }),

@@ -24,7 +24,7 @@ func readManySize(m *core.ReadMany) int {
 func readManyReplySize(m *core.ReadManyReply) int {
 	size := fixedBytes + varintBytes
 	for i := range m.States {
-		size += max(2*fieldBytes+flagBytes+3*varintBytes+len(m.States[i].State), minElementBytes)
+		size += max(2*fieldBytes+flagBytes+4*varintBytes+len(m.States[i].State), minElementBytes)
 	}
 	return size
 }
@@ -47,7 +47,7 @@ func encodeReadManyReply(m *core.ReadManyReply) *peerpb.ReadManyReply {
 	for i, state := range m.States {
 		s := &memory[i]
 		s.Settled, s.Accepted, s.Lived = state.Settled, uint64(state.Accepted), uint64(state.Lived)
-		s.State, s.Omitted = state.State, uint32(state.Omitted)
+		s.State, s.Omitted, s.UnchangedFor = state.State, uint32(state.Omitted), uint64(state.UnchangedFor)
 		out.States[i] = s
 	}
 	return out
@@ -72,6 +72,7 @@ func readManyReply(in *peerpb.ReadManyReply) (core.Message, error) {
 	states, err := each(in.States, func(_ int, s *peerpb.KeyState) (core.KeyState, error) {
 		state := core.KeyState{
 			Settled: s.Settled, Accepted: core.Ballot(s.Accepted), Lived: nanoseconds(s.Lived), State: bytesOrNil(s.State), Omitted: valueSize(s.Omitted),
+			UnchangedFor: nanoseconds(s.UnchangedFor),
 		}
 		return state, cmp.Or(checkBallots(s.Accepted), checkGuardedState(s.State))
 	})

@@ -33,6 +33,24 @@
     - in: machine/guarded.Machine.isInShard
       start: return true
 
+- name: reads-never-checked
+  mistake: A transaction that only reads replies without a check, although a key has changed since its first read began.
+  edits:
+    - in: machine/redis/schedule.attempt.hasReadOneMoment
+      start: return true
+
+- name: old-change-forgotten
+  mistake: An owner takes a record for unchanged when it no longer remembers its write.
+  edits:
+    - in: machine/guarded.records.evict
+      skip: s.changedBy =
+
+- name: unchanged-at-one-owner
+  mistake: A shared read takes a state for decided since its own node has had it.
+  edits:
+    - in: machine/guarded.request.takeState
+      skip: r.shared.since =
+
 - name: read-keys-not-verified
   mistake: A transaction neither holds nor verifies the keys that it has only read.
   edits:
