@@ -30,6 +30,12 @@ const (
 	// without blocks, whose further work would only slow them down. It also limits the keys that all blocks hold.
 	maxBusyPipelines = 16
 
+	// The blocks of a node that write share a window of groups. It grows while they are quick, and shrinks when one takes more than a
+	// slowBlockShare of the timeout. Otherwise a slow cluster would have more work than it can finish in time.
+	minWindow      = maxSaved / 2
+	maxWindow      = maxBusyPipelines * maxSaved
+	slowBlockShare = 8
+
 	// hotFor is for how long blocks avoid a key that others have used, or that has failed. maxHotKeys limits these keys.
 	hotFor     = 5 * time.Second
 	maxHotKeys = 4096
@@ -41,11 +47,12 @@ type Pipelines struct {
 	userOf    func(database kvstore.Database, key string) (clientop.Connection, bool)
 	hotUntil  map[name]time.Duration // Mono
 	busy      int                    // the pipelines that had at least minSaved waiting jobs when their latest group began
+	window    int
 }
 
 // NewPipelines returns the Pipelines of a node. userOf returns the connection of the latest job in the KeyQueue of a key, if it has one.
 func NewPipelines(s *Scheduler, userOf func(database kvstore.Database, key string) (clientop.Connection, bool)) *Pipelines {
-	return &Pipelines{scheduler: s, userOf: userOf, hotUntil: map[name]time.Duration{}}
+	return &Pipelines{scheduler: s, userOf: userOf, hotUntil: map[name]time.Duration{}, window: minWindow}
 }
 
 // isHot reports whether a block of a connection must avoid a key.
@@ -65,6 +72,19 @@ func (ps *Pipelines) avoid(now time.Duration, n name) {
 		clear(ps.hotUntil) // those that are still hot soon return
 	}
 	ps.hotUntil[n] = now + hotFor
+}
+
+// share returns the part of the window that one pipeline may use.
+func (ps *Pipelines) share() int { return ps.window / max(1, ps.busy) }
+
+// adaptWindow takes a block that has written, or tried to, and the time that it took.
+func (ps *Pipelines) adaptWindow(b *block, took time.Duration) {
+	switch slow := ps.scheduler.limits.Timeout / slowBlockShare; {
+	case took > slow:
+		ps.window = max(minWindow, ps.window/2)
+	case took < slow/2 && b.saved >= ps.share(): // a smaller block does not show that the cluster can take more
+		ps.window = min(maxWindow, ps.window+b.saved)
+	}
 }
 
 // blockPlanner chooses the blocks of one Pipeline.
@@ -92,6 +112,9 @@ func (p *blockPlanner) learnFrom(now time.Duration, b *block) {
 	for _, n := range b.failedKeys {
 		p.node.avoid(now, n)
 	}
+	if !b.job.ReadOnly {
+		p.node.adaptWindow(b, now-b.job.Arrived)
+	}
 	switch {
 	case b.readBytes > maxBlockBytes:
 		p.limit = b.saved / max(2, b.readBytes/maxBlockBytes)
@@ -115,7 +138,7 @@ func (p *blockPlanner) next(now time.Duration, waiting []*Job) *block {
 		return nil
 	}
 	if p.isBusy && p.node.busy <= maxBusyPipelines {
-		if b := p.collect(now, waiting, minSaved); b != nil {
+		if b := p.collect(now, waiting, minSaved, min(p.limit, p.node.share())); b != nil {
 			return b
 		}
 	}
@@ -126,19 +149,19 @@ func (p *blockPlanner) next(now time.Duration, waiting []*Job) *block {
 	for reads < min(len(waiting), maxSaved) && waiting[reads].ReadOnly {
 		reads++
 	}
-	return p.collect(now, waiting[:reads], minSavedReads)
+	return p.collect(now, waiting[:reads], minSavedReads, p.limit)
 }
 
-// collect returns a block of the first of some jobs, or nil if it would replace fewer groups than needed.
-func (p *blockPlanner) collect(now time.Duration, jobs []*Job, needed int) *block {
-	if len(jobs) < needed {
+// collect returns a block of the first of some jobs that replaces at most limit groups, or nil if it would replace fewer than needed.
+func (p *blockPlanner) collect(now time.Duration, jobs []*Job, needed, limit int) *block {
+	if min(len(jobs), limit) < needed {
 		return nil
 	}
 	b := newBlock(jobs[0])
 	for i, j := range jobs {
 		isHot := func(n name) bool { return p.node.isHot(now, n, b.job.Connection, b.job.ReadOnly && j.ReadOnly) }
 		beginsGroup := i == 0 || !sharesRequest(jobs[i-1], j)
-		if beginsGroup && b.saved == p.limit || !b.add(j, isHot) {
+		if beginsGroup && b.saved == limit || !b.add(j, isHot) {
 			break
 		}
 		if beginsGroup {

@@ -83,10 +83,20 @@ func (q *Transaction) next(clock func() core.Now) ([]*clientop.Request, time.Dur
 			q.run(clock, now)
 		default:
 			q.sentAt = now.Mono
-			return a.nextRequests(), q.left(now, q.jobs[0])
+			return a.nextRequests(), q.stepTimeout(now)
 		}
 	}
 	return a.nextRequests(), q.limits.Timeout
+}
+
+// stepTimeout returns the timeout of the next requests of an attempt that is not decided.
+func (q *Transaction) stepTimeout(now core.Now) time.Duration {
+	left := q.left(now, q.jobs[0])
+	if q.attempt.isBlock && q.attempt.phase == committing {
+		// The members have lost time only because they share a block. That must not make their outcome unknown.
+		return max(left, q.limits.Timeout)
+	}
+	return left
 }
 
 func (q *Transaction) hasLateJob(now core.Now) bool {
