@@ -22,9 +22,20 @@ func IsClosedAndSilent(c net.Conn, silence time.Duration) bool {
 	if !isOpen || hungUp {
 		return true
 	}
-	// Some clients end TLS with an alert, and keep the socket open until this side answers.
+	return isSilent && hasEndedTLS(c)
+}
+
+// HasOnlyStoppedSending reports whether the other side of a TCP connection for which IsClosedAndSilent is true still reads. That shows
+// only a round trip after this side has sent something.
+func HasOnlyStoppedSending(c net.Conn) (reads bool) {
+	control(c, func(fd int) { reads = infoOf(fd).State == unix.BPF_TCP_CLOSE_WAIT })
+	return reads && !hasEndedTLS(c)
+}
+
+// hasEndedTLS is for clients that end TLS with an alert, and keep the socket open until this side answers.
+func hasEndedTLS(c net.Conn) bool {
 	secure, ok := c.(interface{ HasEndedTLS() bool })
-	return isSilent && ok && secure.HasEndedTLS()
+	return ok && secure.HasEndedTLS()
 }
 
 // Unread returns the number of bytes that wait in the socket of a TCP connection. ok is false if that is unknown.

@@ -77,6 +77,7 @@ type session struct {
 	library    [2]string  // name and version of the client's library
 	written    written    // what WAIT knows
 	recent     recentWrites
+	presence   presence
 }
 
 // input is the part of a session that only the goroutine that reads commands uses.
@@ -114,7 +115,7 @@ func (s *Server) serveAt(sentinelPort bool, conn net.Conn, ended func()) {
 	t.usesSentinel.Store(sentinelPort)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.progress = sync.NewCond(&t.mu)
-	t.pipeline = s.Runner.NewPipeline(t.pausesJobs)
+	t.pipeline = s.Runner.NewPipeline(func() bool { return t.pausesJobs() || t.doubtsClient() })
 	t.conn.Writes = watchdog.New(rules.StallInterval, t.noticeStall)
 	t.sender = frame.NewSender(carrier{t.conn, t}, t)
 	t.access = s.Users.Session(users.Client{Certificate: users.NameOf(conn), Addr: conn.RemoteAddr().String()})

@@ -12,16 +12,16 @@ import (
 // Pipeline runs the schedule.Pipeline of one connection. It is safe for concurrent use.
 type Pipeline struct {
 	runner      *Runner
-	repliesWait func() bool
+	mustWait func() bool
 
 	mu      sync.Mutex // is locked before Runner.mu
 	machine *schedule.Pipeline
 }
 
-// NewPipeline returns the Pipeline of a connection. repliesWait is for schedule.Pipeline.Next. If it returns true, the caller must call
+// NewPipeline returns the Pipeline of a connection. mustWait is for schedule.Pipeline.Next. If it returns true, the caller must call
 // Resume later.
-func (r *Runner) NewPipeline(repliesWait func() bool) *Pipeline {
-	p := &Pipeline{runner: r, repliesWait: repliesWait}
+func (r *Runner) NewPipeline(mustWait func() bool) *Pipeline {
+	p := &Pipeline{runner: r, mustWait: mustWait}
 	p.machine = r.pipelines.New(p.finish)
 	return p
 }
@@ -66,14 +66,14 @@ func (p *Pipeline) finish(j *schedule.Job) {
 
 // next adds the jobs whose turn it is to the Runner.
 func (p *Pipeline) next() Added {
-	repliesWait := p.repliesWait() // before p.mu, because it takes a lock that callers of Begin hold
+	mustWait := p.mustWait() // before p.mu, because it takes a lock that callers of Begin hold
 	r := p.runner
 	now := r.mono()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.add(now, p.machine.Next(now, repliesWait))
+	return r.add(now, p.machine.Next(now, mustWait))
 }
 
 // Abandon ends the jobs that have not started, because their connection has ended. If they ran, they could undo what their client has

@@ -131,14 +131,14 @@ func (p *Pipeline) readyIfUnblocked(j *Job) {
 	}
 }
 
-// Next returns the jobs that may start now, which is a Mono. If repliesWait is set, the connection has too many unsent replies, and no job
+// Next returns the jobs that may start now, which is a Mono. If mustWait is set, such as for too many unsent replies, no job
 // with the policy InOrder starts. Next ends no job, so its user may hold a lock.
-func (p *Pipeline) Next(now time.Duration, repliesWait bool) (jobs []*Job) {
+func (p *Pipeline) Next(now time.Duration, mustWait bool) (jobs []*Job) {
 	for len(p.endedGroups) > 0 {
 		p.endGroup(now, pop(&p.endedGroups))
 	}
 	for len(p.ready) > 0 && p.runningLanes < MaxRunningLanes {
-		if repliesWait && p.isInOrder(p.ready[0].place.lanes) {
+		if mustWait && p.isInOrder(p.ready[0].place.lanes) {
 			break
 		}
 		g := p.startGroup(now, pop(&p.ready))
