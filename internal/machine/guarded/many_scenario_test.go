@@ -26,6 +26,7 @@ func manyKeysScenarios() []coretest.Scenario {
 		{Name: "reads-never-checked", Bug: "reads-never-checked", Run: readsNeverChecked},
 		{Name: "old-change-forgotten", Bug: "old-change-forgotten", Run: oldChangeForgotten},
 		{Name: "unchanged-at-one-owner", Bug: "unchanged-at-one-owner", Run: unchangedAtOneOwner},
+		{Name: "late-job-unchecked", Bug: "late-job-unchecked", Run: lateJobUnchecked},
 		{Name: "read-keys-not-verified", Bug: "read-keys-not-verified", Run: readKeysNotVerified},
 		{Name: "last-key-not-held", Bug: "last-key-not-held", Run: lastKeyNotHeld},
 		{Name: "abort-keeps-hold", Bug: "abort-keeps-hold", Run: abortKeepsHold},
@@ -152,6 +153,22 @@ func unchangedAtOneOwner(t *testing.T) string {
 	return ""
 }
 
+// x is written after an attempt has read it. Then a further transaction joins the attempt.
+func lateJobUnchecked(t *testing.T) string {
+	c, reader := tokenReader(t)
+	x, y := reader.do(0), reader.do(1)
+	c.at("x").set("abc", value("token"))
+	reader.add(countBoth, "x", "y")
+	attempt := reader.attempts[0]
+	attempt.Finish(reader.clock(), []clientop.Result{x, y})
+	reader.scheduler.Fill(attempt)
+	reader.next()
+	if reader.finish().Reply.Number != 2 {
+		return "a transaction misses a write that had ended before it began"
+	}
+	return ""
+}
+
 func TestUnchangedKeysNeedNoCheck(t *testing.T) {
 	_, reader := tokenReader(t)
 	if reader.step(); len(reader.pending) > 0 || reader.result.Reply.Number != 1 {
@@ -216,7 +233,8 @@ func pausedReader(t *testing.T) (*cluster, *transaction) {
 	c.readOnly = true
 	reader := c.begin(countBoth)
 	reader.step()
-	c.at("x").set("abc", value("1"))
+	c.at("x").write("a", clientop.GuardedWrite{Value: value("1")})
+	c.Deliver(among("abc")) // no time passes, so each read needs a check
 	reader.step()
 	reader.step()
 	return c, reader

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // Scheduler decides when the jobs with several guarded keys run, and which of them share an attempt. Jobs with a common key take
@@ -87,7 +88,11 @@ func (s *Scheduler) Fill(q *Transaction) {
 	case a.phase == beginning && a.hasTurn:
 		q.gather(firstJobs(q.queues), clientop.SmallTransactionKeys)
 	case a.phase == running:
+		before := len(q.jobs)
 		q.gather(firstJobs(q.queues), len(q.queues))
+		if len(q.jobs) > before {
+			a.unchangedSince = core.Never // a new job must see the writes that have ended since the reads
+		}
 	}
 	if a.phase == running {
 		for i, k := range q.queues {

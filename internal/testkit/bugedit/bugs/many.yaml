@@ -51,6 +51,12 @@
     - in: machine/guarded.request.takeState
       skip: r.shared.since =
 
+- name: late-job-unchecked
+  mistake: A transaction that joins an attempt after its reads gets their values without a check.
+  edits:
+    - in: machine/redis/schedule.Scheduler.Fill
+      skip: a.unchangedSince =
+
 - name: read-keys-not-verified
   mistake: A transaction neither holds nor verifies the keys that it has only read.
   edits:
