@@ -65,7 +65,9 @@ type redisConnection struct {
 	keys     *pipelineKeys
 	node     *redisNode
 	pipeline *schedule.Pipeline
-	rounds   int                 // the pipelines that it has not sent yet
+	rounds   int // the pipelines that it has not sent yet
+	burst    int // the number of further commands that have burstKey as their only declared key, so that they share a group
+	burstKey int
 	open     int                 // the commands without a reply, or their parts
 	unread   []*pipelinedCommand // they have arrived, and the first one cannot begin yet
 }
@@ -240,6 +242,13 @@ func (r *redisRun) drawCounterCommand(c *redisConnection, kind int, call *counte
 	members := r.rng.Perm(k.members)
 	if increments := kind < 13 || kind >= 35; increments && c.keys.oneWriter {
 		members = slices.DeleteFunc(members, func(member int) bool { return member%pipelineConnections != int(c.id)-1 })
+	}
+	if c.burst > 0 && call.partOf == nil {
+		c.burst--
+		kind = pick(r.rng, 0, counterKinds-1) // an increment, or a script with an undeclared key
+		members = slices.Insert(slices.DeleteFunc(members, func(member int) bool { return member == c.burstKey }), 0, c.burstKey)
+	} else if kind == counterKinds-1 && !c.keys.oneWriter {
+		c.burst, c.burstKey = pick(r.rng, 0, 2, 6), members[0]
 	}
 	first, second := members[0], members[1]
 	x, y := k.member(first), k.member(second)

@@ -95,7 +95,7 @@
 
 - name: guess-is-read
   mistake: A script commits with the guess for an unread key.
-  search: {plans: guarded, seeds: 60, checkers: [redis]}
+  search: {plans: guarded, seeds: 60, checkers: [redis], first: [1]}
   edits:
     - in: machine/redis/exec.Values.UseOrAdd
       after: vs.All =
@@ -103,7 +103,7 @@
 
 - name: preview-overtakes
   mistake: The scripts of a pipeline go on behind one that must run again.
-  search: {plans: disruptions, seeds: 60, checkers: [pipeline]}
+  search: {plans: disruptions, seeds: 60, checkers: [pipeline], first: [5]}
   edits:
     - in: machine/redis/schedule.Job.followsDelayed
       start: return false
