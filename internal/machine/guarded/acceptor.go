@@ -300,10 +300,7 @@ func (m *Machine) ageOf(now core.Now, r *keystate.Record) time.Duration {
 }
 
 // valueIn returns the value in a state that this node has stored, and so has checked.
-func valueIn(encoded []byte) *clientop.GuardedValue {
-	s, _ := keystate.DecodeState(encoded)
-	return &s.Value
-}
+func valueIn(encoded []byte) *clientop.GuardedValue { return new(keystate.ValueOf(encoded)) }
 
 // queueScan answers a Scan when the store has all votes that this node has cast so far.
 func (m *Machine) queueScan(now core.Now, e *core.Envelope, q *core.Scan, out *core.Out) {

@@ -20,6 +20,7 @@
 //	large.go        requests and rounds wait for the transfer of a large value
 //	largecreate.go  a create reads a key with a large value first
 //	largestate.go   rounds send and copy a large value as rarely as possible
+//	keptdata.go     messages leave out the data that a write keeps
 //	memory.go       reads leave out values above their allowance, and rounds wait for memory
 //	turn.go         a write that has lost again and again gets its turn
 //	poll.go         one question to all owners, and the count of their votes

@@ -57,14 +57,14 @@ func (r *rounds) execute(now core.Now, out *core.Out) {
 	}
 	r.checkNext(found)
 	r.running, r.waiting = r.waiting[:n:n], r.waiting[n:]
-	question := &core.Accept{Guard: r.guard.Name, Key: r.key, Ballot: r.last, State: r.encodeNext(), UsesReserve: r.usesReserve()}
-	question.Lived, _ = r.ages()
+	r.accept = &core.Accept{Guard: r.guard.Name, Key: r.key, Ballot: r.last, State: r.encodeNext(), UsesReserve: r.usesReserve()}
+	r.accept.Lived, _ = r.ages()
 	if r.step == preparingShort {
-		r.askShort(now, question, out)
+		r.askShort(now, out)
 		return
 	}
 	r.step = accepting
-	r.ask(now, question, len(question.State), out)
+	r.ask(now, len(r.accept.State), out)
 }
 
 // apply executes a proposal on the next state, and reports whether it has used up a version.

@@ -8,7 +8,8 @@ import (
 )
 
 // A request that only sets the expiry of a key writes the value again, on the condition that its version is unchanged. Its
-// first try guesses the value. Without a guess it names the version 0, so it fails, and the answer has the value.
+// first try guesses the value. Without a guess it names the version 0, so it fails, and the answer has the version.
+// No message contains the data; see keptdata.go.
 
 // maxExpiryTries limits these tries. A write that has lost twice gets a turn, so it rarely needs more than four.
 const maxExpiryTries = 16
@@ -31,7 +32,7 @@ func (r *request) writeAgain(v *clientop.GuardedValue) {
 	// otherwise replace that client's value.
 	w := clientop.GuardedWrite{
 		If: clientop.IfVersion, Version: v.Version, Losses: uint32(r.try),
-		Value: clientop.GuardedValue{Type: v.Type, Data: v.Data, Expires: wanted.Expires, TTL: wanted.TTL},
+		Value: clientop.GuardedValue{Type: v.Type, Data: v.Data, Omitted: v.Omitted, Expires: wanted.Expires, TTL: wanted.TTL},
 	}
 	r.Guarded = &clientop.Guarded{Database: r.Guarded.Database, Write: w}
 }

@@ -1,56 +1,48 @@
 package guarded
 
 import (
-	"slices"
-
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded/keystate"
-	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
-// askOwners sends a question to the voters that are spare. An owner that has forwarded a large write does not get its value back,
-// and no peer gets a value that the round leaves unchanged.
-func (r *rounds) askOwners(now core.Now, question core.Message, out *core.Out) {
-	accept, isAccept := question.(*core.Accept)
-	if !isAccept {
-		r.m.askSpares(now, &r.ticket, &r.poll, question, out)
-		return
-	}
-	writer, keepsData := r.writerOfLargeValue(), r.keepsData()
+// askToAccept asks the voters that are spare to accept the next state. An owner that has forwarded a large write does not get its value
+// back, and no peer gets data that the round leaves unchanged.
+func (r *rounds) askToAccept(now core.Now, out *core.Out) {
+	writer, keptVersion := r.writerOfLargeValue(), r.keptVersion()
 	for i := range r.voters {
-		v, q := &r.voters[i], accept
+		v := &r.voters[i]
 		if v.answer != spare {
 			continue
 		}
-		if r.step.isShort() {
-			q = r.withLimit(q, r.m.contact(v.node))
-		}
+		q := r.acceptFor(v)
 		if writer != nil && writer.from.From == v.node {
-			q = new(*q)
-			q.State = q.State[:len(q.State)-len(r.next.Value.Data)]
+			q = r.withoutData(q)
 			q.DataOf, q.DataStart = writer.from.Req, writer.start
-		} else if keepsData && v.node != r.m.config.Self {
-			q = new(*q)
-			q.State = q.State[:len(q.State)-len(r.next.Value.Data)]
-			q.KeepsData = true
+		} else if keptVersion != 0 && v.node != r.m.config.Self {
+			q = r.keepingData(q, keptVersion)
 		}
+		v.lacksData = len(q.State) < len(r.accept.State)
 		r.m.askVoter(now, &r.ticket, &r.poll, v, q, out)
 	}
 }
 
+// acceptFor returns the present Accept for an owner, with the whole state.
+func (r *rounds) acceptFor(v *voter) *core.Accept {
+	if r.step.isShort() {
+		return r.withLimit(r.accept, r.m.contact(v.node))
+	}
+	return r.accept
+}
+
+// withoutData returns a copy of an Accept whose state lacks its data.
+func (r *rounds) withoutData(whole *core.Accept) *core.Accept {
+	q := *whole
+	q.State = q.State[:len(q.State)-len(r.next.Value.Data)]
+	return &q
+}
+
 // isRepeat reports whether an earlier try of the round has failed. A peer may have refused it because it lacks the data.
 func (r *rounds) isRepeat() bool { return r.tries > 0 || r.short.undecided && !r.step.isShort() }
-
-// keepsData reports whether the next state has the value that was found, and the peers probably have it too.
-func (r *rounds) keepsData() bool {
-	next := &r.next.Value
-	if len(next.Data) <= clientop.HeadBytes(r.m.config.SmallBytes) || r.isRepeat() {
-		return false
-	}
-	// A read or background work needs a round because an owner may lack the value.
-	repairs := slices.ContainsFunc(r.running, func(p *proposal) bool { return p.isBackground() || p.onlyReads() })
-	return !repairs && next.Version == keystate.HeadOf(r.found.State).Value.Version
-}
 
 // writerOfLargeValue returns the peer's proposal from which the next state has a large value, or nil.
 func (r *rounds) writerOfLargeValue() *proposal {
@@ -85,9 +77,7 @@ func (m *Machine) completed(q *core.Accept, own *keystate.Record) (_ *core.Accep
 // omittedData returns the data that an Accept has left out, and whether this node has it.
 func (m *Machine) omittedData(q *core.Accept, own *keystate.Record) (data []byte, ok bool) {
 	if q.KeepsData {
-		// This owner may have missed the latest write. Its older data would be stored with the version of that write.
-		stored := valueIn(own.State)
-		return stored.Data, stored.Exists() && stored.Version == keystate.HeadOf(q.State).Value.Version
+		return keptData(q, own)
 	}
 	if q.DataStart != m.config.Start {
 		// A request of this process may have the same ID. Its value would be stored under the ballot of another one.

@@ -30,6 +30,9 @@ func (c *cluster) sendsValue() (sends bool) {
 		if accept, ok := e.Msg.(*core.Accept); ok {
 			size = len(accept.State)
 		}
+		if propose, ok := e.Msg.(*core.Propose); ok && propose.Write != nil {
+			size = len(propose.Write.Value.Data)
+		}
 		sends = sends || e.From != e.To && size >= mediumBytes
 		return true
 	})

@@ -32,6 +32,8 @@ type voter struct {
 	ballot core.Ballot // that it has accepted
 	quiet  bool        // it has promised no higher one
 	full   bool        // it has promised, but has no space for a larger value
+	// lacksData says that it was asked to accept a state without the data.
+	lacksData bool
 	// lostPromise says that it may have promised a higher ballot than its answer shows.
 	lostPromise bool
 	sealed      core.Ballot // as in core.Scanned

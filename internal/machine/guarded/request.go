@@ -202,6 +202,9 @@ func (r *request) message() *core.Propose {
 	if r.serial != 0 && !r.checks {
 		message.Write, message.Serial, message.Open = &r.Guarded.Write, r.serial+r.try, r.m.open[string(r.key.Data())][0]
 	}
+	if r.Options.OnlyExpiry && message.Write != nil && r.m.mayKeepDataInWrites() {
+		message.Allowance = r.m.smallDataBytes() // after a loss, the next try needs only the version
+	}
 	invariant.Check(message.Open <= message.Serial, "a write that is sent does not count as ended")
 	return message
 }
@@ -219,6 +222,9 @@ func (r *request) forward(now core.Now, c *contact, out *core.Out) {
 	if r.needsClock = nil; r.Op.IsWrite() {
 		until := min(due+m.config.PeerTimeout, r.Deadline)
 		message.Start, message.BeginBy, r.unanswered = c.clock.start, c.clock.Earliest(until), append(r.unanswered, sentWrite{c.node, until})
+	}
+	if message.Write != nil && message.Step == nil {
+		message.Write = r.withoutKeptData(now, message.Write, out)
 	}
 	if r.sent++; r.sent == 1 {
 		m.counters.Forwarded++

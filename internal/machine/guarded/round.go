@@ -43,6 +43,7 @@ type rounds struct {
 	memory     roundMemory
 
 	question    *core.Prepare   // the latest first question
+	accept      *core.Accept    // the latest second question, or that of a short round; it has the whole state
 	known       []byte          // this node's state when that was asked
 	omitted     int             // the size of the data that known lacks, because no read needs it
 	highest     core.Ballot     // the highest promise that this node knows
@@ -73,6 +74,7 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	m := r.m
 	invariant.Check(m.rounds[string(r.key.Data())] == r, "a shard runs one round at a time for a key")
 	r.waiting, r.running, r.found = append(r.running, r.waiting...), nil, nil
+	r.accept = nil
 	if slices.ContainsFunc(r.waiting, (*proposal).endsHold) {
 		r.unblock()
 	}
@@ -124,7 +126,7 @@ func (r *rounds) beginVote(now core.Now, own *vote, votes bool, out *core.Out) {
 	}
 	r.step = preparing
 	r.question.First, r.question.Last, r.question.Cleans = r.first, r.last, r.cleans(own)
-	r.ask(now, r.question, len(own.State), out)
+	r.ask(now, len(own.State), out)
 }
 
 // chooseBallots chooses the range of ballots of a round. It reports false if the guard has too few left.

@@ -31,7 +31,6 @@ type shortRound struct {
 	until     time.Duration // Mono, from which no peer accepts the question
 	undecided bool          // the question was sent, and no round has been decided since; until then, rounds are not short
 
-	question    *core.Accept
 	askedSelf   bool // this node has answered the question too
 	askedToHear bool // it has sent the number of that vote to a peer
 	heard       bool // a peer has answered that message
@@ -114,21 +113,20 @@ func (r *rounds) beginShort(now core.Now, own *vote, until time.Duration, out *c
 }
 
 // askShort asks the other owners the question of a short round.
-func (r *rounds) askShort(now core.Now, question *core.Accept, out *core.Out) {
-	m := r.m
+func (r *rounds) askShort(now core.Now, out *core.Out) {
+	m, question := r.m, r.accept
 	self := r.find(m.config.Self)
 	base := keystate.HeadOf(r.found.State).Value
 	question.First, question.Base = r.first, r.found.Accepted
 	question.Expired = base.TTL != 0 && exceedsTTL(base.TTL, self.lived)
 	r.step = acceptingShort
-	r.short.question = question
 	r.short.undecided = true
 	for _, p := range r.running {
 		p.acceptedUntil = r.short.until
 	}
 	*self = voter{node: self.node, answer: awaited}
 	m.start(r)
-	r.askOwners(now, question, out)
+	r.askToAccept(now, out)
 	r.awaitAnswers(now, len(question.State), 0, out)
 	r.followShort(now, out)
 	r.settle(now, out)
@@ -168,7 +166,7 @@ func (r *rounds) followShort(now core.Now, out *core.Out) {
 	if !s.askedSelf {
 		// A message to itself could arrive after the key's next round has loaded its base.
 		s.askedSelf = true
-		second := *s.question
+		second := *r.accept
 		second.First = 0
 		e := m.sender.Envelope(m.config.Self, r.partition, r.id, now.Mono+id.MaxMessageAge, &second)
 		m.accept(now, &e, &second, out)

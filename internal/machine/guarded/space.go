@@ -134,7 +134,7 @@ func (p *proposal) needsSpace(stored *clientop.GuardedValue) bool {
 
 // isLarger reports whether a value needs more space than the stored one.
 func isLarger(next, stored *clientop.GuardedValue) bool {
-	return next.Exists() && (!stored.Exists() || len(next.Data) > len(stored.Data))
+	return next.Exists() && (!stored.Exists() || next.Size() > stored.Size())
 }
 
 // hasSpace reports whether the owners that have promised, and whose disks are not full, are a majority.

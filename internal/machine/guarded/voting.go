@@ -11,11 +11,16 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 )
 
-func (r *rounds) ask(now core.Now, question core.Message, bytes int, out *core.Out) {
+// ask asks all owners the question of the present step in a usual round. So many bytes are sent or stored for it.
+func (r *rounds) ask(now core.Now, bytes int, out *core.Out) {
 	m := r.m
 	m.start(r)
 	m.listVoters(now, &r.poll, m.view.Guard.Live)
-	r.askOwners(now, question, out)
+	if r.step == accepting {
+		r.askToAccept(now, out)
+	} else {
+		m.askSpares(now, &r.ticket, &r.poll, r.question, out)
+	}
 	r.awaitAnswers(now, bytes, r.tries, out)
 	r.settle(now, out)
 }
@@ -32,6 +37,9 @@ func (r *rounds) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	r.waitedForVote(now, e.From)
 	switch a := e.Msg.(type) {
 	case *core.Refused:
+		if r.sendsDataAfter(now, v, a, out) {
+			return
+		}
 		r.noteRefusal(e.From, a, out)
 	case *core.Prepared:
 		if r.step.isAccepting() {

@@ -30,5 +30,8 @@ const (
 // FormatRedisClients is the format from which nodes tell each other about their Redis subscribers and connections.
 const FormatRedisClients Format = 23
 
+// FormatKeptData is the format from which a forwarded write and a new version of a guarded key can lack the data that they keep.
+const FormatKeptData Format = 23
+
 // FormatKeyCounts is the format from which owners answer a Scan with Counts.
 const FormatKeyCounts Format = 23

@@ -43,7 +43,7 @@ type (
 		Start   uint64
 		BeginBy time.Duration
 		Peeks   bool // as in Guarded
-		// Allowance is the size of the largest value whose data a read gets; 0: any.
+		// Allowance is the size of the largest value whose data a read or a failed condition gets; 0: any.
 		Allowance int
 	}
 	// Proposed has the result of a Propose, as in Guarded. With any other code, another node may still succeed.
@@ -128,8 +128,10 @@ type (
 		// has forwarded with this request ID.
 		DataOf    ReqID
 		DataStart uint64
-		// KeepsData says that State lacks its data too. The receiver refuses it unless its own value has the same version.
-		KeepsData bool
+		// KeepsData says that State lacks its data too. The receiver refuses it unless its own value has DataVersion, or the version
+		// in State if that is 0. DataVersion needs FormatKeptData.
+		KeepsData   bool
+		DataVersion uint64
 	}
 	// Accepted answers an Accept.
 	Accepted struct {
@@ -217,3 +219,14 @@ func (*Accepted) message()  {}
 func (*Erase) message()     {}
 func (*Scan) message()      {}
 func (*Scanned) message()   {}
+
+// KeepsDataOfWrite reports whether a message lacks the data of a write, and so needs FormatKeptData.
+func KeepsDataOfWrite(m Message) bool {
+	switch m := m.(type) {
+	case *Propose:
+		return m.Write != nil && m.Write.Value.Omitted > 0
+	case *Accept:
+		return m.DataVersion != 0
+	}
+	return false
+}

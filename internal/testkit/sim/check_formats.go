@@ -6,12 +6,18 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
-// formatChecker checks that the agreement on a format locks no member out. waitUntilAgreed checks that it is reached.
+// formatChecker checks that the agreement on a format locks no member out, and that no message needs a later format.
+// waitUntilAgreed checks that the agreement is reached.
 type formatChecker struct{ *facts }
 
 func (c formatChecker) observe(e event) {
-	if change, ok := e.(viewChanges); ok {
-		c.checkAgreed(change.of, change.view)
+	switch e := e.(type) {
+	case viewChanges:
+		c.checkAgreed(e.of, e.view)
+	case sent:
+		if core.KeepsDataOfWrite(e.envelope.Msg) && e.by.view.Agreed < core.FormatKeptData {
+			c.fail("format", "%v leaves the data out of a write with the format %d", e.by.id, e.by.view.Agreed)
+		}
 	}
 }
 

@@ -21,7 +21,9 @@ type ReadLimits struct {
 type ReadStats struct {
 	Omitted  uint64 // answers with only the size
 	KeptData uint64 // accepts without the data
-	Heads    uint64 // results with an emptied value
+	// KeptWrites counts the forwarded writes without their data, and KeptVersions the accepts of a new version without it.
+	KeptWrites, KeptVersions uint64
+	Heads                    uint64 // results with an emptied value
 }
 
 // drawReadLimits gives a third of the runs a tiny allowance. Those in which requests wait for their turn also have memory for only one read.
@@ -71,6 +73,13 @@ func (s *ReadStats) count(m core.Message) {
 	case *core.Accept:
 		if m.KeepsData {
 			s.KeptData++
+		}
+		if m.DataVersion != 0 {
+			s.KeptVersions++
+		}
+	case *core.Propose:
+		if core.KeepsDataOfWrite(m) {
+			s.KeptWrites++
 		}
 	}
 	if omitted > 0 {

@@ -295,7 +295,8 @@ func (s *Stats) String() string {
 	line("expiry", "%d runs with ends; %d values were read after their end, %d records stored with dropped values", s.WithExpiries, s.Expired, s.Dropped)
 	line("quorums", "%d reads and %d writes with a reduced quorum, %d and %d with one in each datacentre", s.Reduced.Reads, s.Reduced.Writes, s.Each.Reads, s.Each.Writes)
 	line("large keys", "%d messages with a summary, %d answers with an excerpt", s.Large.Summaries, s.Large.Excerpts)
-	line("reads", "%d answers with only a size, %d accepts without data, %d values left out of results", s.Reads.Omitted, s.Reads.KeptData, s.Reads.Heads)
+	line("reads", "%d answers with only a size, %d accepts without data, %d of them with a new version, %d writes without data, %d values left out of results",
+		s.Reads.Omitted, s.Reads.KeptData, s.Reads.KeptVersions, s.Reads.KeptWrites, s.Reads.Heads)
 	line("sessions", "%d gets covered what their client had seen, %d were stale", s.Sessions.Found, s.Sessions.Stale)
 	line("types", "%d increments acknowledged; at the end %d count and %d are removed; %d sets compared with the history, %d answers with the model",
 		s.Types.Increments, s.Types.Counted, s.Types.Removed, s.Types.Checked, s.Types.Modelled)

@@ -74,18 +74,28 @@ func WithoutData(encoded []byte) []byte {
 
 // DecodeState decodes a state, which may come from another node. No bytes are the empty state. The data shares the memory
 // of b.
-func DecodeState(b []byte) (s State, err error) {
+func DecodeState(b []byte) (State, error) { return decodeState(b, true) }
+
+// DecodeWithoutSenders is DecodeState for a caller that does not propose the state, and so needs no outcomes. It checks them all the
+// same. It allocates memory only for holds and receipts.
+func DecodeWithoutSenders(b []byte) (State, error) { return decodeState(b, false) }
+
+// ValueOf returns the value in an encoded state that was checked before.
+func ValueOf(b []byte) clientop.GuardedValue {
+	s, _ := DecodeWithoutSenders(b)
+	return s.Value
+}
+
+func decodeState(b []byte, keepsSenders bool) (s State, err error) {
 	if len(b) == 0 {
 		return s, nil
 	}
 	d := Decoder{decode.NewReader(b)}
 	s = d.head()
 	for n := d.Uvarint(maxOutcomes); n > 0 && d.Err() == nil; n-- {
-		from := sender{start: d.Uvarint(math.MaxUint64), open: d.Uvarint(math.MaxUint64), keep: time.Duration(d.Uvarint(uint64(KeepOutcomes)))}
-		for n := d.Uvarint(maxOutcomes); n > 0 && d.Err() == nil; n-- {
-			from.outcomes = append(from.outcomes, outcome{from.open + d.Uvarint(math.MaxUint64), d.Uvarint(math.MaxInt64)})
+		if from := d.sender(keepsSenders); keepsSenders {
+			s.senders = append(s.senders, from)
 		}
-		s.senders = append(s.senders, from)
 	}
 	if hasTransactionPart(b) {
 		d.transactions(&s)
@@ -94,6 +104,17 @@ func DecodeState(b []byte) (s State, err error) {
 		s.Value.Data = d.Rest()
 	}
 	return s, d.Malformed()
+}
+
+// sender reads a sender, with or without its outcomes.
+func (d *Decoder) sender(keepsOutcomes bool) sender {
+	from := sender{start: d.Uvarint(math.MaxUint64), open: d.Uvarint(math.MaxUint64), keep: time.Duration(d.Uvarint(uint64(KeepOutcomes)))}
+	for n := d.Uvarint(maxOutcomes); n > 0 && d.Err() == nil; n-- {
+		if o := (outcome{from.open + d.Uvarint(math.MaxUint64), d.Uvarint(math.MaxInt64)}); keepsOutcomes {
+			from.outcomes = append(from.outcomes, o)
+		}
+	}
+	return from
 }
 
 // HeadOf returns an encoded state without its data, senders and transactions. It is empty if that part is malformed.

@@ -73,6 +73,9 @@ func (s *State) set(w *clientop.GuardedWrite, version uint64) {
 	default:
 		s.Began = 0
 	}
+	if s.Value.Omitted > 0 {
+		s.Value.Data, s.Value.Omitted = before.Data, 0
+	}
 	s.Value.Version, s.Value.Left, s.Value.Stamp, s.Value.Removed = version, 0, 0, 0
 	s.Value.Time = max(s.Value.Time, before.Time)
 	s.Stamp = version

@@ -6119,7 +6119,8 @@ type ProposedValue struct {
 	Stamp uint64 `protobuf:"varint,7,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	// Time is the highest TIME of the scripts that have written the value, in nanoseconds since 1970.
 	Time int64 `protobuf:"fixed64,8,opt,name=time,proto3" json:"time,omitempty"`
-	// Omitted is the size of the data in the result of a read, if that is left out.
+	// Omitted is the size of the data in the result of a read, if that is left out. From format 23 on,
+	// it is also set in a write with WRITE_IF_VERSION and no step that keeps the data of that version.
 	Omitted uint32 `protobuf:"varint,9,opt,name=omitted,proto3" json:"omitted,omitempty"`
 	// Removed is the version of the latest write in the result for a missing key, if the owners remember it.
 	Removed uint64 `protobuf:"varint,10,opt,name=removed,proto3" json:"removed,omitempty"`
@@ -6739,7 +6740,9 @@ type Accept struct {
 	Start    uint64 `protobuf:"fixed64,13,opt,name=start,proto3" json:"start,omitempty"`
 	AcceptBy uint64 `protobuf:"varint,14,opt,name=accept_by,json=acceptBy,proto3" json:"accept_by,omitempty"`
 	// Keeps_data says that the state lacks its data, which the receiver has with the same version. It needs format 22.
-	KeepsData     bool `protobuf:"varint,15,opt,name=keeps_data,json=keepsData,proto3" json:"keeps_data,omitempty"`
+	KeepsData bool `protobuf:"varint,15,opt,name=keeps_data,json=keepsData,proto3" json:"keeps_data,omitempty"`
+	// Data_version, unless it is 0, is the version whose data the state keeps, instead of its own. It needs format 23.
+	DataVersion   uint64 `protobuf:"varint,16,opt,name=data_version,json=dataVersion,proto3" json:"data_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6877,6 +6880,13 @@ func (x *Accept) GetKeepsData() bool {
 		return x.KeepsData
 	}
 	return false
+}
+
+func (x *Accept) GetDataVersion() uint64 {
+	if x != nil {
+		return x.DataVersion
+	}
+	return 0
 }
 
 // Accepted answers an Accept.
@@ -9511,7 +9521,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	" \x01(\x06R\x05start\x12\x14\n" +
 	"\x05clock\x18\v \x01(\x04R\x05clock\x12\x16\n" +
 	"\x06sealed\x18\f \x01(\x04R\x06sealed\x12\x18\n" +
-	"\aomitted\x18\r \x01(\rR\aomitted\"\x97\x03\n" +
+	"\aomitted\x18\r \x01(\rR\aomitted\"\xba\x03\n" +
 	"\x06Accept\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
@@ -9530,7 +9540,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05start\x18\r \x01(\x06R\x05start\x12\x1b\n" +
 	"\taccept_by\x18\x0e \x01(\x04R\bacceptBy\x12\x1d\n" +
 	"\n" +
-	"keeps_data\x18\x0f \x01(\bR\tkeepsData\"\x96\x01\n" +
+	"keeps_data\x18\x0f \x01(\bR\tkeepsData\x12!\n" +
+	"\fdata_version\x18\x10 \x01(\x04R\vdataVersion\"\x96\x01\n" +
 	"\bAccepted\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\bR\agranted\x12\x1a\n" +

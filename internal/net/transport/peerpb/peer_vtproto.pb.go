@@ -6156,6 +6156,13 @@ func (m *Accept) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.DataVersion != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DataVersion))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x80
+	}
 	if m.KeepsData {
 		i--
 		if m.KeepsData {
@@ -10796,6 +10803,9 @@ func (m *Accept) SizeVT() (n int) {
 	}
 	if m.KeepsData {
 		n += 2
+	}
+	if m.DataVersion != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.DataVersion))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -25943,6 +25953,25 @@ func (m *Accept) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				}
 			}
 			m.KeepsData = bool(v != 0)
+		case 16:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DataVersion", wireType)
+			}
+			m.DataVersion = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.DataVersion |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

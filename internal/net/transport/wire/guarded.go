@@ -54,7 +54,7 @@ func guardedSize(m core.Message) int {
 	case *core.Prepared:
 		return 2*fixedBytes + 3*flagBytes + 6*varintBytes + fieldBytes + len(m.State)
 	case *core.Accept:
-		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 5*varintBytes + 3*flagBytes + 3*fixedBytes + fieldBytes + len(m.State)
+		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 6*varintBytes + 4*flagBytes + 3*fixedBytes + fieldBytes + len(m.State)
 	case *core.Accepted:
 		return 2*fixedBytes + flagBytes + 3*varintBytes
 	case *core.Erase:
@@ -110,6 +110,7 @@ func encodeGuarded(out *peerpb.Envelope, m core.Message) {
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Ballot: uint64(m.Ballot), State: m.State,
 			Lived: uint64(m.Lived), UsesReserve: m.UsesReserve, First: uint64(m.First), Base: uint64(m.Base), Expired: m.Expired,
 			DataOf: uint64(m.DataOf), DataStart: m.DataStart, Start: m.Start, AcceptBy: uint64(m.AcceptBy), KeepsData: m.KeepsData,
+			DataVersion: m.DataVersion,
 		}}
 	case *core.Accepted:
 		out.Message = &peerpb.Envelope_Accepted{Accepted: &peerpb.Accepted{
@@ -220,6 +221,9 @@ func guardedMessage(in *peerpb.Envelope) (m core.Message, reply bool, err error)
 
 func propose(in *peerpb.Propose) (core.Message, error) {
 	key, keyErr := kvstore.ParseGuardedKey(uint64(in.Database), in.Key)
+	if in.Write.GetValue().GetOmitted() > 0 && (in.Step != nil || in.Write.Condition != peerpb.WriteIf(clientop.IfVersion)) {
+		return nil, errors.New("a write lacks its data, but does not name the version that has it")
+	}
 	write, writeErr := guardedWrite(in.Write)
 	step, stepErr := guardedStep(in.Step, in.Write != nil)
 	out := &core.Propose{
@@ -284,7 +288,7 @@ func guardedValue(in *peerpb.ProposedValue) (clientop.GuardedValue, error) {
 	out := clientop.GuardedValue{
 		Type: typ, Data: bytesOrNil(in.GetData()), Expires: in.GetExpires(), Version: in.GetVersion(),
 		TTL: nanoseconds(in.GetTtl()), Left: nanoseconds(in.GetLeft()), Stamp: in.GetStamp(), Time: max(0, in.GetTime()), Removed: in.GetRemoved(),
-		FromRedis: in.GetFromRedis(),
+		FromRedis: in.GetFromRedis(), Omitted: valueSize(in.GetOmitted()),
 	}
 	return out, cmp.Or(err, checkBallots(out.Version, out.Stamp, out.Removed))
 }
@@ -292,7 +296,6 @@ func guardedValue(in *peerpb.ProposedValue) (clientop.GuardedValue, error) {
 func proposed(in *peerpb.Proposed) (core.Message, error) {
 	code, codeErr := code(in.Code)
 	value, valueErr := guardedValue(in.Value)
-	value.Omitted = valueSize(in.Value.GetOmitted())
 	return &core.Proposed{
 		Code: code, Value: value, Again: in.Again, Start: in.Start, Clock: nanoseconds(in.Clock), Delay: nanoseconds(in.Delay),
 		AcceptedWithin: nanoseconds(in.AcceptedWithin),
@@ -337,8 +340,9 @@ func accept(in *peerpb.Accept) (core.Message, error) {
 		Guard: name, Key: key, Ballot: core.Ballot(in.Ballot), State: bytesOrNil(in.State), Lived: nanoseconds(in.Lived),
 		UsesReserve: in.UsesReserve, First: core.Ballot(in.First), Base: core.Ballot(in.Base), Expired: in.Expired,
 		DataOf: core.ReqID(in.DataOf), DataStart: in.DataStart, Start: in.Start, AcceptBy: nanoseconds(in.AcceptBy), KeepsData: in.KeepsData,
+		DataVersion: in.DataVersion,
 	}
-	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Ballot, in.Base), checkGuardedState(in.State))
+	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Ballot, in.Base, in.DataVersion), checkGuardedState(in.State))
 }
 
 func accepted(in *peerpb.Accepted) (core.Message, error) {

@@ -129,7 +129,7 @@ func guardedSamples() []core.Message {
 		},
 		&core.Accept{
 			Guard: guard, Key: key, Ballot: 1, State: state, Lived: 2, UsesReserve: true, First: 1, Base: 3, Expired: true, DataOf: 4, DataStart: 5,
-			Start: 6, AcceptBy: 7, KeepsData: true,
+			Start: 6, AcceptBy: 7, KeepsData: true, DataVersion: 8,
 		},
 		&core.Accepted{Disk: 1, Granted: true, Promised: 2, Lived: 3, Start: 4, Clock: 5},
 		&core.Erase{Guard: guard, Key: key, Ballot: 1},
@@ -163,7 +163,7 @@ func breakGuarded() map[string]breaks {
 		"the key of a scan: the key has 0": breaking(func(m *peerpb.Envelope_Scan) { m.Scan.After = nil }),
 		"a hold names no last key":         breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Step.Last = nil }),
 		"only holds and commits":           breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Write = nil }),
-		"a commit has 20000 held keys":      breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Step.Held = slices.Repeat(m.Propose.Step.Held, 20000) }),
+		"a commit has 20000 held keys":     breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Step.Held = slices.Repeat(m.Propose.Step.Held, 20000) }),
 		"a restored version is":            breaking(func(m *peerpb.Envelope_Propose) { m.Propose.Write.Above = clientop.MaxRestoredVersion + 1 }),
 		"an answer is postponed for":       breaking(func(m *peerpb.Envelope_Postponed) { m.Postponed.Bytes = core.MaxGuardedStateBytes + 1 }),
 		"a guarded value has 16777217":     breaking(func(m *peerpb.Envelope_Proposed) { m.Proposed.Value.Data = make([]byte, clientop.MaxGuardedBytes+1) }),
@@ -176,5 +176,25 @@ func breakGuarded() map[string]breaks {
 		"a scan has 513 states": breaking(func(m *peerpb.Envelope_Scanned) {
 			m.Scanned.States = slices.Repeat(m.Scanned.States, clientop.MaxListKeys+1)
 		}),
+	}
+}
+
+func TestWriteWithoutData(t *testing.T) {
+	value := clientop.GuardedValue{Type: types.Value, Data: []byte("v"), Omitted: 99}
+	for name, c := range map[string]struct {
+		condition clientop.Condition
+		step      *clientop.GuardedStep
+		valid     bool
+	}{
+		"with a version":    {clientop.IfVersion, nil, true},
+		"without a version": {clientop.IfExists, nil, false},
+		"in a transaction":  {clientop.IfVersion, &clientop.GuardedStep{Kind: clientop.CommitStep}, false},
+	} {
+		write := &clientop.GuardedWrite{If: c.condition, Version: 1, Value: value}
+		sent := sampleEnvelope(t, &core.Propose{Key: kvstore.NewGuardedKey(2, kvstore.NewKey("key")), Write: write, Step: c.step})
+		got, _, err := decodeAll(0, new(Encoder).Encode(0, []core.Envelope{sent}, alloc))
+		if (err == nil) != c.valid || c.valid && got[0].Msg.(*core.Propose).Write.Value.Omitted != value.Omitted {
+			t.Errorf("%s: the write arrives as %+v, with the error %v", name, got, err)
+		}
 	}
 }

@@ -60,12 +60,12 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 			"Envelope.Msg.Options.Repair", // an option of reads, which are not forwarded
 			"Envelope.Msg.Options.ForWrite", "Envelope.Msg.Result.Unconfirmed", "Envelope.Msg.Result.UnconfirmedItems",
 			"Envelope.Msg.Result.Attempts", "Envelope.Msg.Result.Abandoned", // the forwarding node sets them
-			"Envelope.Msg.Options.Partial", // of lists, which are not forwarded, like the next one
+			"Envelope.Msg.Write.Value.Omitted", // it excludes a step; see TestWriteWithoutData
+			"Envelope.Msg.Options.Partial",     // of lists, which are not forwarded, like the next one
 			"Envelope.Msg.Result.Incomplete",
-			"Envelope.Msg.Result.Counts",       // of gets, which are not forwarded
-			"Envelope.Msg.Result.WindowLeft",   // the first node computes it
-			"Envelope.Msg.Result.Measured",     // the first node measures it
-			"Envelope.Msg.Write.Value.Omitted", // a write has all its data
+			"Envelope.Msg.Result.Counts",     // of gets, which are not forwarded
+			"Envelope.Msg.Result.WindowLeft", // the first node computes it
+			"Envelope.Msg.Result.Measured",   // the first node measures it
 			"Envelope.Msg.Options.Typed",
 			"Envelope.Msg.Options.Latest",
 			"Envelope.Msg.Options.OnlyExpiry", // only the first node uses it

@@ -686,8 +686,26 @@
 - name: kept-data-is-old
   mistake: An owner completes a state with its own data, although that has another version.
   edits:
-    - in: machine/guarded.Machine.omittedData
-      start: if q.KeepsData { return valueIn(own.State).Data, true }
+    - in: machine/guarded.keptData
+      start: return valueIn(own.State).Data, true
+
+- name: kept-data-of-other-version
+  mistake: A node leaves the data out of a forwarded write because another version has the same data.
+  edits:
+    - in: machine/guarded.request.withoutKeptData
+      skip: if own.Version != w.Version
+
+- name: kept-data-too-early
+  mistake: A node leaves the data out of a write before all members can complete it.
+  edits:
+    - in: machine/guarded.Machine.mayKeepDataInWrites
+      start: return true
+
+- name: kept-data-stays-missing
+  mistake: An owner that lacks the data of a round does not get it.
+  edits:
+    - in: machine/guarded.rounds.sendsDataAfter
+      start: return false
 
 - name: rerun-draws-again
   mistake: Each run of a script gets other random numbers.
