@@ -24,6 +24,10 @@ const (
 	envelopeApplied   = 8
 	envelopeRead      = 9
 	envelopeReadReply = 10
+	envelopePropose   = 47
+	envelopeProposed  = 48
+	envelopeAccept    = 51
+	envelopeAccepted  = 52
 )
 
 // The field numbers of a part.
@@ -189,6 +193,9 @@ func (d *Decoder) envelope(now time.Duration, p encoded) (*core.Envelope, error)
 		s.envelope.Message = &s.readOf
 	case envelopeReadReply:
 		s.envelope.Message = &s.replyOf
+	}
+	if isOfRound(p.message) {
+		s.round().expect(&s.envelope, p.message)
 	}
 	if err := s.envelope.UnmarshalVT(p.bytes); err != nil {
 		return nil, err

@@ -36,6 +36,7 @@ type slot struct {
 	readOf    peerpb.Envelope_Read
 	reply     peerpb.ReadReply
 	replyOf   peerpb.Envelope_ReadReply
+	ofRound   *roundSlot // nil before its first use
 }
 
 func newSlot() *slot {
@@ -53,6 +54,7 @@ func (s *slot) reset() {
 	s.applied.Reset()
 	s.read.Reset()
 	s.reply.Reset()
+	s.ofRound.release()
 }
 
 // Encode encodes a batch into memory from alloc and returns this memory. It calls alloc
@@ -85,6 +87,7 @@ func (c *Encoder) release(n int) {
 		s.envelope.Message = nil
 		s.apply.Key, s.apply.Set, s.read.Key, s.read.WriteId = nil, nil, nil, nil
 		s.reply.Set, s.reply.ReplacedDots = nil, nil
+		s.ofRound.release()
 	}
 	clear(c.batch.Envelopes)
 	c.batch.Envelopes = c.batch.Envelopes[:0]
@@ -123,6 +126,14 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 	case *core.ReadReply:
 		c.readReply(&s.reply, m)
 		out.Message = &s.replyOf
+	case *core.Propose:
+		out.Message = s.round().encodePropose(m)
+	case *core.Proposed:
+		out.Message = s.round().encodeProposed(m)
+	case *core.Accept:
+		out.Message = s.round().encodeAccept(m)
+	case *core.Accepted:
+		out.Message = s.round().encodeAccepted(m)
 	default:
 		c.rareMessage(out, m)
 	}

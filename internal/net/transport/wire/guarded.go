@@ -75,19 +75,9 @@ func guardedSize(m core.Message) int {
 	return 0
 }
 
-// encodeGuarded converts a message about guarded keys.
+// encodeGuarded converts a message about guarded keys that has no struct in a roundSlot.
 func encodeGuarded(out *peerpb.Envelope, m core.Message) {
 	switch m := m.(type) {
-	case *core.Propose:
-		out.Message = &peerpb.Envelope_Propose{Propose: &peerpb.Propose{
-			Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Write: encodeGuardedWrite(m.Write), Serial: m.Serial, Open: m.Open,
-			Start: m.Start, BeginBy: uint64(m.BeginBy), Step: encodeStep(m.Step), Peeks: m.Peeks, Allowance: uint32(m.Allowance),
-		}}
-	case *core.Proposed:
-		out.Message = &peerpb.Envelope_Proposed{Proposed: &peerpb.Proposed{
-			Code: peerpb.Code(m.Code), Value: encodeGuardedValue(&m.Value), Again: m.Again, Start: m.Start, Clock: uint64(m.Clock),
-			Delay: uint64(m.Delay), AcceptedWithin: uint64(m.AcceptedWithin),
-		}}
 	case *core.Postponed:
 		out.Message = &peerpb.Envelope_Postponed{Postponed: &peerpb.Postponed{Bytes: uint32(m.Bytes)}}
 	case *core.ReadMany:
@@ -104,17 +94,6 @@ func encodeGuarded(out *peerpb.Envelope, m core.Message) {
 			Disk: m.Disk, Granted: m.Granted, Promised: uint64(m.Promised), Accepted: uint64(m.Accepted), State: m.State, Age: uint64(max(0, m.Age)),
 			Lived: uint64(m.Lived), Full: m.Full, LostPromise: m.LostPromise, Sealed: uint64(m.Sealed), Start: m.Start, Clock: uint64(m.Clock),
 			Omitted: uint32(m.Omitted),
-		}}
-	case *core.Accept:
-		out.Message = &peerpb.Envelope_Accept{Accept: &peerpb.Accept{
-			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Ballot: uint64(m.Ballot), State: m.State,
-			Lived: uint64(m.Lived), UsesReserve: m.UsesReserve, First: uint64(m.First), Base: uint64(m.Base), Expired: m.Expired,
-			DataOf: uint64(m.DataOf), DataStart: m.DataStart, Start: m.Start, AcceptBy: uint64(m.AcceptBy), KeepsData: m.KeepsData,
-			DataVersion: m.DataVersion,
-		}}
-	case *core.Accepted:
-		out.Message = &peerpb.Envelope_Accepted{Accepted: &peerpb.Accepted{
-			Disk: m.Disk, Granted: m.Granted, Promised: uint64(m.Promised), Lived: uint64(m.Lived), Start: m.Start, Clock: uint64(m.Clock),
 		}}
 	case *core.Erase:
 		out.Message = &peerpb.Envelope_Erase{Erase: &peerpb.Erase{
@@ -138,17 +117,8 @@ func encodeGuard(n ring.Name) *peerpb.GuardName {
 	return &peerpb.GuardName{Number: n.Number, Digest: n.Digest}
 }
 
-func encodeGuardedWrite(w *clientop.GuardedWrite) *peerpb.ProposedWrite {
-	if w == nil {
-		return nil
-	}
-	return &peerpb.ProposedWrite{
-		Condition: peerpb.WriteIf(w.If), Version: w.Version, Value: encodeGuardedValue(&w.Value), Losses: w.Losses, Above: w.Above,
-	}
-}
-
-func encodeGuardedValue(v *clientop.GuardedValue) *peerpb.ProposedValue {
-	return &peerpb.ProposedValue{
+func encodeGuardedValue(out *peerpb.ProposedValue, v *clientop.GuardedValue) {
+	*out = peerpb.ProposedValue{
 		Type: uint32(v.Type), Data: v.Data, Expires: v.Expires, Version: v.Version, Ttl: uint64(v.TTL), Left: uint64(v.Left),
 		Stamp: v.Stamp, Time: v.Time, Omitted: uint32(v.Omitted), Removed: v.Removed, FromRedis: v.FromRedis,
 	}

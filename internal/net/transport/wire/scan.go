@@ -21,7 +21,6 @@ const (
 	followRepairs       = 11
 	envelopeFollowed    = 62
 	followedMarks       = 12
-	envelopePropose     = 47
 	proposeStep         = 8
 	stepHeld            = 8
 	envelopeReadMany    = 86
@@ -70,7 +69,7 @@ func (s *scan) envelope(b []byte) (message protowire.Number, err error) {
 		return 0, fmt.Errorf("the message has more than %d envelopes", MaxBatchEnvelopes)
 	}
 	return message, fields(b, func(num protowire.Number, v []byte) error {
-		if num <= envelopeReadReply {
+		if num <= envelopeReadReply || isOfRound(num) {
 			message = num
 		}
 		switch int32(num) {
