@@ -208,14 +208,14 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 		return
 	}
 	q, buffer, isComplete := m.completed(q, &v.Record)
-	next, err := keystate.DecodeState(q.State)
+	next, err := keystate.DecodeWithoutSenders(q.State)
 	switch {
 	case !isComplete || err != nil || q.Ballot == 0:
 		m.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
 	case q.Ballot < v.highest(), q.First != 0 && !m.agreesWithShortRound(now, q, &v):
 		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Promised: v.highest(), Start: m.config.Start, Clock: now.Mono}, 0, out)
 	case q.First != 0 && !m.hasSpaceForShortRound(q.Key, &v.Record),
-		!m.space.Reserve(q.Key, len(q.State), func() bool { return m.fullDiskAccepts(q, &v.Record, &next) }):
+		!m.reserve(q.Key, len(q.State), func() bool { return m.fullDiskAccepts(q, &v.Record) }):
 		m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
 	default:
 		if isLarge(len(q.State)) {

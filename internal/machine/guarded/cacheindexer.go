@@ -195,7 +195,7 @@ func (b *cacheIndexer) add(key kvstore.GuardedKey, encoded []byte, out *core.Out
 	size := sizeOf(key, r.State)
 	t.sizes[key.Database()] = t.sizes[key.Database()].Plus(size)
 	if size.Keys > 0 {
-		b.m.space.Reserve(key, 0, func() bool { return true }) // only counts the entry; tick has checked the space
+		b.m.reserve(key, 0, func() bool { return true }) // only counts the entry; tick has checked the space
 		putCacheEntry(b.left[0], key, &r, 0, out)
 	}
 }

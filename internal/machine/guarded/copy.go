@@ -179,7 +179,7 @@ func (c *copier) store(now core.Now, out *core.Out) {
 			continue
 		}
 		fullDiskStores := func() bool { return isStored || c.isRefill() && m.space.CanRefill(recordBytes(s.Key)+len(s.State)) }
-		if !votes || !m.space.Reserve(s.Key, len(s.State), fullDiskStores) {
+		if !votes || !m.reserve(s.Key, len(s.State), fullDiskStores) {
 			c.wake(now, out)
 			return
 		}

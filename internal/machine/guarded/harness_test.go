@@ -78,9 +78,9 @@ type node struct {
 	keepsHeadroom  bool
 }
 
-func (n *node) Reserve(_ kvstore.GuardedKey, _ int, needed func() bool) bool {
-	return !n.full || needed()
-}
+func (n *node) Fits(kvstore.GuardedKey, int) bool     { return !n.full }
+func (n *node) Reserve(kvstore.GuardedKey, int, bool) {}
+
 func (n *node) HasSpace() bool             { return !n.full }
 func (n *node) IsFull() bool               { return n.full }
 func (n *node) FitsReserve(bytes int) bool { return bytes <= 0 || !n.reserveUsed }

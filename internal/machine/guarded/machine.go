@@ -52,8 +52,10 @@ type Config struct {
 
 // Space limits what a node stores. Package replica implements it.
 type Space interface {
-	// Reserve reports whether a record of about so many bytes may be written. On a full disk it asks needed.
-	Reserve(key kvstore.GuardedKey, bytes int, needed func() bool) bool
+	// Fits reports whether a record of about so many bytes leaves the disk below the full threshold.
+	Fits(key kvstore.GuardedKey, bytes int) bool
+	// Reserve counts the space of such a record if it is allowed, and otherwise a refusal.
+	Reserve(key kvstore.GuardedKey, bytes int, allowed bool)
 	// HasSpace reports whether the disk is not full.
 	HasSpace() bool
 	// IsFull reports whether the node's state is core.SpaceFull. HasSpace can also be false until the next measurement.

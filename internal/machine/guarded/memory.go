@@ -61,7 +61,7 @@ func stateWithin(state []byte, allowance int) (_ []byte, omitted int) {
 	if !clientop.Exceeds(len(state), allowance) {
 		return state, 0
 	}
-	s, err := keystate.DecodeState(state)
+	s, err := keystate.DecodeWithoutSenders(state)
 	if omitted = s.Value.Within(allowance).Omitted; err != nil || omitted == 0 {
 		return state, 0
 	}

@@ -48,7 +48,7 @@ func (m *Machine) guess(now core.Now, key kvstore.GuardedKey, out *core.Out) (v 
 		return v, false
 	}
 	own, votes := m.load(key, out)
-	s, _ := keystate.DecodeState(own.State)
+	s, _ := keystate.DecodeWithoutSenders(own.State)
 	switch {
 	case !votes || s.Hold != nil:
 		return v, false

@@ -83,7 +83,7 @@ func (p *page) isValid(a *core.Scanned) bool {
 		return key.Compare(p.after) > 0 && p.guard.At(key.Position()) == p.partition
 	}
 	return (a.Done || follows(a.Through)) && !slices.ContainsFunc(a.States, func(s core.AcceptedState) bool {
-		_, err := keystate.DecodeState(s.State)
+		_, err := keystate.DecodeWithoutSenders(s.State)
 		return err != nil || !follows(s.Key)
 	})
 }

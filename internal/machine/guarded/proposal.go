@@ -113,8 +113,8 @@ func (m *Machine) addToRound(now core.Now, p *proposal, out *core.Out) {
 		r.noteTransfer(now, p, out)
 		return
 	}
-	r = &rounds{m: m, key: p.Key, waiting: append(m.release(p), p), partition: m.partitionOf(p.Key)}
-	m.rounds[string(p.Key.Data())] = r
+	r = &rounds{m: m, key: p.Key, name: string(p.Key.Data()), waiting: append(m.release(p), p), partition: m.partitionOf(p.Key)}
+	m.rounds[r.name] = r
 	r.begin(now, true, out)
 }
 

@@ -478,10 +478,7 @@ func (r *request) answer(code contract.Code, value *clientop.GuardedValue, out *
 	m, result := r.m, clientop.Result{Code: code, Guarded: value, Outcome: clientop.NotWritten}
 	r.countStep(-1)
 	if m.clients--; r.Op.IsWrite() {
-		key := string(r.key.Data())
-		if m.open[key] = slices.DeleteFunc(m.open[key], func(serial uint64) bool { return serial == r.serial }); len(m.open[key]) == 0 {
-			delete(m.open, key)
-		}
+		r.closeSerial()
 		switch {
 		case code == contract.CodeOK:
 			result.Outcome = clientop.Written
@@ -496,6 +493,17 @@ func (r *request) answer(code contract.Code, value *clientop.GuardedValue, out *
 	result.Stalled = r.stalled
 	result.Contended = r.contended && result.Code == contract.CodeTimeout
 	m.finishAt(r.replyAt, r.Request, result, out)
+}
+
+// closeSerial notes that the write has ended, so that the owners may drop its outcome.
+func (r *request) closeSerial() {
+	key := r.key.Data()
+	open := slices.DeleteFunc(r.m.open[string(key)], func(serial uint64) bool { return serial == r.serial })
+	if len(open) == 0 {
+		delete(r.m.open, string(key))
+	} else {
+		r.m.open[string(key)] = open
+	}
 }
 
 // codeOfUnknown replaces the codes that tell clients that nothing was written.

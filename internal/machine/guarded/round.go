@@ -31,6 +31,7 @@ type rounds struct {
 	poll
 	m       *Machine
 	key     kvstore.GuardedKey
+	name    string // the store key, for maps
 	waiting []*proposal
 	running []*proposal // their answers depend on the present question
 	step    step
@@ -72,9 +73,11 @@ func (s step) isAccepting() bool { return s == accepting || s == acceptingShort 
 // the first owner.
 func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	m := r.m
-	invariant.Check(m.rounds[string(r.key.Data())] == r, "a shard runs one round at a time for a key")
-	r.waiting, r.running, r.found = append(r.running, r.waiting...), nil, nil
-	r.accept = nil
+	invariant.Check(m.rounds[r.name] == r, "a shard runs one round at a time for a key")
+	if len(r.running) > 0 {
+		r.waiting = append(r.running, r.waiting...)
+	}
+	r.running, r.found, r.accept = nil, nil, nil
 	if slices.ContainsFunc(r.waiting, (*proposal).endsHold) {
 		r.unblock()
 	}
@@ -89,7 +92,7 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 		r.keepOwnPromise(out)
 		r.releaseMemory()
 		m.end(&r.ticket)
-		delete(m.rounds, string(r.key.Data()))
+		delete(m.rounds, r.name)
 		return
 	}
 	if m.view.Guard == nil { // this node has another cluster

@@ -52,7 +52,7 @@ func (r *rounds) mayBeShort(now core.Now, own *vote, out *core.Out) bool {
 	if !hasChange || r.short.undecided || r.tries > 0 || r.needsFullDisk || slices.ContainsFunc(r.waiting, (*proposal).isBackground) {
 		return false
 	}
-	if t := m.turns[string(r.key.Data())]; t != nil && now.Mono < t.crowdedUntil {
+	if t := m.turns[r.name]; t != nil && now.Mono < t.crowdedUntil {
 		// A usual round also takes the writes that arrive during its first question, and puts the one with the most losses first. A
 		// short round has changed the key again before a loser is back, so that loser could fail for good.
 		return false
@@ -104,7 +104,7 @@ func (r *rounds) beginShort(now core.Now, own *vote, until time.Duration, out *c
 
 	if own.batch == 0 {
 		// This node accepts within the step that has a peer's answer, where no prefetch keeps a slow disk from blocking the shard.
-		m.records.pinned[string(r.key.Data())] = own.Record
+		m.records.pinned[r.name] = own.Record
 	}
 	r.step = preparingShort
 	m.listVoters(now, &r.poll, m.view.Guard.Live)
@@ -218,7 +218,7 @@ func (r *rounds) fallBack(now core.Now, out *core.Out) {
 func (r *rounds) endShort() {
 	if r.step.isShort() {
 		r.step = pausing
-		delete(r.m.records.pinned, string(r.key.Data()))
+		delete(r.m.records.pinned, r.name)
 	}
 }
 

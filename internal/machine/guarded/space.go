@@ -31,13 +31,21 @@ const (
 	lockBytes = 4 << 10
 )
 
+// reserve reports whether a record of about so many bytes may be written. On a full disk it asks needed.
+func (m *Machine) reserve(key kvstore.GuardedKey, bytes int, needed func() bool) bool {
+	// If needed were passed to the interface, each vote would allocate it with all its variables.
+	allowed := m.space.Fits(key, bytes) || needed()
+	m.space.Reserve(key, bytes, allowed)
+	return allowed
+}
+
 // reserveForPromise reports whether this node has the space to promise for a key of which it knows v.
 func (m *Machine) reserveForPromise(q *core.Prepare, v *vote) bool {
 	own := &v.Record
 	if v.promisesInTenure() {
-		return m.space.Reserve(q.Key, 0, func() bool { return q.Cleans || m.mayChange(own) })
+		return m.reserve(q.Key, 0, func() bool { return q.Cleans || m.mayChange(own) })
 	}
-	return m.space.Reserve(q.Key, len(own.State), func() bool { return m.fullDiskPromises(q, own) })
+	return m.reserve(q.Key, len(own.State), func() bool { return m.fullDiskPromises(q, own) })
 }
 
 // fullDiskPromises reports whether a full disk gives its promise for a key of which it has the record own.
@@ -58,13 +66,13 @@ func (m *Machine) mayChange(own *keystate.Record) bool {
 }
 
 // fullDiskAccepts reports whether a full disk accepts the next state in place of its record own.
-func (m *Machine) fullDiskAccepts(q *core.Accept, own *keystate.Record, next *keystate.State) bool {
-	switch {
+func (m *Machine) fullDiskAccepts(q *core.Accept, own *keystate.Record) bool {
+	switch next, _ := keystate.DecodeState(q.State); {
 	case next.IsEmpty():
 		// The owners erase it next, which is the only way in which the delete of a small value frees space. An owner that has
 		// missed the key gets a record until then. Without a limit, the rounds of all other owners together would stop the node.
 		return own.Promised != 0 || m.space.FitsErasure(m.growth(q, own))
-	case addsNoData(own.State, next):
+	case addsNoData(own.State, &next):
 		// Even a delete or a new TTL adds an outcome and a due entry. Without this limit, enough of them would stop the node.
 		growth := m.growth(q, own) - numberGrowth
 		if !next.Value.Exists() {

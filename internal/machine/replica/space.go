@@ -54,15 +54,18 @@ func (r *Replica) HasSpace() bool { return r.space.has(0) }
 // IsFull reports whether the node is full.
 func (r *Replica) IsFull() bool { return r.space.State == core.SpaceFull }
 
-// Reserve reports whether a record of a guarded key may be written, and counts its bytes. Without space it asks needed.
-func (r *Replica) Reserve(key kvstore.GuardedKey, bytes int, needed func() bool) bool {
-	need := footprint(len(key.Data()), bytes)
-	if !r.space.has(need) && !needed() {
+// Fits reports whether the record of a guarded key, of about so many bytes, leaves the node below the full threshold.
+func (r *Replica) Fits(key kvstore.GuardedKey, bytes int) bool {
+	return r.space.has(footprint(len(key.Data()), bytes))
+}
+
+// Reserve counts the space of such a record if it is allowed, and otherwise a refusal.
+func (r *Replica) Reserve(key kvstore.GuardedKey, bytes int, allowed bool) {
+	if !allowed {
 		r.space.refused++
-		return false
+		return
 	}
-	r.space.used += need
-	return true
+	r.space.used += footprint(len(key.Data()), bytes)
 }
 
 // FitsReserve reports whether a full node can let its store grow by so many bytes, which may be negative.

@@ -130,7 +130,8 @@ func TestStoredBytesUseUpTheReserve(t *testing.T) {
 	h.SetSpace(&core.Space{State: core.SpaceFull, Allowance: 10_000, Measurement: 1})
 	key := kvstore.NewGuardedKey(1, kvstore.NewKey("k"))
 	for i, want := range []bool{true, false} {
-		if got := h.Reserve(key, size, func() bool { return h.FitsReserve(size) }); got != want {
+		got := h.Fits(key, size) || h.FitsReserve(size)
+		if h.Reserve(key, size, got); got != want {
 			t.Errorf("record %d is stored: %v", i, got)
 		}
 	}
@@ -140,7 +141,9 @@ func TestRewritesArePacedWithoutReserve(t *testing.T) {
 	h := newHarness(t)
 	key := kvstore.NewGuardedKey(1, kvstore.NewKey("k"))
 	rewrite := func(bytes int) bool {
-		return h.Reserve(key, bytes, func() bool { return h.MayRewrite(bytes, false) })
+		allowed := h.Fits(key, bytes) || h.MayRewrite(bytes, false)
+		h.Reserve(key, bytes, allowed)
+		return allowed
 	}
 	h.SetSpace(&core.Space{State: core.SpaceFull, Measurement: 1})
 	if !rewrite(100) || !rewrite(1<<20) {

@@ -26,11 +26,13 @@ func ParseGuardedKey(database uint64, client []byte) (GuardedKey, error) {
 	if database < 1 || database > MaxDatabase {
 		return GuardedKey{}, fmt.Errorf("the database is %d; guarded keys are in 1 to %d", database, MaxDatabase)
 	}
-	key, err := ParseKey(client)
-	if err != nil {
+	if err := checkKeyLength(len(client)); err != nil {
 		return GuardedKey{}, err
 	}
-	return NewGuardedKey(Database(database), key), nil
+	b := make([]byte, guardedHeaderBytes, guardedHeaderBytes+len(client))
+	b[0], b[KeyHeaderBytes] = prefixGuarded, byte(database)
+	binary.BigEndian.PutUint64(b[1:], uint64(ring.Hash(client)))
+	return GuardedKey{append(b, client...)}, nil
 }
 
 // GuardedKeyAt returns the GuardedKey of a store key for which IsGuardedKey holds. It shares its memory.

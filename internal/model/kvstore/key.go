@@ -16,10 +16,17 @@ type Key struct{ data []byte }
 
 // ParseKey checks the length of a client's key and returns it as a Key. It copies the bytes.
 func ParseKey[T string | []byte](client T) (Key, error) {
-	if len(client) < 1 || len(client) > id.MaxKeyBytes {
-		return Key{}, fmt.Errorf("the key has %d bytes; 1 to %d are allowed", len(client), id.MaxKeyBytes)
+	if err := checkKeyLength(len(client)); err != nil {
+		return Key{}, err
 	}
 	return NewKey(client), nil
+}
+
+func checkKeyLength(bytes int) error {
+	if bytes < 1 || bytes > id.MaxKeyBytes {
+		return fmt.Errorf("the key has %d bytes; 1 to %d are allowed", bytes, id.MaxKeyBytes)
+	}
+	return nil
 }
 
 // NewKey returns the Key of a client's key whose length was already checked. It copies the

@@ -76,8 +76,8 @@ func WithoutData(encoded []byte) []byte {
 // of b.
 func DecodeState(b []byte) (State, error) { return decodeState(b, true) }
 
-// DecodeWithoutSenders is DecodeState for a caller that does not propose the state, and so needs no outcomes. It checks them all the
-// same. It allocates memory only for holds and receipts.
+// DecodeWithoutSenders is DecodeState for a caller that needs only the value, the hold or the receipts. It checks the senders, but
+// allocates no memory for them. So IsEmpty, Keep and DeriveStamp must not be used on the result.
 func DecodeWithoutSenders(b []byte) (State, error) { return decodeState(b, false) }
 
 // ValueOf returns the value in an encoded state that was checked before.

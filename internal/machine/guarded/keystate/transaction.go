@@ -161,7 +161,7 @@ func HoldIn(encoded []byte) *Hold {
 	if !hasTransactionPart(encoded) {
 		return nil
 	}
-	s, _ := DecodeState(encoded)
+	s, _ := DecodeWithoutSenders(encoded)
 	return s.Hold
 }
 
