@@ -16,8 +16,13 @@ import (
 // alwaysSentBytes is the size up to which data is sent even if the receiver has it, because the version takes 10 bytes too.
 const alwaysSentBytes = 32
 
-// smallDataBytes returns alwaysSentBytes, or less in tests.
-func (m *Machine) smallDataBytes() int { return min(alwaysSentBytes, m.config.SmallBytes) }
+// smallDataBytes returns alwaysSentBytes, or 1 in tests whose values are tiny.
+func (m *Machine) smallDataBytes() int {
+	if m.config.SmallBytes < alwaysSentBytes {
+		return 1
+	}
+	return alwaysSentBytes
+}
 
 // mayKeepDataInWrites reports whether all members can complete a write or a new version that lacks its data.
 func (m *Machine) mayKeepDataInWrites() bool {
@@ -25,14 +30,14 @@ func (m *Machine) mayKeepDataInWrites() bool {
 	return m.view.Agreed >= core.FormatKeptData
 }
 
-// withoutKeptData returns a plain write for its proposer. It lacks its data if the version in its condition has the same data.
-func (r *request) withoutKeptData(now core.Now, w *clientop.GuardedWrite, out *core.Out) *clientop.GuardedWrite {
-	m := r.m
-	if w.If != clientop.IfVersion || len(w.Value.Data) <= m.smallDataBytes() || !m.mayKeepDataInWrites() {
+// withoutKeptData returns the write of a message for its proposer. It lacks its data if the version that it replaces has the same data.
+func (r *request) withoutKeptData(now core.Now, q *core.Propose, out *core.Out) *clientop.GuardedWrite {
+	m, w, replaced := r.m, q.Write, q.ReplacedVersion()
+	if replaced == 0 || len(w.Value.Data) <= m.smallDataBytes() || !m.mayKeepDataInWrites() {
 		return w
 	}
 	own, _ := m.guess(now, r.key, out)
-	if own.Version != w.Version {
+	if own.Version != replaced {
 		// This node has missed a write. The client may want the older data back, and the proposer would keep the newer data.
 		return w
 	}
@@ -69,6 +74,10 @@ func (r *rounds) keepingData(whole *core.Accept, version uint64) *core.Accept {
 	if version != r.next.Value.Version {
 		q.DataVersion = version
 	}
+	if r.m.mayKeepDataInWrites() && r.next.HoldKeepsData() {
+		q.State = q.State[:len(q.State)-len(r.next.Value.Data)]
+		q.KeepsHeldData = true
+	}
 	return q
 }
 
@@ -78,9 +87,15 @@ func keptData(q *core.Accept, own *keystate.Record) (data []byte, ok bool) {
 	if version == 0 {
 		version = keystate.HeadOf(q.State).Value.Version
 	}
-	// This owner may have missed the latest write. Its older data would be stored with the version of that write.
 	stored := keystate.ValueOf(own.State)
-	return stored.Data, stored.Exists() && stored.Version == version
+	if !stored.Exists() || stored.Version != version {
+		// This owner has missed the latest write. Its older data would be stored with the version of that write.
+		return nil, false
+	}
+	if q.KeepsHeldData {
+		return slices.Concat(stored.Data, stored.Data), true
+	}
+	return stored.Data, true
 }
 
 // sendsDataAfter reports whether an owner has refused the present round for its missing data, and then asks it again with the data.

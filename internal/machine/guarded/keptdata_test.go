@@ -78,6 +78,34 @@ func TestNewExpiryDoesNotSendTheValue(t *testing.T) {
 	}
 }
 
+func TestTransactionDoesNotSendAKeptValue(t *testing.T) {
+	for name, kinds := range map[string][]clientop.StepKind{"commit": {clientop.CommitStep}, "hold": {clientop.HoldStep, clientop.InstallStep}} {
+		c, first, second, _ := newLedCluster(t)
+		v := mediumValue("v")
+		version := c.set(first+"abc", v)
+		c.trust(second)
+		var write *reply
+		for _, kind := range kinds {
+			q := &clientop.Guarded{Step: &clientop.GuardedStep{Kind: kind, ID: 1}}
+			if !q.Step.CleansUp() {
+				q.Write.Value = c.withTTL(v)
+				q.Step.Stamp, q.Step.Writes, q.Step.Last = version, true, kvstore.NewKey("last")
+			}
+			op := clientop.OpGuardedWrite
+			if q.Step.CleansUp() {
+				op = clientop.OpGuardedGet
+			}
+			write = c.submit(id.Node(second), &clientop.Request{Op: op, Guarded: q})
+			if c.sendsValue() {
+				t.Errorf("%s: a message of step %d has the value", name, kind)
+			}
+		}
+		if failure := c.mustStoreWithTTL("abc", write, v); failure != "" {
+			t.Errorf("%s: %s", name, failure)
+		}
+	}
+}
+
 // keptDataIsOldWithNewExpiry changes the expiry with an owner that has missed the latest write.
 func keptDataIsOldWithNewExpiry(t *testing.T) string {
 	c := newCluster(t, "abc")

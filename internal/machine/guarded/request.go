@@ -223,9 +223,7 @@ func (r *request) forward(now core.Now, c *contact, out *core.Out) {
 		until := min(due+m.config.PeerTimeout, r.Deadline)
 		message.Start, message.BeginBy, r.unanswered = c.clock.start, c.clock.Earliest(until), append(r.unanswered, sentWrite{c.node, until})
 	}
-	if message.Write != nil && message.Step == nil {
-		message.Write = r.withoutKeptData(now, message.Write, out)
-	}
+	message.Write = r.withoutKeptData(now, message, out)
 	if r.sent++; r.sent == 1 {
 		m.counters.Forwarded++
 	}

@@ -132,6 +132,8 @@ type (
 		// in State if that is 0. DataVersion needs FormatKeptData.
 		KeepsData   bool
 		DataVersion uint64
+		// KeepsHeldData says, with KeepsData, that the new value of the hold in State lacks the same data. It needs FormatKeptData.
+		KeepsHeldData bool
 	}
 	// Accepted answers an Accept.
 	Accepted struct {
@@ -220,13 +222,25 @@ func (*Erase) message()     {}
 func (*Scan) message()      {}
 func (*Scanned) message()   {}
 
+// ReplacedVersion returns the version or stamp that the key must have for the write, or 0 if there is no such condition.
+func (q *Propose) ReplacedVersion() uint64 {
+	switch {
+	case q.Write == nil:
+	case q.Step == nil && q.Write.If == clientop.IfVersion:
+		return q.Write.Version
+	case q.Step != nil && q.Step.Writes && !q.Step.Installs:
+		return q.Step.Stamp // a write makes its version the stamp
+	}
+	return 0
+}
+
 // KeepsDataOfWrite reports whether a message lacks the data of a write, and so needs FormatKeptData.
 func KeepsDataOfWrite(m Message) bool {
 	switch m := m.(type) {
 	case *Propose:
 		return m.Write != nil && m.Write.Value.Omitted > 0
 	case *Accept:
-		return m.DataVersion != 0
+		return m.DataVersion != 0 || m.KeepsHeldData
 	}
 	return false
 }

@@ -21,7 +21,7 @@ type ReadLimits struct {
 type ReadStats struct {
 	Omitted  uint64 // answers with only the size
 	KeptData uint64 // accepts without the data
-	// KeptWrites counts the forwarded writes without their data, and KeptVersions the accepts of a new version without it.
+	// KeptWrites counts the forwarded writes without their data, and KeptVersions the accepts of a new version or hold without it.
 	KeptWrites, KeptVersions uint64
 	Heads                    uint64 // results with an emptied value
 }
@@ -74,7 +74,7 @@ func (s *ReadStats) count(m core.Message) {
 		if m.KeepsData {
 			s.KeptData++
 		}
-		if m.DataVersion != 0 {
+		if core.KeepsDataOfWrite(m) {
 			s.KeptVersions++
 		}
 	case *core.Propose:

@@ -181,6 +181,9 @@ func TestHours(t *testing.T) {
 	t.Logf("the plans leave out:%s", sim.Exclusions)
 	if hours >= enoughHours && (*guardedFlag || *disruptionsFlag) {
 		checkGuardedCoverage(t, &total.Guarded)
+		if min(total.Reads.KeptWrites, total.Reads.KeptVersions) == 0 {
+			t.Error("guarded keys had no writes or new versions without their data")
+		}
 	} else if hours >= enoughHours && !*smallDisksFlag {
 		checkCoverage(t, &total)
 	}

@@ -73,9 +73,6 @@ func (s *State) set(w *clientop.GuardedWrite, version uint64) {
 	default:
 		s.Began = 0
 	}
-	if s.Value.Omitted > 0 {
-		s.Value.Data, s.Value.Omitted = before.Data, 0
-	}
 	s.Value.Version, s.Value.Left, s.Value.Stamp, s.Value.Removed = version, 0, 0, 0
 	s.Value.Time = max(s.Value.Time, before.Time)
 	s.Stamp = version
@@ -164,12 +161,21 @@ func (s *State) Write(start uint64, m *core.Propose, next uint64) (code contract
 
 // tryWrite executes a write if its condition holds, and reports whether it does.
 func (s *State) tryWrite(m *core.Propose, version uint64) bool {
-	if m.Step != nil {
-		return s.tryStep(m.Step, &m.Write.Value, version)
+	w := m.Write
+	if w.Value.Omitted > 0 {
+		if s.Value.Version != m.ReplacedVersion() {
+			return false // its condition fails too
+		}
+		whole := *w
+		whole.Value.Data, whole.Value.Omitted = s.Value.Data, 0
+		w = &whole
 	}
-	holds := m.Write.Holds(&s.Value)
+	if m.Step != nil {
+		return s.tryStep(m.Step, &w.Value, version)
+	}
+	holds := w.Holds(&s.Value)
 	if holds {
-		s.set(m.Write, version)
+		s.set(w, version)
 	}
 	return holds
 }

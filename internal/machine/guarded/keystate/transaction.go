@@ -1,6 +1,7 @@
 package keystate
 
 import (
+	"bytes"
 	"math"
 	"slices"
 	"time"
@@ -71,6 +72,11 @@ func (s *State) WouldAccept(step *clientop.GuardedStep) bool {
 		size += other.size()
 	}
 	return size <= clientop.SharedReceiptBytes
+}
+
+// HoldKeepsData reports whether the state has a hold whose new value has the present data. Its encoding then ends with that data twice.
+func (s *State) HoldKeepsData() bool {
+	return s.Hold != nil && s.Hold.value != nil && bytes.Equal(s.Hold.value.Data, s.Value.Data)
 }
 
 func (s *State) isHeldBy(attempt uint64) bool { return s.Hold != nil && s.Hold.ID == attempt }

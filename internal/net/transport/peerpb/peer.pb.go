@@ -6120,7 +6120,7 @@ type ProposedValue struct {
 	// Time is the highest TIME of the scripts that have written the value, in nanoseconds since 1970.
 	Time int64 `protobuf:"fixed64,8,opt,name=time,proto3" json:"time,omitempty"`
 	// Omitted is the size of the data in the result of a read, if that is left out. From format 23 on,
-	// it is also set in a write with WRITE_IF_VERSION and no step that keeps the data of that version.
+	// it is also set in a write that keeps the data of the version in its condition, or in the stamp of its step.
 	Omitted uint32 `protobuf:"varint,9,opt,name=omitted,proto3" json:"omitted,omitempty"`
 	// Removed is the version of the latest write in the result for a missing key, if the owners remember it.
 	Removed uint64 `protobuf:"varint,10,opt,name=removed,proto3" json:"removed,omitempty"`
@@ -6742,7 +6742,9 @@ type Accept struct {
 	// Keeps_data says that the state lacks its data, which the receiver has with the same version. It needs format 22.
 	KeepsData bool `protobuf:"varint,15,opt,name=keeps_data,json=keepsData,proto3" json:"keeps_data,omitempty"`
 	// Data_version, unless it is 0, is the version whose data the state keeps, instead of its own. It needs format 23.
-	DataVersion   uint64 `protobuf:"varint,16,opt,name=data_version,json=dataVersion,proto3" json:"data_version,omitempty"`
+	DataVersion uint64 `protobuf:"varint,16,opt,name=data_version,json=dataVersion,proto3" json:"data_version,omitempty"`
+	// Keeps_held_data says that the new value of the state's hold lacks the same data. It needs format 23.
+	KeepsHeldData bool `protobuf:"varint,17,opt,name=keeps_held_data,json=keepsHeldData,proto3" json:"keeps_held_data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6887,6 +6889,13 @@ func (x *Accept) GetDataVersion() uint64 {
 		return x.DataVersion
 	}
 	return 0
+}
+
+func (x *Accept) GetKeepsHeldData() bool {
+	if x != nil {
+		return x.KeepsHeldData
+	}
+	return false
 }
 
 // Accepted answers an Accept.
@@ -9521,7 +9530,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	" \x01(\x06R\x05start\x12\x14\n" +
 	"\x05clock\x18\v \x01(\x04R\x05clock\x12\x16\n" +
 	"\x06sealed\x18\f \x01(\x04R\x06sealed\x12\x18\n" +
-	"\aomitted\x18\r \x01(\rR\aomitted\"\xba\x03\n" +
+	"\aomitted\x18\r \x01(\rR\aomitted\"\xe2\x03\n" +
 	"\x06Accept\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
@@ -9541,7 +9550,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\taccept_by\x18\x0e \x01(\x04R\bacceptBy\x12\x1d\n" +
 	"\n" +
 	"keeps_data\x18\x0f \x01(\bR\tkeepsData\x12!\n" +
-	"\fdata_version\x18\x10 \x01(\x04R\vdataVersion\"\x96\x01\n" +
+	"\fdata_version\x18\x10 \x01(\x04R\vdataVersion\x12&\n" +
+	"\x0fkeeps_held_data\x18\x11 \x01(\bR\rkeepsHeldData\"\x96\x01\n" +
 	"\bAccepted\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\bR\agranted\x12\x1a\n" +

@@ -6156,6 +6156,18 @@ func (m *Accept) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.KeepsHeldData {
+		i--
+		if m.KeepsHeldData {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x88
+	}
 	if m.DataVersion != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DataVersion))
 		i--
@@ -10806,6 +10818,9 @@ func (m *Accept) SizeVT() (n int) {
 	}
 	if m.DataVersion != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.DataVersion))
+	}
+	if m.KeepsHeldData {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -25972,6 +25987,26 @@ func (m *Accept) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 					break
 				}
 			}
+		case 17:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KeepsHeldData", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.KeepsHeldData = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

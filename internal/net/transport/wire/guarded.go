@@ -54,7 +54,7 @@ func guardedSize(m core.Message) int {
 	case *core.Prepared:
 		return 2*fixedBytes + 3*flagBytes + 6*varintBytes + fieldBytes + len(m.State)
 	case *core.Accept:
-		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 6*varintBytes + 4*flagBytes + 3*fixedBytes + fieldBytes + len(m.State)
+		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 6*varintBytes + 6*flagBytes + 3*fixedBytes + fieldBytes + len(m.State)
 	case *core.Accepted:
 		return 2*fixedBytes + flagBytes + 3*varintBytes
 	case *core.Erase:
@@ -191,16 +191,19 @@ func guardedMessage(in *peerpb.Envelope) (m core.Message, reply bool, err error)
 
 func propose(in *peerpb.Propose) (core.Message, error) {
 	key, keyErr := kvstore.ParseGuardedKey(uint64(in.Database), in.Key)
-	if in.Write.GetValue().GetOmitted() > 0 && (in.Step != nil || in.Write.Condition != peerpb.WriteIf(clientop.IfVersion)) {
-		return nil, errors.New("a write lacks its data, but does not name the version that has it")
-	}
 	write, writeErr := guardedWrite(in.Write)
 	step, stepErr := guardedStep(in.Step, in.Write != nil)
 	out := &core.Propose{
 		Key: key, Write: write, Step: step, Serial: in.Serial, Open: in.Open, Start: in.Start, BeginBy: nanoseconds(in.BeginBy), Peeks: in.Peeks,
 		Allowance: valueSize(in.Allowance),
 	}
-	return out, cmp.Or(keyErr, writeErr, stepErr)
+	if err := cmp.Or(keyErr, writeErr, stepErr); err != nil {
+		return nil, err
+	}
+	if core.KeepsDataOfWrite(out) && out.ReplacedVersion() == 0 {
+		return nil, errors.New("a write lacks its data, but does not name the version that has it")
+	}
+	return out, nil
 }
 
 func guardedStep(in *peerpb.ProposedStep, hasWrite bool) (*clientop.GuardedStep, error) {
@@ -310,7 +313,7 @@ func accept(in *peerpb.Accept) (core.Message, error) {
 		Guard: name, Key: key, Ballot: core.Ballot(in.Ballot), State: bytesOrNil(in.State), Lived: nanoseconds(in.Lived),
 		UsesReserve: in.UsesReserve, First: core.Ballot(in.First), Base: core.Ballot(in.Base), Expired: in.Expired,
 		DataOf: core.ReqID(in.DataOf), DataStart: in.DataStart, Start: in.Start, AcceptBy: nanoseconds(in.AcceptBy), KeepsData: in.KeepsData,
-		DataVersion: in.DataVersion,
+		DataVersion: in.DataVersion, KeepsHeldData: in.KeepsHeldData,
 	}
 	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Ballot, in.Base, in.DataVersion), checkGuardedState(in.State))
 }

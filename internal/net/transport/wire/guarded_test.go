@@ -129,7 +129,7 @@ func guardedSamples() []core.Message {
 		},
 		&core.Accept{
 			Guard: guard, Key: key, Ballot: 1, State: state, Lived: 2, UsesReserve: true, First: 1, Base: 3, Expired: true, DataOf: 4, DataStart: 5,
-			Start: 6, AcceptBy: 7, KeepsData: true, DataVersion: 8,
+			Start: 6, AcceptBy: 7, KeepsData: true, DataVersion: 8, KeepsHeldData: true,
 		},
 		&core.Accepted{Disk: 1, Granted: true, Promised: 2, Lived: 3, Start: 4, Clock: 5},
 		&core.Erase{Guard: guard, Key: key, Ballot: 1},
@@ -188,7 +188,8 @@ func TestWriteWithoutData(t *testing.T) {
 	}{
 		"with a version":    {clientop.IfVersion, nil, true},
 		"without a version": {clientop.IfExists, nil, false},
-		"in a transaction":  {clientop.IfVersion, &clientop.GuardedStep{Kind: clientop.CommitStep}, false},
+		"with a stamp":      {clientop.Always, &clientop.GuardedStep{Kind: clientop.CommitStep, Writes: true, Stamp: 1}, true},
+		"without a stamp":   {clientop.IfVersion, &clientop.GuardedStep{Kind: clientop.CommitStep, Writes: true}, false},
 	} {
 		write := &clientop.GuardedWrite{If: c.condition, Version: 1, Value: value}
 		sent := sampleEnvelope(t, &core.Propose{Key: kvstore.NewGuardedKey(2, kvstore.NewKey("key")), Write: write, Step: c.step})

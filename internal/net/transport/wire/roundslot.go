@@ -101,7 +101,7 @@ func (r *roundSlot) encodeAccept(m *core.Accept) *peerpb.Envelope_Accept {
 		Guard: &r.guard, Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Ballot: uint64(m.Ballot), State: m.State,
 		Lived: uint64(m.Lived), UsesReserve: m.UsesReserve, First: uint64(m.First), Base: uint64(m.Base), Expired: m.Expired,
 		DataOf: uint64(m.DataOf), DataStart: m.DataStart, Start: m.Start, AcceptBy: uint64(m.AcceptBy), KeepsData: m.KeepsData,
-		DataVersion: m.DataVersion,
+		DataVersion: m.DataVersion, KeepsHeldData: m.KeepsHeldData,
 	}
 	return &r.acceptOf
 }

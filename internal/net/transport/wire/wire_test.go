@@ -60,7 +60,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 			"Envelope.Msg.Options.Repair", // an option of reads, which are not forwarded
 			"Envelope.Msg.Options.ForWrite", "Envelope.Msg.Result.Unconfirmed", "Envelope.Msg.Result.UnconfirmedItems",
 			"Envelope.Msg.Result.Attempts", "Envelope.Msg.Result.Abandoned", // the forwarding node sets them
-			"Envelope.Msg.Write.Value.Omitted", // it excludes a step; see TestWriteWithoutData
+			"Envelope.Msg.Write.Value.Omitted", // it excludes Step.Installs; see TestWriteWithoutData
 			"Envelope.Msg.Options.Partial",     // of lists, which are not forwarded, like the next one
 			"Envelope.Msg.Result.Incomplete",
 			"Envelope.Msg.Result.Counts",     // of gets, which are not forwarded

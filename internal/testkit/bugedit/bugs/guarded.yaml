@@ -693,7 +693,7 @@
   mistake: A node leaves the data out of a forwarded write because another version has the same data.
   edits:
     - in: machine/guarded.request.withoutKeptData
-      skip: if own.Version != w.Version
+      skip: if own.Version != replaced
 
 - name: kept-data-too-early
   mistake: A node leaves the data out of a write before all members can complete it.
