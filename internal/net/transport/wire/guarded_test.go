@@ -199,3 +199,18 @@ func TestWriteWithoutData(t *testing.T) {
 		}
 	}
 }
+
+func TestGuardedWriteIsEncodedWithoutAllocations(t *testing.T) {
+	key := kvstore.NewGuardedKey(2, kvstore.NewKey("key"))
+	write := &clientop.GuardedWrite{Value: clientop.GuardedValue{Type: types.Value, Data: []byte("value")}}
+	var batch []core.Envelope
+	for _, m := range []core.Message{&core.Propose{Key: key, Write: write}, &core.Accept{Key: key}, &core.Accepted{}, &core.Proposed{}} {
+		batch = append(batch, sampleEnvelope(t, m))
+	}
+	var c Encoder
+	memory := make([]byte, 1<<10)
+	into := func(size int) []byte { return memory[:size] }
+	if n := testing.AllocsPerRun(10, func() { c.Encode(0, batch, into) }); n != 0 {
+		t.Errorf("the messages of a write take %v allocations", n)
+	}
+}
