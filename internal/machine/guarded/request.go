@@ -203,6 +203,9 @@ func (r *request) message() *core.Propose {
 	if r.serial != 0 && !r.checks {
 		message.Write, message.Serial, message.Open = &r.Guarded.Write, r.serial+r.try, r.m.open[string(r.key.Data())][0]
 	}
+	if r.Options.OnlyExpiry && message.Write != nil && r.m.mayKeepDataInWrites() {
+		message.Allowance = r.m.smallDataBytes() // after a loss, the next try needs only the version
+	}
 	invariant.Check(message.Open <= message.Serial, "a write that is sent does not count as ended")
 	return message
 }
@@ -221,6 +224,7 @@ func (r *request) forward(now core.Now, c *contact, out *core.Out) {
 		until := min(due+m.config.PeerTimeout, r.Deadline)
 		message.Start, message.BeginBy, r.unanswered = c.clock.start, c.clock.Earliest(until), append(r.unanswered, sentWrite{c.node, until})
 	}
+	message.Write = r.withoutKeptData(now, message, out)
 	if r.sent++; r.sent == 1 {
 		m.counters.Forwarded++
 	}
@@ -473,10 +477,7 @@ func (r *request) answer(code contract.Code, value *clientop.GuardedValue, out *
 	m, result := r.m, clientop.Result{Code: code, Guarded: value, Outcome: clientop.NotWritten}
 	r.countStep(-1)
 	if m.clients--; r.Op.IsWrite() {
-		key := string(r.key.Data())
-		if m.open[key] = slices.DeleteFunc(m.open[key], func(serial uint64) bool { return serial == r.serial }); len(m.open[key]) == 0 {
-			delete(m.open, key)
-		}
+		r.closeSerial()
 		switch {
 		case code == contract.CodeOK:
 			result.Outcome = clientop.Written
@@ -491,6 +492,17 @@ func (r *request) answer(code contract.Code, value *clientop.GuardedValue, out *
 	result.Stalled, result.UnchangedFor = r.stalled, r.unchangedFor
 	result.Contended = r.contended && result.Code == contract.CodeTimeout
 	m.finishAt(r.replyAt, r.Request, result, out)
+}
+
+// closeSerial notes that the write has ended, so that the owners may drop its outcome.
+func (r *request) closeSerial() {
+	key := r.key.Data()
+	open := slices.DeleteFunc(r.m.open[string(key)], func(serial uint64) bool { return serial == r.serial })
+	if len(open) == 0 {
+		delete(r.m.open, string(key))
+	} else {
+		r.m.open[string(key)] = open
+	}
 }
 
 // codeOfUnknown replaces the codes that tell clients that nothing was written.

@@ -31,6 +31,7 @@ type rounds struct {
 	poll
 	m       *Machine
 	key     kvstore.GuardedKey
+	name    string // the store key, for maps
 	waiting []*proposal
 	running []*proposal // their answers depend on the present question
 	step    step
@@ -43,6 +44,7 @@ type rounds struct {
 	memory     roundMemory
 
 	question    *core.Prepare   // the latest first question
+	accept      *core.Accept    // the latest second question, or that of a short round; it has the whole state
 	known       []byte          // this node's state when that was asked
 	omitted     int             // the size of the data that known lacks, because no read needs it
 	highest     core.Ballot     // the highest promise that this node knows
@@ -71,8 +73,11 @@ func (s step) isAccepting() bool { return s == accepting || s == acceptingShort 
 // the first owner.
 func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	m := r.m
-	invariant.Check(m.rounds[string(r.key.Data())] == r, "a shard runs one round at a time for a key")
-	r.waiting, r.running, r.found = append(r.running, r.waiting...), nil, nil
+	invariant.Check(m.rounds[r.name] == r, "a shard runs one round at a time for a key")
+	if len(r.running) > 0 {
+		r.waiting = append(r.running, r.waiting...)
+	}
+	r.running, r.found, r.accept = nil, nil, nil
 	if slices.ContainsFunc(r.waiting, (*proposal).endsHold) {
 		r.unblock()
 	}
@@ -87,7 +92,7 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 		r.keepOwnPromise(out)
 		r.releaseMemory()
 		m.end(&r.ticket)
-		delete(m.rounds, string(r.key.Data()))
+		delete(m.rounds, r.name)
 		return
 	}
 	if m.view.Guard == nil { // this node has another cluster
@@ -124,7 +129,7 @@ func (r *rounds) beginVote(now core.Now, own *vote, votes bool, out *core.Out) {
 	}
 	r.step = preparing
 	r.question.First, r.question.Last, r.question.Cleans = r.first, r.last, r.cleans(own)
-	r.ask(now, r.question, len(own.State), out)
+	r.ask(now, len(own.State), out)
 }
 
 // chooseBallots chooses the range of ballots of a round. It reports false if the guard has too few left.

@@ -43,7 +43,7 @@ type (
 		Start   uint64
 		BeginBy time.Duration
 		Peeks   bool // as in Guarded
-		// Allowance is the size of the largest value whose data a read gets; 0: any.
+		// Allowance is the size of the largest value whose data a read or a failed condition gets; 0: any.
 		Allowance int
 	}
 	// Proposed has the result of a Propose, as in Guarded. With any other code, another node may still succeed.
@@ -128,8 +128,12 @@ type (
 		// has forwarded with this request ID.
 		DataOf    ReqID
 		DataStart uint64
-		// KeepsData says that State lacks its data too. The receiver refuses it unless its own value has the same version.
-		KeepsData bool
+		// KeepsData says that State lacks its data too. The receiver refuses it unless its own value has DataVersion, or the version
+		// in State if that is 0. DataVersion needs FormatKeptData.
+		KeepsData   bool
+		DataVersion uint64
+		// KeepsHeldData says, with KeepsData, that the new value of the hold in State lacks the same data. It needs FormatKeptData.
+		KeepsHeldData bool
 	}
 	// Accepted answers an Accept.
 	Accepted struct {
@@ -217,3 +221,26 @@ func (*Accepted) message()  {}
 func (*Erase) message()     {}
 func (*Scan) message()      {}
 func (*Scanned) message()   {}
+
+// ReplacedVersion returns the version or stamp that the key must have for the write, or 0 if there is no such condition.
+func (q *Propose) ReplacedVersion() uint64 {
+	switch {
+	case q.Write == nil:
+	case q.Step == nil && q.Write.If == clientop.IfVersion:
+		return q.Write.Version
+	case q.Step != nil && q.Step.Writes && !q.Step.Installs:
+		return q.Step.Stamp // a write makes its version the stamp
+	}
+	return 0
+}
+
+// KeepsDataOfWrite reports whether a message lacks the data of a write, and so needs FormatKeptData.
+func KeepsDataOfWrite(m Message) bool {
+	switch m := m.(type) {
+	case *Propose:
+		return m.Write != nil && m.Write.Value.Omitted > 0
+	case *Accept:
+		return m.DataVersion != 0 || m.KeepsHeldData
+	}
+	return false
+}

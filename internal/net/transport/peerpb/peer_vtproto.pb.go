@@ -6161,6 +6161,25 @@ func (m *Accept) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.KeepsHeldData {
+		i--
+		if m.KeepsHeldData {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x88
+	}
+	if m.DataVersion != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DataVersion))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x80
+	}
 	if m.KeepsData {
 		i--
 		if m.KeepsData {
@@ -10804,6 +10823,12 @@ func (m *Accept) SizeVT() (n int) {
 	}
 	if m.KeepsData {
 		n += 2
+	}
+	if m.DataVersion != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.DataVersion))
+	}
+	if m.KeepsHeldData {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -25970,6 +25995,45 @@ func (m *Accept) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				}
 			}
 			m.KeepsData = bool(v != 0)
+		case 16:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DataVersion", wireType)
+			}
+			m.DataVersion = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.DataVersion |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 17:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KeepsHeldData", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.KeepsHeldData = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

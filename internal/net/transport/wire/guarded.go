@@ -54,7 +54,7 @@ func guardedSize(m core.Message) int {
 	case *core.Prepared:
 		return 2*fixedBytes + 3*flagBytes + 6*varintBytes + fieldBytes + len(m.State)
 	case *core.Accept:
-		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 5*varintBytes + 3*flagBytes + 3*fixedBytes + fieldBytes + len(m.State)
+		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 6*varintBytes + 6*flagBytes + 3*fixedBytes + fieldBytes + len(m.State)
 	case *core.Accepted:
 		return 2*fixedBytes + flagBytes + 3*varintBytes
 	case *core.Erase:
@@ -75,19 +75,9 @@ func guardedSize(m core.Message) int {
 	return 0
 }
 
-// encodeGuarded converts a message about guarded keys.
+// encodeGuarded converts a message about guarded keys that has no struct in a roundSlot.
 func encodeGuarded(out *peerpb.Envelope, m core.Message) {
 	switch m := m.(type) {
-	case *core.Propose:
-		out.Message = &peerpb.Envelope_Propose{Propose: &peerpb.Propose{
-			Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Write: encodeGuardedWrite(m.Write), Serial: m.Serial, Open: m.Open,
-			Start: m.Start, BeginBy: uint64(m.BeginBy), Step: encodeStep(m.Step), Peeks: m.Peeks, Allowance: uint32(m.Allowance),
-		}}
-	case *core.Proposed:
-		out.Message = &peerpb.Envelope_Proposed{Proposed: &peerpb.Proposed{
-			Code: peerpb.Code(m.Code), Value: encodeGuardedValue(&m.Value), Again: m.Again, Start: m.Start, Clock: uint64(m.Clock),
-			Delay: uint64(m.Delay), AcceptedWithin: uint64(m.AcceptedWithin),
-		}}
 	case *core.Postponed:
 		out.Message = &peerpb.Envelope_Postponed{Postponed: &peerpb.Postponed{Bytes: uint32(m.Bytes)}}
 	case *core.ReadMany:
@@ -104,16 +94,6 @@ func encodeGuarded(out *peerpb.Envelope, m core.Message) {
 			Disk: m.Disk, Granted: m.Granted, Promised: uint64(m.Promised), Accepted: uint64(m.Accepted), State: m.State, Age: uint64(max(0, m.Age)),
 			Lived: uint64(m.Lived), Full: m.Full, LostPromise: m.LostPromise, Sealed: uint64(m.Sealed), Start: m.Start, Clock: uint64(m.Clock),
 			Omitted: uint32(m.Omitted),
-		}}
-	case *core.Accept:
-		out.Message = &peerpb.Envelope_Accept{Accept: &peerpb.Accept{
-			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Ballot: uint64(m.Ballot), State: m.State,
-			Lived: uint64(m.Lived), UsesReserve: m.UsesReserve, First: uint64(m.First), Base: uint64(m.Base), Expired: m.Expired,
-			DataOf: uint64(m.DataOf), DataStart: m.DataStart, Start: m.Start, AcceptBy: uint64(m.AcceptBy), KeepsData: m.KeepsData,
-		}}
-	case *core.Accepted:
-		out.Message = &peerpb.Envelope_Accepted{Accepted: &peerpb.Accepted{
-			Disk: m.Disk, Granted: m.Granted, Promised: uint64(m.Promised), Lived: uint64(m.Lived), Start: m.Start, Clock: uint64(m.Clock),
 		}}
 	case *core.Erase:
 		out.Message = &peerpb.Envelope_Erase{Erase: &peerpb.Erase{
@@ -137,17 +117,8 @@ func encodeGuard(n ring.Name) *peerpb.GuardName {
 	return &peerpb.GuardName{Number: n.Number, Digest: n.Digest}
 }
 
-func encodeGuardedWrite(w *clientop.GuardedWrite) *peerpb.ProposedWrite {
-	if w == nil {
-		return nil
-	}
-	return &peerpb.ProposedWrite{
-		Condition: peerpb.WriteIf(w.If), Version: w.Version, Value: encodeGuardedValue(&w.Value), Losses: w.Losses, Above: w.Above,
-	}
-}
-
-func encodeGuardedValue(v *clientop.GuardedValue) *peerpb.ProposedValue {
-	return &peerpb.ProposedValue{
+func encodeGuardedValue(out *peerpb.ProposedValue, v *clientop.GuardedValue) {
+	*out = peerpb.ProposedValue{
 		Type: uint32(v.Type), Data: v.Data, Expires: v.Expires, Version: v.Version, Ttl: uint64(v.TTL), Left: uint64(v.Left),
 		Stamp: v.Stamp, Time: v.Time, Omitted: uint32(v.Omitted), Removed: v.Removed, FromRedis: v.FromRedis,
 	}
@@ -226,7 +197,13 @@ func propose(in *peerpb.Propose) (core.Message, error) {
 		Key: key, Write: write, Step: step, Serial: in.Serial, Open: in.Open, Start: in.Start, BeginBy: nanoseconds(in.BeginBy), Peeks: in.Peeks,
 		Allowance: valueSize(in.Allowance),
 	}
-	return out, cmp.Or(keyErr, writeErr, stepErr)
+	if err := cmp.Or(keyErr, writeErr, stepErr); err != nil {
+		return nil, err
+	}
+	if core.KeepsDataOfWrite(out) && out.ReplacedVersion() == 0 {
+		return nil, errors.New("a write lacks its data, but does not name the version that has it")
+	}
+	return out, nil
 }
 
 func guardedStep(in *peerpb.ProposedStep, hasWrite bool) (*clientop.GuardedStep, error) {
@@ -284,7 +261,7 @@ func guardedValue(in *peerpb.ProposedValue) (clientop.GuardedValue, error) {
 	out := clientop.GuardedValue{
 		Type: typ, Data: bytesOrNil(in.GetData()), Expires: in.GetExpires(), Version: in.GetVersion(),
 		TTL: nanoseconds(in.GetTtl()), Left: nanoseconds(in.GetLeft()), Stamp: in.GetStamp(), Time: max(0, in.GetTime()), Removed: in.GetRemoved(),
-		FromRedis: in.GetFromRedis(),
+		FromRedis: in.GetFromRedis(), Omitted: valueSize(in.GetOmitted()),
 	}
 	return out, cmp.Or(err, checkBallots(out.Version, out.Stamp, out.Removed))
 }
@@ -292,7 +269,6 @@ func guardedValue(in *peerpb.ProposedValue) (clientop.GuardedValue, error) {
 func proposed(in *peerpb.Proposed) (core.Message, error) {
 	code, codeErr := code(in.Code)
 	value, valueErr := guardedValue(in.Value)
-	value.Omitted = valueSize(in.Value.GetOmitted())
 	return &core.Proposed{
 		Code: code, Value: value, Again: in.Again, Start: in.Start, Clock: nanoseconds(in.Clock), Delay: nanoseconds(in.Delay),
 		AcceptedWithin: nanoseconds(in.AcceptedWithin),
@@ -337,8 +313,9 @@ func accept(in *peerpb.Accept) (core.Message, error) {
 		Guard: name, Key: key, Ballot: core.Ballot(in.Ballot), State: bytesOrNil(in.State), Lived: nanoseconds(in.Lived),
 		UsesReserve: in.UsesReserve, First: core.Ballot(in.First), Base: core.Ballot(in.Base), Expired: in.Expired,
 		DataOf: core.ReqID(in.DataOf), DataStart: in.DataStart, Start: in.Start, AcceptBy: nanoseconds(in.AcceptBy), KeepsData: in.KeepsData,
+		DataVersion: in.DataVersion, KeepsHeldData: in.KeepsHeldData,
 	}
-	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Ballot, in.Base), checkGuardedState(in.State))
+	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Ballot, in.Base, in.DataVersion), checkGuardedState(in.State))
 }
 
 func accepted(in *peerpb.Accepted) (core.Message, error) {

@@ -129,7 +129,7 @@ func guardedSamples() []core.Message {
 		},
 		&core.Accept{
 			Guard: guard, Key: key, Ballot: 1, State: state, Lived: 2, UsesReserve: true, First: 1, Base: 3, Expired: true, DataOf: 4, DataStart: 5,
-			Start: 6, AcceptBy: 7, KeepsData: true,
+			Start: 6, AcceptBy: 7, KeepsData: true, DataVersion: 8, KeepsHeldData: true,
 		},
 		&core.Accepted{Disk: 1, Granted: true, Promised: 2, Lived: 3, Start: 4, Clock: 5},
 		&core.Erase{Guard: guard, Key: key, Ballot: 1},
@@ -176,5 +176,41 @@ func breakGuarded() map[string]breaks {
 		"a scan has 513 states": breaking(func(m *peerpb.Envelope_Scanned) {
 			m.Scanned.States = slices.Repeat(m.Scanned.States, clientop.MaxListKeys+1)
 		}),
+	}
+}
+
+func TestWriteWithoutData(t *testing.T) {
+	value := clientop.GuardedValue{Type: types.Value, Data: []byte("v"), Omitted: 99}
+	for name, c := range map[string]struct {
+		condition clientop.Condition
+		step      *clientop.GuardedStep
+		valid     bool
+	}{
+		"with a version":    {clientop.IfVersion, nil, true},
+		"without a version": {clientop.IfExists, nil, false},
+		"with a stamp":      {clientop.Always, &clientop.GuardedStep{Kind: clientop.CommitStep, Writes: true, Stamp: 1}, true},
+		"without a stamp":   {clientop.IfVersion, &clientop.GuardedStep{Kind: clientop.CommitStep, Writes: true}, false},
+	} {
+		write := &clientop.GuardedWrite{If: c.condition, Version: 1, Value: value}
+		sent := sampleEnvelope(t, &core.Propose{Key: kvstore.NewGuardedKey(2, kvstore.NewKey("key")), Write: write, Step: c.step})
+		got, _, err := decodeAll(0, new(Encoder).Encode(0, []core.Envelope{sent}, alloc))
+		if (err == nil) != c.valid || c.valid && got[0].Msg.(*core.Propose).Write.Value.Omitted != value.Omitted {
+			t.Errorf("%s: the write arrives as %+v, with the error %v", name, got, err)
+		}
+	}
+}
+
+func TestGuardedWriteIsEncodedWithoutAllocations(t *testing.T) {
+	key := kvstore.NewGuardedKey(2, kvstore.NewKey("key"))
+	write := &clientop.GuardedWrite{Value: clientop.GuardedValue{Type: types.Value, Data: []byte("value")}}
+	var batch []core.Envelope
+	for _, m := range []core.Message{&core.Propose{Key: key, Write: write}, &core.Accept{Key: key}, &core.Accepted{}, &core.Proposed{}} {
+		batch = append(batch, sampleEnvelope(t, m))
+	}
+	var c Encoder
+	memory := make([]byte, 1<<10)
+	into := func(size int) []byte { return memory[:size] }
+	if n := testing.AllocsPerRun(10, func() { c.Encode(0, batch, into) }); n != 0 {
+		t.Errorf("the messages of a write take %v allocations", n)
 	}
 }
