@@ -64,14 +64,15 @@ $sample = laravelCache("$argv[2]/1");
 $sample->put('a', 'x', 600);
 check([true, null], [$sample->flush(), $sample->get('a')]);
 
-// The script that invalidates a tag finds its keys in a set, so it cannot declare them.
+// The script that invalidates a tag finds its keys in a set, so it cannot declare them. It also passes each page of SSCAN to
+// unpack, which takes at most 8,000 values.
 [$writer, $invalidator] = [symfonyTags($argv[3]), symfonyTags($argv[1])];
-$prices = array_map(fn (int $i) => "price$i", range(1, 500));
+$prices = array_map(fn (int $i) => "price$i", range(1, 9000));
 foreach ($prices as $name) {
     $writer->saveDeferred($writer->getItem($name)->set('stale')->tag('shop'));
 }
 $writer->saveDeferred($writer->getItem('weather')->set('sunny')->tag('news'));
-check([true, 500], [$writer->commit(), countHits($writer, $prices)]);
+check([true, 9000], [$writer->commit(), countHits($writer, $prices)]);
 check(true, $invalidator->invalidateTags(['shop', 'unused']));
 check([0, 'sunny'], [countHits($writer, $prices), $writer->getItem('weather')->get()]);
 check([true, false], [$invalidator->deleteItem('weather'), $writer->hasItem('weather')]);

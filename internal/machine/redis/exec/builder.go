@@ -71,7 +71,7 @@ func (r *Reader) run(k *key, args [][]byte) Reply {
 
 // view returns the key without its fields.
 func (k *key) view() View {
-	return View{Kind: k.Kind(), Data: k.Data, Expires: k.Expires, Now: k.Now, left: k.Left}
+	return View{Kind: k.Kind(), Data: k.Data, Expires: k.Expires, Now: k.Now, left: k.Left, inScript: k.InScript}
 }
 
 // builder is an Output that builds a Reply.

@@ -37,6 +37,8 @@ type Env struct {
 	Lookups *Lookups
 	// Values has the keys of a command with Others, or of a script within another command.
 	Values *Values
+	// InScript says that a script calls the commands. Its scans then have pages.
+	InScript bool
 	// Previews says that a discarded run leaves its changes in Values. The caller must not store them.
 	Previews bool
 	// Guess returns what an unread key probably has, so that a run which is discarded finds the further keys. It may be nil.

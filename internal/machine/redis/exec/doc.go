@@ -17,6 +17,7 @@
 //	fields.go      a key that is a set or hash; package kinds has the stored forms
 //	limits.go      the limits of values, collections and transactions
 //	readers.go     the commands that only read, for all databases
+//	scan.go        SSCAN and its like, and their pages in scripts
 //	builder.go     runs these commands on a guarded key
 //	record.go      collects the writes for database 100
 //	steps.go       what each command writes there

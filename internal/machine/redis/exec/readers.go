@@ -1,8 +1,6 @@
 package exec
 
 import (
-	"slices"
-	"strconv"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
@@ -80,6 +78,7 @@ type View struct {
 
 	left       time.Duration // see clientop.GuardedValue.Left
 	maxPattern int           // length of the longest pattern of a scan; 0: no limit
+	inScript   bool          // see Env.InScript
 }
 
 // expiry returns when the key expires, for a command that counts in a unit. The TTL of a guarded key does not depend on
@@ -97,6 +96,8 @@ type Query struct {
 
 	first, last int64  // offsets of a range
 	pattern     []byte // of a scan; nil: all names match
+	cursor      uint64 // of a scan
+	count       int    // of a scan; 0: not given
 	badOption   string // error line for the options of a scan; Redis checks them after the type of the key
 }
 
@@ -134,10 +135,7 @@ func (r *Reader) Parse(args [][]byte) (q Query, line string) {
 	case Named:
 		q.Names = args
 	case Scan:
-		if _, err := strconv.ParseUint(string(args[0]), 10, 64); err != nil {
-			return q, syntax.ErrCursor
-		}
-		q.pattern, q.badOption = syntax.ParseScan(args[1:])
+		return parseScan(args)
 	case Whole, Expiry, KeyList, KeyCount:
 	}
 	return q, ""
@@ -214,24 +212,6 @@ func hvals(out Output, v View, _ Query) {
 	out.Begin(KindArray, len(v.Fields))
 	for _, f := range v.Fields {
 		out.Bulk(f.Value)
-	}
-}
-
-// scan replies with all members or fields that match. They fit in one reply, so the next cursor is always 0.
-func scan(write func(Output, Kind, fields)) func(Output, View, Query) {
-	cursor := []byte("0")
-	return func(out Output, v View, q Query) {
-		switch {
-		case q.badOption != "":
-			out.Error(q.badOption)
-		case v.maxPattern > 0 && len(q.pattern) > v.maxPattern:
-			out.Error(errLongPattern)
-		default:
-			differs := func(f types.Field) bool { return q.pattern != nil && !syntax.Matches(q.pattern, f.Name) }
-			out.Begin(KindArray, 2)
-			out.Bulk(cursor)
-			write(out, KindArray, slices.DeleteFunc(v.Fields, differs))
-		}
 	}
 }
 

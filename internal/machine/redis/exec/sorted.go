@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
@@ -318,17 +317,16 @@ func sample[Entries ~[]E, E any](k *key, r Entries, n int64) Entries {
 
 // zscan replies like HSCAN, with the scores as the values.
 func zscan(k *key, args [][]byte) Reply {
-	if _, err := strconv.ParseUint(string(args[0]), 10, 64); err != nil {
-		return Error(syntax.ErrCursor)
+	q, line := parseScan(args)
+	if line != "" {
+		return Error(line)
 	}
-	var q Query
-	q.pattern, q.badOption = syntax.ParseScan(args[1:])
 	return k.withSet(func(set kinds.StoredMembers) Reply {
 		pairs := make(fields, set.Len())
 		for i, m := range set.Between(0, set.Len()) {
 			pairs[i] = types.Field{Name: m.Name, Value: Double(m.Score).Data}
 		}
-		v := View{Fields: pairs, maxPattern: pairs.maxPattern()}
+		v := View{Fields: pairs, maxPattern: pairs.maxPattern(), inScript: k.InScript}
 		k.out = builder{valueBytes: len(k.Data)}
 		scan(writePairs)(&k.out, v, q)
 		return k.out.reply

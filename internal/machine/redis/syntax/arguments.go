@@ -46,23 +46,24 @@ func Part(data []byte, first, last int64) []byte {
 	return data[first : last+1]
 }
 
-// ParseScan returns the pattern in the options of SSCAN and HSCAN, or an error line.
-func ParseScan(args [][]byte) (pattern []byte, line string) {
+// ParseScan returns the pattern and the count in the options of SSCAN and HSCAN, or an error line.
+func ParseScan(args [][]byte) (pattern []byte, count int, line string) {
 	for i := 0; i < len(args); i += 2 {
 		switch {
 		case i+1 == len(args):
-			return nil, ErrSyntax
+			return nil, 0, ErrSyntax
 		case Is(args[i], "match"):
 			pattern = bytes.Clone(args[i+1])
 		case Is(args[i], "count"):
-			if _, err := strconv.Atoi(string(args[i+1])); err != nil {
-				return nil, ErrInteger
+			var err error
+			if count, err = strconv.Atoi(string(args[i+1])); err != nil {
+				return nil, 0, ErrInteger
 			}
 		default:
-			return nil, ErrSyntax
+			return nil, 0, ErrSyntax
 		}
 	}
-	return pattern, ""
+	return pattern, count, ""
 }
 
 // Find returns the value of a member or field, or nil without it. The fields are sorted by name.

@@ -27,6 +27,7 @@ func (s *Script) Command(call Call) exec.Command {
 	declared := exec.Distinct(call.Keys)
 	c := exec.OnKeys(declared, func(values *exec.Values, env exec.Env) exec.Reply {
 		r := &run{script: s, Call: call, values: values, env: env}
+		r.env.InScript = true
 		r.declared.Keys = declared
 		return r.apply()
 	})
