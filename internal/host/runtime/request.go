@@ -97,15 +97,29 @@ func (r *Runtime) Do(ctx context.Context, q *clientop.Request, timeout time.Dura
 	return r.do(ctx, q, timeout).Result
 }
 
+// Start queues a client's request, which Process executes. It calls ready, from any goroutine, when the request has ended. wait returns
+// the result as Do does.
+func (r *Runtime) Start(ctx context.Context, q *clientop.Request, timeout time.Duration, ready func()) (wait func() clientop.Result) {
+	w := r.enqueueForWaiter(ctx, q, timeout, ready)
+	return func() clientop.Result { return r.await(ctx, w, q.Op).Result }
+}
+
 func (r *Runtime) do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Reply {
+	w := r.enqueueForWaiter(ctx, q, timeout, nil)
+	r.Process()
+	return r.await(ctx, w, q.Op)
+}
+
+// enqueueForWaiter queues a request, and returns the waiter that gets its reply. ready may be nil.
+func (r *Runtime) enqueueForWaiter(ctx context.Context, q *clientop.Request, timeout time.Duration, ready func()) *waiter {
 	if at, ok := ctx.Deadline(); ok { // a later answer is useless, and peers see this deadline too
 		timeout = min(timeout, time.Until(at))
 	}
 	w := r.waiters.get()
+	w.ready = ready
 	q.Client = w
 	r.Enqueue(q, timeout, w)
-	r.Process()
-	return r.await(ctx, w, q.Op)
+	return w
 }
 
 // await waits for the reply to a request, or for the end of ctx.
@@ -162,6 +176,7 @@ func (r *Runtime) askControl(ctx context.Context, q *clientop.Request, timeout t
 type waiter struct {
 	reply chan clientop.Reply // capacity 1
 	state atomic.Uint32
+	ready func() // is called when reply has the reply; may be nil
 }
 
 // The states of a waiter. Either the request starts, or the caller abandons it before that. An
@@ -174,7 +189,11 @@ const (
 
 // Take passes the reply to the caller.
 func (w *waiter) Take(r *clientop.Reply) clientop.Flusher {
+	ready := w.ready // the waiter can be reused as soon as it has the reply
 	w.reply <- *r
+	if ready != nil {
+		ready()
+	}
 	return nil
 }
 
@@ -196,7 +215,10 @@ func (s *spareWaiters) get() *waiter {
 	return &waiter{reply: make(chan clientop.Reply, 1)}
 }
 
-func (s *spareWaiters) put(w *waiter) { s.pool.Put(w) }
+func (s *spareWaiters) put(w *waiter) {
+	w.ready = nil
+	s.pool.Put(w)
+}
 
 // Partitions returns the number of partitions of the node's cluster, or 0 if it has none.
 func (r *Runtime) Partitions() int {

@@ -27,6 +27,19 @@ func newBackend(r *runtime.Runtime, recorder *top.Recorder, jobs *runner.Runner)
 
 // Do implements rules.Backend. It counts the request for the sender in ctx. Only the library's calls have none.
 func (b backend) Do(ctx context.Context, q *clientop.Request, timeout time.Duration) clientop.Result {
+	request, began := b.begin(ctx, q), time.Now()
+	return b.end(q, &request, began, b.increments.Do(ctx, q, timeout))
+}
+
+// Start implements rules.Starter. It counts the request as Do does.
+func (b backend) Start(ctx context.Context, q *clientop.Request, timeout time.Duration, ready func()) (wait func() clientop.Result) {
+	request, began := b.begin(ctx, q), time.Now()
+	waitForRuntime := b.Runtime.Start(ctx, q, timeout, ready)
+	return func() clientop.Result { return b.end(q, &request, began, waitForRuntime()) }
+}
+
+// begin adds to a request what its context says about the client.
+func (b backend) begin(ctx context.Context, q *clientop.Request) top.Begun {
 	q.BindWriteID()
 	if at, ok := rules.BeginByOf(ctx); ok && q.Op.IsWrite() {
 		q.BeginBy = max(1, b.Mono()+time.Until(at))
@@ -36,11 +49,13 @@ func (b backend) Do(ctx context.Context, q *clientop.Request, timeout time.Durat
 	q.Origin = rules.OriginOf(ctx)
 	rules.LatestStandstill(b.LatestStandstill).StampCall(q)
 	q.WithCounts = true
-	request := top.Begin(sender, q)
-	began := time.Now()
-	result := b.increments.Do(ctx, q, timeout)
+	return top.Begin(sender, q)
+}
+
+// end counts a request, and returns the result for its client.
+func (b backend) end(q *clientop.Request, request *top.Begun, began time.Time, result clientop.Result) clientop.Result {
 	result.Measured.Took = time.Since(began) // the runtime has not measured it if the caller has given up
-	b.top.End(&request, &result)
+	b.top.End(request, &result)
 	result.Code = rules.ClientCode(q, &result)
 	return result
 }

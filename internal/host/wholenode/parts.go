@@ -263,7 +263,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Budget: budget, StoredBytes: p.storedBytes, SincePause: p.Runtime.SincePause, LatestStandstill: p.Runtime.LatestStandstill,
 	})
 	p.http = httpapi.New(httpapi.Options{
-		Backend: p.backend, Top: p.Top, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
+		Backend: p.backend, Batches: p.backend, Top: p.Top, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
 		Change: func(ctx context.Context, c *clientop.Change, dryRun bool, timeout time.Duration) (clientop.Reply, nodestatus.Plan) {
 			return s.change(ctx, p, c, dryRun, timeout)
 		},

@@ -110,22 +110,3 @@ func (c *keyRequest) setAttempt(a attempt, tokens []string) error {
 	}
 	return nil
 }
-
-// executeAttempt gives a request to the backend. After the success of a write whose client wants a receipt, it sets c.newReceipt.
-//
-//nolint:contextcheck // the context of the attempt is derived from ctx
-func (s *Server) executeAttempt(ctx context.Context, c *keyRequest, timeout time.Duration) clientop.Result {
-	if c.attempt.limited != nil {
-		ctx = c.attempt.limited
-	}
-	w := retry.Write{Acknowledged: true, Overwrites: c.Overwrites()} // the backend may change the request
-	if c.attempt.number > 1 {
-		w.Abandoned = c.Options.WriteID
-	}
-	result := s.Backend.Do(ctx, &c.Request, timeout)
-	if c.attempt.given && result.Outcome == clientop.Written {
-		w.Context, w.At = result.Context, time.Now().UnixNano()
-		c.newReceipt = c.receipt.After(w).Token()
-	}
-	return result
-}

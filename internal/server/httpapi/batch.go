@@ -7,10 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
@@ -28,8 +25,8 @@ const (
 	maxBatch = 1000
 	// maxBatchBytes limits the body of a batch, and the values in its answer.
 	maxBatchBytes = id.MaxValueBytes
-	// batchWorkers is how many keys of a batch are under way at a time. So they share messages and syncs.
-	batchWorkers = 64
+	// batchWindow is how many keys of a batch are in flight at a time. So they share messages and syncs.
+	batchWindow = 64
 	// batchTime is the time after which a batch begins no further request. The last one can then end before writeTimeout.
 	batchTime = rules.MaxTimeout / 2
 )
@@ -43,12 +40,12 @@ type batchRun struct {
 	// attempt is that of all writes.
 	attempt attempt
 
-	// These have an element for each request. Only the worker for its key changes it.
+	// These have an element for each request.
 	requests []*keyRequest
 	results  []batchResultJSON
 	releases []func() // of the memory of results; may be nil
 
-	bytes atomic.Int64 // of the values in results
+	bytes int64 // of the values in results
 }
 
 // batch executes many requests for keys, or for the rows of a collection, each with its own outcome. Those for the same key run in order.
@@ -88,7 +85,7 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) {
 	}
 	defer b.release()
 	b.run(b.accept(r.Context(), in.Requests, p))
-	s.writeJSON(answerByProgress(w, b.bytes.Load()), http.StatusOK, batchResultsJSON{b.results})
+	s.writeJSON(answerByProgress(w, b.bytes), http.StatusOK, batchResultsJSON{b.results})
 }
 
 // refuseBatchHeaders refuses the headers of single requests, which a client could take for applied.
@@ -145,33 +142,9 @@ func (b *batchRun) keyOf(in *batchRequestJSON) (key kvstore.Key, err error) {
 	return key, asInvalid(err)
 }
 
-func (b *batchRun) run(byKey [][]int) {
-	var workers errgroup.Group
-	workers.SetLimit(batchWorkers)
-	for _, indexes := range byKey {
-		workers.Go(func() error {
-			for _, i := range indexes {
-				b.execute(i)
-			}
-			return nil
-		})
-	}
-	_ = workers.Wait() // each request has its own error
-}
-
-// execute executes one request, and sets its result.
-func (b *batchRun) execute(i int) {
+// setResult sets the result of a request.
+func (b *batchRun) setResult(i int, result clientop.Result) {
 	c := b.requests[i]
-	var result clientop.Result
-	switch {
-	case b.stopped.Load():
-		result = clientop.NotExecuted(contract.CodeStopped)
-	case time.Now().After(b.until) || b.r.Context().Err() != nil:
-		result = clientop.NotExecuted(contract.CodeTimeout)
-	default:
-		c.beginTTL()
-		result = b.do(b.w, b.r, c)
-	}
 	if result.Code == contract.CodeOK && c.Op == clientop.OpGet && !b.setValues(i, rules.Show(nil, result.Set)) {
 		return
 	}
@@ -186,8 +159,7 @@ func (b *batchRun) execute(i int) {
 // setValues sets the values of a get. If they do not fit into the answer or the memory, it sets an error and returns false.
 func (b *batchRun) setValues(i int, shown []rules.Shown) (ok bool) {
 	size := sizeOf(shown)
-	if total := b.bytes.Add(size); total > maxBatchBytes && total > size {
-		b.bytes.Add(-size)
+	if b.bytes > 0 && b.bytes+size > maxBatchBytes {
 		b.setError(i, newFailure(contract.CodeTooLarge, fmt.Sprintf("the values of the batch have more than %d bytes; read this key in another request", maxBatchBytes)))
 		return false
 	}
@@ -195,6 +167,7 @@ func (b *batchRun) setValues(i int, shown []rules.Shown) (ok bool) {
 		b.setError(i, failed(clientop.OpGet, clientop.Result{Code: contract.CodeOverloaded}))
 		return false
 	}
+	b.bytes += size
 	b.results[i].Values = valuesOf(shown)
 	return true
 }

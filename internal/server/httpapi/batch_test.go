@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -146,6 +147,55 @@ func TestBatchTimeIsLimited(t *testing.T) {
 		const put = `{"op":"put","key":"a","value":"x"}`
 		if got := outcomesOf(t, callBackend(t, b, "POST", batchPath, batchOf(put, put))); !slices.Equal(got, []string{"ok", "timeout not_written"}) {
 			t.Errorf("the results are %q", got)
+		}
+	})
+}
+
+// rounds is a rules.Starter that notes how many requests each call of Process finds. It answers all but those for the key "slow".
+type rounds struct {
+	queued []func()
+	sizes  []int
+}
+
+func (b *rounds) Start(ctx context.Context, q *clientop.Request, _ time.Duration, ready func()) func() clientop.Result {
+	if string(q.Key.Bytes()) == "slow" {
+		return func() clientop.Result {
+			<-ctx.Done()
+			return clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown}
+		}
+	}
+	b.queued = append(b.queued, ready)
+	return func() clientop.Result { return found(siblings("v")) }
+}
+
+func (b *rounds) Process() {
+	if len(b.queued) > 0 {
+		b.sizes = append(b.sizes, len(b.queued))
+	}
+	for _, ready := range b.queued {
+		ready()
+	}
+	b.queued = nil
+}
+
+// The requests of a batch reach the backend together. A slow key delays only its own later requests, until the client gives up.
+func TestBatchStartsRequestsTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const slowPut = `{"op":"put","key":"slow","value":"x"}`
+		requests, want := []string{slowPut, slowPut}, []string{"timeout unknown", "timeout not_written"}
+		for i := range 2 * batchWindow {
+			requests, want = append(requests, fmt.Sprintf(`{"op":"get","key":"k%d"}`, i)), append(want, "v")
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		b, w := new(rounds), httptest.NewRecorder()
+		s := newChecked(Options{Backend: &fake{}, Batches: b, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
+		s.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodPost, batchPath, strings.NewReader(batchOf(requests...))))
+		if got := outcomesOf(t, w); !slices.Equal(got, want) {
+			t.Errorf("the results are %q", got)
+		}
+		if want := []int{batchWindow - 1, batchWindow - 1, 2}; !slices.Equal(b.sizes, want) {
+			t.Errorf("the backend has got %v requests at a time, want %v", b.sizes, want)
 		}
 	})
 }

@@ -43,6 +43,20 @@ func (f *fake) Do(_ context.Context, q *clientop.Request, timeout time.Duration)
 
 func (f *fake) Status() telemetry.ClusterStatus { return f.status }
 
+// goroutineStarter is a rules.Starter that calls a backend with a goroutine for each request.
+type goroutineStarter struct{ backend rules.Backend }
+
+func (s goroutineStarter) Start(ctx context.Context, q *clientop.Request, timeout time.Duration, ready func()) func() clientop.Result {
+	result := make(chan clientop.Result, 1)
+	go func() {
+		result <- s.backend.Do(ctx, q, timeout)
+		ready()
+	}()
+	return func() clientop.Result { return <-result }
+}
+
+func (goroutineStarter) Process() {}
+
 var testLimits = rules.Limits{Replicas: func() int { return 3 }, Partitions: func() int { return 16 }, MaxValueBytes: 1 << 10, Timeout: 2 * time.Second}
 
 // noMetrics is a handler of /metrics.

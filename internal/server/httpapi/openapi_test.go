@@ -26,6 +26,9 @@ func TestMain(m *testing.M) { os.Exit(checker.Tests(m).Run()) }
 type checkedServer struct{ *Server }
 
 func newChecked(o Options) *checkedServer {
+	if o.Batches == nil {
+		o.Batches = goroutineStarter{o.Backend}
+	}
 	s := New(o)
 	s.http.Handler = checker.Handler(s)
 	return &checkedServer{s}

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -62,33 +60,6 @@ func (s *Server) logPanic(w http.ResponseWriter) {
 		s.Logger.Error("request panicked", nameOf(w), slog.Any("panic", v), slog.String("stack", string(debug.Stack())))
 	}
 	panic(http.ErrAbortHandler)
-}
-
-// do executes a request, and traces and logs it if that is enabled.
-func (s *Server) do(w http.ResponseWriter, r *http.Request, c *keyRequest) clientop.Result {
-	q := &c.Request
-	timeout := cmp.Or(c.timeout, s.Limits.DefaultTimeout(q))
-	end := func(clientop.Result) {}
-	if s.Tracer != nil {
-		q.Trace, end = s.Tracer.Begin(r.Context(), q.Op, r.Header.Get("Traceparent"), w.Header().Get(HeaderRequestID))
-	}
-	var began time.Time
-	logs := s.Logger.Enabled(r.Context(), slog.LevelDebug)
-	if logs {
-		began = time.Now()
-	}
-	result := s.executeAttempt(r.Context(), c, timeout)
-	end(result)
-	if c.newReceipt != "" && !c.inBatch {
-		w.Header().Set(HeaderReceipt, c.newReceipt)
-	}
-	if logs {
-		s.logDone(r.Context(), w, q, result, time.Since(began))
-	}
-	if c.declinesContext {
-		result.Context = version.Clock{}
-	}
-	return result
 }
 
 // logDone logs a completed request with the level debug.

@@ -49,6 +49,8 @@ const (
 type Options struct {
 	Backend rules.Backend
 	Limits  rules.Limits
+	// Batches executes the requests of batches.
+	Batches rules.Starter
 	// Budget is the node's memory for requests. It may be nil.
 	Budget *rules.Budget
 	// Uncounted executes the requests that dynamo top leaves out. nil means Backend.

@@ -39,3 +39,12 @@ type Pipeline interface {
 	// Process executes what Enqueue has queued.
 	Process()
 }
+
+// Starter lets one goroutine run the requests of a batch. Those that it starts before one call of Process share their messages.
+type Starter interface {
+	// Start queues q, which must not have an Increment. It calls ready once when the request has ended, before it returns or later, and
+	// from any goroutine; ready must not block. The caller calls wait once, which blocks and returns like Backend.Do.
+	Start(ctx context.Context, q *clientop.Request, timeout time.Duration, ready func()) (wait func() clientop.Result)
+	// Process executes what Start has queued.
+	Process()
+}
