@@ -348,6 +348,11 @@ export interface components {
              * @description instead of row, if the sort key is not UTF-8.
              */
             row_base64?: string | null;
+            /**
+             * Format: int64
+             * @description Only for a get, which then reads the guarded key in this database. The quorum parameters do not apply to it.
+             */
+            db?: number | null;
             /** @description A put needs this or `value_base64`. */
             value?: string | null;
             /**
@@ -1155,6 +1160,8 @@ export interface components {
             values?: components["schemas"]["Value"][];
             /** @description for a later write; also the get of a deleted key has one. */
             context?: string;
+            /** @description of a guarded key that a get has found. */
+            version?: string;
             /** @description of a write, if the batch has the Dynamo-Attempt header. */
             receipt?: string;
             /** @description absent after a success. */

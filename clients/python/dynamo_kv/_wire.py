@@ -176,11 +176,12 @@ def expiry_of(response: Response) -> datetime | None:
     return datetime.fromisoformat(text) if text else None
 
 
+def value_of(found: Json) -> bytes:
+    return to_bytes(found.get("value", "")) or b64decode(found.get("data") or found.get("value_base64", ""))
+
+
 def siblings_of(values: list[Json]) -> list[bytes]:
-    ordered = _newest_first(values)
-    return [
-        to_bytes(v.get("value", "")) or b64decode(v.get("data") or v.get("value_base64", "")) for v in ordered
-    ]
+    return [value_of(v) for v in _newest_first(values)]
 
 
 def result_of(response: Response) -> Result:

@@ -107,6 +107,11 @@ class AnswersTest(unittest.TestCase):
         session.get("k")
         self.assertEqual(self.sent[1].headers["Dynamo-Seen"], "c1")
 
+    def test_guarded_keys_are_read_singly_if_a_node_refuses_their_batch(self) -> None:
+        db = self.serve((400, failure("invalid_request")), (200, 1), (404, failure("not_found")))
+        self.assertEqual([state.version for state in db.get_many_guarded(["a", "b"]).values()], [7, 0])
+        self.assertEqual([request.command for request in self.sent], ["POST", "GET", "GET"])
+
     def test_batch_retries_only_temporary_failures(self) -> None:
         results = [{}, failure("timeout", "unknown"), failure("too_large")]
         db = self.serve((200, {"results": results}), (200, {"results": [failure("storage_full")]}))

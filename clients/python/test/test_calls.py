@@ -28,6 +28,15 @@ class CallsTest(unittest.TestCase):
         guarded.put("v")
         self.assertEqual(self.db.guarded(self.key).get().value, b"v")
 
+    def test_batch_of_guarded_keys_equals_single_gets(self) -> None:
+        keys = [f"{self.key}/{name}" for name in ("text", "binary", "empty", "missing")]
+        for key, value in zip(keys, [b"tea", b"\xff", b""], strict=False):
+            self.db.guarded(key, db=2).put(value, ttl=3600 if value else None)
+        single = [self.db.guarded(key, db=2).get() for key in keys]
+        found = self.db.get_many_guarded(keys, db=2)
+        self.assertEqual(found, dict(zip(keys, single, strict=True)))
+        self.assertEqual([state.expires is None for state in found.values()], [False, False, True, True])
+
     def test_writes_copy_their_values_before_they_wait(self) -> None:
         buffer: Any = bytearray(b"old")
 

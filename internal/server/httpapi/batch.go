@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -145,6 +146,10 @@ func (b *batchRun) keyOf(in *batchRequestJSON) (key kvstore.Key, err error) {
 // setResult sets the result of a request.
 func (b *batchRun) setResult(i int, result clientop.Result) {
 	c := b.requests[i]
+	if c.Op == clientop.OpGuardedGet {
+		b.setGuardedResult(i, rules.AsValue(&c.Request, result))
+		return
+	}
 	if result.Code == contract.CodeOK && c.Op == clientop.OpGet && !b.setValues(i, rules.Show(nil, result.Set)) {
 		return
 	}
@@ -153,6 +158,17 @@ func (b *batchRun) setResult(i int, result clientop.Result) {
 	}
 	if result.Code != contract.CodeOK {
 		b.setError(i, failed(c.Op, result))
+	}
+}
+
+// setGuardedResult is setResult for the get of a guarded key.
+func (b *batchRun) setGuardedResult(i int, result clientop.Result) {
+	if result.Code != contract.CodeOK {
+		b.setError(i, failed(clientop.OpGuardedGet, result))
+		return
+	}
+	if v := result.Guarded; b.setValues(i, []rules.Shown{{Data: v.Data, Expires: v.Expires}}) {
+		b.results[i].Version = strconv.FormatUint(v.Version, 10)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -96,6 +97,9 @@ func TestBatch(t *testing.T) {
 		{`{"op":"delete","key":"a"}`, refused},
 		{`{"op":"delete","key":"a","overwrite":true,"ttl":"1h"}`, refused},
 		{`{"op":"get","key":"a","context":"x"}`, "invalid_request"},
+		{`{"op":"put","key":"a","value":"x","db":1}`, refused},
+		{`{"op":"get","key":"a","db":1,"latest":true}`, "invalid_request"},
+		{`{"op":"get","key":"a","db":99}`, "invalid_request"},
 		{`{"op":"append","key":"a"}`, "invalid_request"},
 	} {
 		requests, want = append(requests, c[0]), append(want, c[1])
@@ -208,5 +212,23 @@ func TestBatchChecksEachRight(t *testing.T) {
 	guarded(t, &fake{result: found(siblings("v"))}).ServeHTTP(w, r)
 	if got := outcomesOf(t, w); !slices.Equal(got, []string{"v", "forbidden", "ok", "forbidden not_written", "forbidden not_written"}) {
 		t.Errorf("the results are %q", got)
+	}
+}
+
+func TestBatchReadsGuardedKeys(t *testing.T) {
+	f := &fake{result: clientop.Result{Code: contract.CodeOK, Guarded: &clientop.GuardedValue{Type: types.Value, Data: []byte("v"), Version: 7}}}
+	body := batchOf(`{"op":"get","key":"a","db":2}`, `{"op":"get","key":"a","db":1}`)
+	r, w := httptest.NewRequestWithContext(t.Context(), http.MethodPost, batchPath+"?r=1", strings.NewReader(body)), httptest.NewRecorder()
+	r.SetBasicAuth("cache", "the secret") // may read only the databases 0 and 2
+	guarded(t, f).ServeHTTP(w, r)
+	if got := outcomesOf(t, w); !slices.Equal(got, []string{"v", "forbidden"}) || !strings.Contains(w.Body.String(), `"version":"7"`) {
+		t.Errorf("the answer is %s", w.Body)
+	}
+	if database, _ := rules.DatabaseOf(2); f.asked.Op != clientop.OpGuardedGet || f.asked.Database() != database {
+		t.Errorf("the backend has got %v in %v", f.asked.Op, f.asked.Database())
+	}
+	f.result.Guarded.Type = types.Set
+	if got := outcomesOf(t, call(t, f, "POST", batchPath, batchOf(`{"op":"get","key":"a","db":0}`))); got[0] != "wrong_type" {
+		t.Errorf("the result for a set is %q", got)
 	}
 }

@@ -26,6 +26,7 @@ type batchRequestJSON struct {
 	Op string `json:"op"` // get, put or delete
 	keyJSON
 	sortKeyJSON
+	DB             *uint64 `json:"db,omitempty"` // makes a get read the guarded key in this database
 	Value          *string `json:"value,omitempty"`
 	ValueBase64    []byte  `json:"value_base64,omitempty"` // instead of value
 	Context        string  `json:"context,omitempty"`
@@ -48,6 +49,7 @@ type batchResultsJSON struct {
 type batchResultJSON struct {
 	Values  []valueJSON `json:"values,omitempty"`  // that a get has found
 	Context string      `json:"context,omitempty"` // for a later write; also the get of a deleted key has one
+	Version string      `json:"version,omitempty"` // of a guarded key that a get has found
 	Receipt string      `json:"receipt,omitempty"` // of a write, if the batch has the Dynamo-Attempt header
 	Error   *failure    `json:"error,omitempty"`   // absent after a success
 }
@@ -92,6 +94,9 @@ func (in *batchRequestJSON) parse(of params, keyOf func(*batchRequestJSON) (kvst
 	if c.Key, err = keyOf(in); err != nil {
 		return c, err
 	}
+	if in.DB != nil {
+		return c, in.parseGuarded(c)
+	}
 	if token := in.Context + in.Seen; token != "" {
 		if err = rules.SetToken(&c.Request, token); err != nil {
 			return c, err
@@ -119,6 +124,18 @@ func (in *batchRequestJSON) checkFields(op clientop.Op) error {
 		return rules.Invalidf("seen is only allowed for gets; use context to say which versions the write replaces")
 	}
 	return nil
+}
+
+// parseGuarded turns a request into the get of a guarded key.
+func (in *batchRequestJSON) parseGuarded(c *keyRequest) error {
+	hasOptions := in.Seen != "" || in.Latest || in.Overwrite || in.TTL != "" || in.Expires != ""
+	if c.Op != clientop.OpGet || c.Key.IsRow() || hasOptions {
+		return rules.Invalidf("db is only allowed in a get that has a key and no other fields; write guarded keys at %s{key}", guardedPrefix)
+	}
+	database, err := rules.DatabaseOf(*in.DB)
+	// The quorum options of the batch are for its ordinary keys. A majority decides each read of a guarded key.
+	c.Op, c.Options, c.Guarded = clientop.OpGuardedGet, clientop.Options{}, &clientop.Guarded{Database: database}
+	return err
 }
 
 func (in *batchRequestJSON) parseLifetime(c *keyRequest) error {

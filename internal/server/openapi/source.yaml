@@ -1125,6 +1125,7 @@ components:
       additionalProperties: false
       properties:
         op: {enum: [get, put, delete]}
+        db: {description: 'Only for a get, which then reads the guarded key in this database. The quorum parameters do not apply to it.', maximum: 15}
         value: {description: A put needs this or `value_base64`.}
         context: {description: 'For a write, as the `Dynamo-Context` header.'}
         seen: {description: 'For a get, as the `Dynamo-Seen` header.'}

@@ -133,7 +133,7 @@ class Store:
 
     async def get_many[Key: Data](self, keys: Iterable[Key], **options: Unpack[Options]) -> dict[Key, Result]:
         """Reads any number of keys in batches. It raises the error of the first key that fails."""
-        names = {key: self._name(key) for key in _several(keys)}
+        names = {key: self._name(key) for key in several(keys)}
         deadline = await self._cluster.await_writes(list(names.values()), {**options})
         items = {key: {"op": "get", "seen": self._seen.get(name)} for key, name in names.items()}
         results = {}
@@ -163,7 +163,7 @@ class Store:
     async def delete_many(self, keys: Iterable[Data], **options: Unpack[Options]) -> None:
         """Deletes any number of keys in batches. This is no transaction; see BatchError."""
         await self._write_many(
-            {key: {"op": "delete", "overwrite": True} for key in _several(keys)}, {**options}
+            {key: {"op": "delete", "overwrite": True} for key in several(keys)}, {**options}
         )
 
     def counter(self, key: Data) -> Counter:
@@ -263,7 +263,7 @@ class Store:
             await self._cluster.call(batch.request, deadline)
 
 
-def _several[Key: Data](keys: Iterable[Key]) -> Iterable[Key]:
+def several[Key: Data](keys: Iterable[Key]) -> Iterable[Key]:
     if isinstance(keys, str):  # each character would be a key
         raise TypeError("keys is a single string; pass a list of keys")
     return keys

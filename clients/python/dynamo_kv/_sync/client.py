@@ -7,14 +7,17 @@ from collections.abc import Callable, Generator, Iterable, Mapping
 from ssl import SSLContext
 from typing import Self, Unpack
 
+from .._errors import DynamoError, InvalidRequestError
 from .._state import SESSION_KEYS, Seen
 from .._types import (
     Data,
     Duration,
+    GuardedValue,
     Options,
     RequestReport,
 )
 from .._wire import (
+    Json,
     Request,
     name_of,
     query_of,
@@ -25,10 +28,10 @@ from .._wire import (
 )
 from .cluster import Cluster
 from .collection import Collection
-from .guarded import Guarded
+from .guarded import Guarded, guarded_value_in_batch
 from .http import Node
 from .lock import Lock
-from .store import Store
+from .store import Store, several
 
 LIST_SECONDS = 30  # for a page of keys, as in the HTTP API
 
@@ -106,6 +109,24 @@ class Client(Store):
 
     def guarded(self, key: Data, *, db: int = 1) -> Guarded:
         return Guarded(self._cluster, key, db)
+
+    def get_many_guarded[Key: Data](
+        self, keys: Iterable[Key], *, db: int = 1, timeout: Duration | None = None
+    ) -> dict[Key, GuardedValue]:
+        """Reads guarded keys in batches, each on its own. It raises the error of the first that fails."""
+        items: dict[Key, Json] = {key: {"op": "get", "db": db} for key in several(keys)}
+        query = {"timeout": timeout}
+        deadline = self._cluster.await_writes([(db, to_bytes(key)) for key in items], query)
+        results = {}
+        for key, found in (self._batch(items, query, deadline)).items():
+            if not isinstance(found, DynamoError):
+                results[key] = guarded_value_in_batch(found)
+            elif isinstance(found, InvalidRequestError):
+                # The response was full, or the node is of release 0.10, whose batches have no guarded keys.
+                results[key] = self.guarded(key, db=db).get(timeout=timeout)
+            else:
+                raise found
+        return results
 
     def lock(self, key: Data, *, ttl: Duration = 15, wait: Duration | None = None, db: int = 1) -> Lock:
         """Returns a lock, which a `with` statement acquires. `wait` limits the wait for another holder."""

@@ -9,7 +9,7 @@ from datetime import datetime
 from .._errors import ConditionFailedError, InvalidRequestError
 from .._state import Access
 from .._types import Data, Duration, GuardedValue
-from .._wire import Request, Response, expiry_of, path_of, to_bytes
+from .._wire import Json, Request, Response, expiry_of, path_of, to_bytes, value_of
 from .cluster import Cluster, backoff, deadline_after
 from .system import sleep
 
@@ -27,6 +27,14 @@ def guarded_value(response: Response) -> GuardedValue:
     if response.status == 404:
         return GuardedValue(None, 0)
     return GuardedValue(response.body, response.version, expiry_of(response))
+
+
+def guarded_value_in_batch(result: Json) -> GuardedValue:
+    if "values" not in result:
+        return GuardedValue(None, 0)
+    [found] = result["values"]
+    expires = datetime.fromisoformat(found["expires"]) if "expires" in found else None
+    return GuardedValue(value_of(found), int(result["version"]), expires)
 
 
 class Guarded:

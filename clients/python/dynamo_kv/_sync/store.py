@@ -134,7 +134,7 @@ class Store:
 
     def get_many[Key: Data](self, keys: Iterable[Key], **options: Unpack[Options]) -> dict[Key, Result]:
         """Reads any number of keys in batches. It raises the error of the first key that fails."""
-        names = {key: self._name(key) for key in _several(keys)}
+        names = {key: self._name(key) for key in several(keys)}
         deadline = self._cluster.await_writes(list(names.values()), {**options})
         items = {key: {"op": "get", "seen": self._seen.get(name)} for key, name in names.items()}
         results = {}
@@ -161,7 +161,7 @@ class Store:
 
     def delete_many(self, keys: Iterable[Data], **options: Unpack[Options]) -> None:
         """Deletes any number of keys in batches. This is no transaction; see BatchError."""
-        self._write_many({key: {"op": "delete", "overwrite": True} for key in _several(keys)}, {**options})
+        self._write_many({key: {"op": "delete", "overwrite": True} for key in several(keys)}, {**options})
 
     def counter(self, key: Data) -> Counter:
         return Counter(self._cluster, *self._locate(key))
@@ -258,7 +258,7 @@ class Store:
             self._cluster.call(batch.request, deadline)
 
 
-def _several[Key: Data](keys: Iterable[Key]) -> Iterable[Key]:
+def several[Key: Data](keys: Iterable[Key]) -> Iterable[Key]:
     if isinstance(keys, str):  # each character would be a key
         raise TypeError("keys is a single string; pass a list of keys")
     return keys

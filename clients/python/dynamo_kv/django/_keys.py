@@ -1,7 +1,7 @@
 """The two kinds of keys in which the cache can keep its entries. A `ttl` of None means for ever."""
 
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -29,8 +29,10 @@ class GuardedKeys:
     def __init__(self, client: Client) -> None:
         self._client = client
 
-    def get(self, keys: Iterable[str]) -> dict[str, bytes | None]:
-        return {key: self._client.guarded(key).get().value for key in keys}
+    def get(self, keys: Collection[str]) -> dict[str, bytes | None]:
+        if len(keys) == 1:  # a single get needs no JSON
+            return {key: self._client.guarded(key).get().value for key in keys}
+        return {key: state.value for key, state in self._client.get_many_guarded(keys).items()}
 
     def put(self, values: Mapping[str, bytes], ttl: float | None) -> dict[str, DynamoError]:
         """Returns the keys whose values the nodes have refused."""
