@@ -92,7 +92,7 @@ func (q *backlog) Len() int { return len(q.jobs) }
 
 // left returns the time until the deadline of a job.
 func (q *backlog) left(now core.Now, j *Job) time.Duration {
-	return j.Arrived + q.limits.Timeout + q.extraTime - now.Mono
+	return j.Arrived + q.limits.Timeout + max(q.extraTime, j.timeForKeys()) - now.Mono
 }
 
 // noteSize notes the size of the values that the jobs work on. With large ones, they get as much time as a write of these values.

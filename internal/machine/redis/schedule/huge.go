@@ -79,6 +79,15 @@ func (q *Transaction) noteSize(bytes int) {
 	}
 }
 
+// timeForKeys returns the time that a job with the keys of a huge attempt gets besides its timeout. It has that time between its attempts
+// too: the first one alone can take longer than the timeout.
+func (j *Job) timeForKeys() time.Duration {
+	if keys := 1 + len(j.Others); keys > clientop.LargeTransactionKeys {
+		return time.Duration(keys) * timePerKey
+	}
+	return 0
+}
+
 // patience returns clientop.GuardedStep.Patience. It grows with each loss, because other requests may have aborted the attempt.
 func (q *Transaction) patience() time.Duration {
 	if !q.IsHuge() {

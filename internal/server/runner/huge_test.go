@@ -1,0 +1,28 @@
+package runner
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/clientop"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+)
+
+// A job with many keys has more time than its timeout, also for the attempts after its first one.
+func TestHugeJobRunsAgainAfterItsTimeout(t *testing.T) {
+	withSteps(t, func(t *testing.T, l *stepLog) {
+		keys := strings.Join(numbered("k%d", clientop.LargeTransactionKeys+1), " ")
+		loseUntil := time.Now().Add(timeout * 3 / 2)
+		l.answer = func(_ string, s *clientop.GuardedStep) clientop.Result {
+			if s.Kind == clientop.HoldStep && time.Now().Before(loseUntil) {
+				return clientop.Result{Code: contract.CodeConditionFailed, Outcome: clientop.NotWritten, Guarded: &clientop.GuardedValue{Stamp: 1}}
+			}
+			return clientop.Result{}
+		}
+		l.run("incr", keys)
+		if code := l.results[keys].Code; code != contract.CodeOK {
+			t.Errorf("the job ends with %v", code)
+		}
+	})
+}
