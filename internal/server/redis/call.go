@@ -253,12 +253,16 @@ func (c *call) reserve(op clientop.Op, n int64) bool {
 
 // tryReserve is reserve without the limit of one call, and does not fail the call.
 func (c *call) tryReserve(n int64) bool {
-	ok := c.session.server.memory.Grow(c.session.held.Load(), c.held.Load(), n)
-	if ok {
-		c.session.held.Add(n)
-		c.held.Add(n)
+	memory, own := c.session.server.memory, c.session.held.Load()
+	if own+n <= guaranteedBytes {
+		// One huge transaction can use up the budget of a small node for seconds. That must not fail the commands of all other clients.
+		memory.Add(n)
+	} else if !memory.Grow(own, c.held.Load(), n) {
+		return false
 	}
-	return ok
+	c.session.held.Add(n)
+	c.held.Add(n)
+	return true
 }
 
 // reserve is call.reserve for memory that the request needs.

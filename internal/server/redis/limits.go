@@ -85,6 +85,9 @@ const (
 	// jobBytes is the memory that a command for a guarded key needs beside its arguments, with a part of a goroutine.
 	jobBytes = 2 << 10
 
+	// guaranteedBytes is the memory that the commands of a connection get even if the node's budget is used up.
+	guaranteedBytes = jobBytes + 4<<10
+
 	// maxQuickJobBytes limits the memory of a command for a guarded key that an event loop applies.
 	maxQuickJobBytes = jobBytes + 8<<10
 

@@ -157,11 +157,12 @@ func TestStalledReadersLeaveMemory(t *testing.T) {
 
 // A refused command keeps no value while its error waits for the client.
 func TestRefusedCommandsKeepNoValues(t *testing.T) {
-	withPages(t, pageBytes, pageBytes/2, func(p *pages) {
+	const size = 2 * guaranteedBytes
+	withPages(t, size, size/2, func(p *pages) {
 		c := p.connect()
 		c.send("PING\r\n") // its reply blocks the sender
 		synctest.Wait()
-		c.send("GET k\r\n" + setLarge(pageBytes))
+		c.send("GET k\r\n" + setLarge(size))
 		synctest.Wait()
 		s := p.server.open.List()[0]
 		s.mu.Lock()
@@ -208,5 +209,15 @@ func TestArrivingCommandsShareMemory(t *testing.T) {
 		time.Sleep(2 * silentFor) // the time limit has ended with the command
 		c.send("PING\r\n")
 		c.want("+PONG\r\n")
+	})
+}
+
+func TestSmallCommandRunsWhenTheMemoryIsUsedUp(t *testing.T) {
+	withPages(t, 100, 0, func(p *pages) {
+		c := p.connect()
+		go func() { _, _ = io.WriteString(c, "GET k\r\n") }()
+		if line, err := c.in.ReadString('\n'); line != "$100\r\n" {
+			t.Errorf("the reply begins with %q; %v", line, err)
+		}
 	})
 }
