@@ -35,7 +35,7 @@ func TestLargeCollectionsInTransactions(t *testing.T) {
 			{"HINCRBY a n 1", "+QUEUED"},
 			{"INCR n", "+QUEUED"},
 			{"EXEC", "[:3 :2]"},
-			{`EVAL "for _, key in ipairs(KEYS) do redis.call('hlen', key) end" 5 a b c d e`, "-ERR the keys of a transaction or script can have at most 32 MiB together, apart from the two largest…"},
+			{`EVAL "for _, key in ipairs(KEYS) do redis.call('hlen', key) end" 5 a b c d e`, "-ERR the keys of a transaction or script can have at most 16 MiB together, apart from the two largest…"},
 			{"RENAME a b", "+OK"},
 		})
 		c.play([]step{{"HGET b n", `"3"`}, {"HLEN b", ":17"}, {"EXISTS a", ":0"}})

@@ -50,7 +50,7 @@ func TestValuesThatAreOnlyDeletedDoNotCount(t *testing.T) {
 		for i := range keys {
 			c.want(":1048576", "SETRANGE", "k"+strconv.Itoa(1+i), "1048575", "x")
 		}
-		c.wantWithin("at most 32 MiB together", "EVAL", eachKey(keys, "redis.call('strlen', key)"), "0")
+		c.wantWithin("at most 16 MiB together", "EVAL", eachKey(keys, "redis.call('strlen', key)"), "0")
 		c.want(":2097152", "EVAL", eachKey(keys, "(i <= 2 and redis.call('strlen', key) or 0 * redis.call('del', key))"), "0")
 		c.want(":2", "DBSIZE")
 	})

@@ -39,7 +39,7 @@ func TestUndeclaredKeysCountTowardsTheLimits(t *testing.T) {
 		for script, want := range map[string]string{
 			"return redis.call('get', ('k'):rep(3000))":                         "2048",
 			"for i = 1, 2100 do redis.call('set', ('k'):rep(2000) .. i, 1) end": "the names of the keys",
-			"for i = 1, 36 do redis.call('set', i, ('v'):rep(1e6)) end":         "at most 32 MiB together",
+			"for i = 1, 36 do redis.call('set', i, ('v'):rep(1e6)) end":         "at most 16 MiB together",
 			"for i = 1, 20001 do redis.call('del', i) end":                      "at most 20000 keys",
 		} {
 			if got := c.do("EVAL", script, "0"); !strings.HasPrefix(got, "-ERR") || !strings.Contains(got, want) {

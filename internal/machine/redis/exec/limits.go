@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// MaxValuesBytes limits the values of a transaction or script together, apart from the largest ones; see Env.LargeValues.
-	MaxValuesBytes = 32 << 20
+	// MaxValuesBytes limits the values of a transaction or script together, apart from the largest ones; see Env.LargeValues. With twice as
+	// much, a node with 256 MiB exceeds its memory when a script replaces all values.
+	MaxValuesBytes = 16 << 20
 
 	// SmallValuesBytes is that limit for ordinary keys, and for a command that can be divided.
 	SmallValuesBytes = 4 << 20

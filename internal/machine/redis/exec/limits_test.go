@@ -92,8 +92,8 @@ func TestLimitsOfTransactions(t *testing.T) {
 		sizes []int
 		want  bool
 	}{
-		{guardedEnv(), []int{large, large, large, large}, true},
-		{guardedEnv(), []int{1, large, large, large, large}, false},
+		{guardedEnv(), []int{large, large, large}, true},
+		{guardedEnv(), []int{1, large, large, large}, false},
 		{Env{Divisible: true}, []int{small, large, small, large}, true},
 		{Env{Divisible: true}, []int{1, small, large, small, large}, false},
 		{Env{Recording: new(Recording)}, []int{small, small}, true},

@@ -297,6 +297,7 @@ func (a *attempt) nextRequests() []*clientop.Request {
 	for _, i := range a.asked {
 		a.sent = append(a.sent, a.request(i, a.step(i)))
 	}
+	a.forgetSentData()
 	return a.sent
 }
 

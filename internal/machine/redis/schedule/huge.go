@@ -19,8 +19,8 @@ const (
 	// patiencePerKey is about how long a hold takes on a small, busy cluster.
 	patiencePerKey = 600 * time.Microsecond
 
-	// HugeBytes is about the memory that a huge attempt needs.
-	HugeBytes = exec.MaxValuesBytes
+	// HugeBytes is about the memory that a huge attempt needs: for the values that it reads, and for those that replace them.
+	HugeBytes = 2 * exec.MaxValuesBytes
 )
 
 // CheckKeys returns an error line if one job cannot have all these keys. It would otherwise hold them all before its commit fails.
@@ -95,4 +95,27 @@ func (q *Transaction) patience() time.Duration {
 	}
 	once := time.Duration(len(q.attempt.keys)) * patiencePerKey
 	return min(once*time.Duration(1+q.jobs[0].losses), clientop.MaxPatience).Truncate(time.Millisecond)
+}
+
+// forgetReadData frees the values that a huge attempt has read, after its jobs have run. With the new values, they would fill the heap of
+// a small node for seconds. The further steps need only their stamps and versions.
+func (a *attempt) forgetReadData() {
+	if !a.isHuge() {
+		return
+	}
+	for i := range a.values {
+		if !a.writes(i) {
+			a.values[i].Data = nil
+		}
+		a.read[i].Data = nil
+	}
+}
+
+// forgetSentData frees the new values in the latest holds of a huge attempt. No step sends a value twice.
+func (a *attempt) forgetSentData() {
+	if a.isHuge() && a.phase == holding {
+		for _, i := range a.asked {
+			a.values[i].Data = nil
+		}
+	}
 }

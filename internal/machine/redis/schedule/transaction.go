@@ -323,6 +323,7 @@ func (q *Transaction) run(clock func() core.Now, now core.Now) {
 // plan goes on after the jobs have run.
 func (q *Transaction) plan() {
 	q.orderWrites()
+	q.attempt.forgetReadData()
 	if a := &q.attempt; len(a.used) > clientop.MaxWrittenKeys && slices.ContainsFunc(a.used, a.writes) {
 		q.refuseAll(tooManyWrites())
 		return
