@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +24,25 @@ func TestHugeJobRunsAgainAfterItsTimeout(t *testing.T) {
 		l.run("incr", keys)
 		if code := l.results[keys].Code; code != contract.CodeOK {
 			t.Errorf("the job ends with %v", code)
+		}
+	})
+}
+
+// Only seconds are left to verify a missing key of a cache, so a huge attempt holds it.
+func TestHugeAttemptHoldsMissingKeys(t *testing.T) {
+	withSteps(t, func(t *testing.T, l *stepLog) {
+		l.answer = func(key string, s *clientop.GuardedStep) clientop.Result {
+			if s.Kind != clientop.ReadStep || key == "missing" {
+				return clientop.Result{}
+			}
+			found := withText("v")
+			found.Guarded.Stamp = 1
+			return found
+		}
+		keys := strings.Join(numbered("k%d", clientop.LargeTransactionKeys), " ") + " missing"
+		l.run("del", keys)
+		if code, isHeld := l.results[keys].Code, slices.Contains(l.steps[clientop.HoldStep], "missing"); code != contract.CodeOK || !isHeld {
+			t.Errorf("the job ends with %v; the missing key was held: %v", code, isHeld)
 		}
 	})
 }

@@ -173,6 +173,7 @@ func (a *attempt) chooseUsed() {
 	// written key since. If the last key were not held, a client could change a verified key, and then still find the old value there.
 	a.holdsLast = true
 	a.used, a.verified = written, read
+	a.holdMissingKeys()
 }
 
 // plan chooses the phase that follows the jobs.
@@ -362,7 +363,7 @@ func (a *attempt) request(i int, s clientop.GuardedStep) *clientop.Request {
 		// after its holds were ended, and only the last key would change.
 		q.Guarded.Until = a.until
 	}
-	if a.rereads() {
+	if a.rereads() && a.read[i].Stamp == 0 {
 		// A key that is missing both times could have existed in between. That does not matter for the keys that an attempt
 		// holds, because it holds them all at the same time.
 		q.Guarded.Until = min(a.until, a.checkBy)

@@ -119,3 +119,22 @@ func (a *attempt) forgetSentData() {
 		}
 	}
 }
+
+// holdMissingKeys makes a huge attempt hold the keys without a record that it would otherwise verify, if its receipt has space for them. In
+// a database that can be a cache, it would have to verify them within seconds of its read, and its other holds can take longer.
+func (a *attempt) holdMissingKeys() {
+	if !a.isHuge() {
+		return
+	}
+	var missing, stamped []int
+	for _, i := range a.verified {
+		if a.read[i].Stamp == 0 {
+			missing = append(missing, i)
+		} else {
+			stamped = append(stamped, i)
+		}
+	}
+	if len(missing)+len(a.used) <= clientop.MaxWrittenKeys {
+		a.used, a.verified = append(missing, a.used...), stamped
+	}
+}
