@@ -164,8 +164,8 @@ aging: ## age a cluster by 1,000 rolling restarts and 100 replaced nodes in virt
 	@$(GO) test -tags long -vet=off -count=1 -v -timeout 1h ./test/library -run '^TestVirtualAging$$' -aging.restarts 1000
 
 .PHONY: memory-check
-memory-check: ## check that nodes with 256 MiB stay below that limit while 200 clients read no replies, on an idle machine with Linux
-	@$(GO) test -tags long -vet=off -count=1 -v ./test/cluster -run '^TestStalledClientsOfSmallNode$$' -memory.tolerance=0
+memory-check: ## check that nodes with 256 MiB stay below that limit while 200 clients read no replies, and with the largest transaction, on an idle machine with Linux
+	@$(GO) test -tags long -vet=off -count=1 -v ./test/cluster -run '^Test(StalledClientsOf|LargestTransactionOn)SmallNode$$' -memory.tolerance=0
 
 .PHONY: export-check
 export-check: ## export keys and import them into another cluster, with rates and memory, on Linux: make export-check KEYS=1000000
