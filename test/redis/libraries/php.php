@@ -68,8 +68,11 @@ check([true, null], [$sample->flush(), $sample->get('a')]);
 // unpack, which takes at most 8,000 values.
 [$writer, $invalidator] = [symfonyTags($argv[3]), symfonyTags($argv[1])];
 $prices = array_map(fn (int $i) => "price$i", range(1, 9000));
-foreach ($prices as $name) {
-    $writer->saveDeferred($writer->getItem($name)->set('stale')->tag('shop'));
+foreach (array_chunk($prices, 500) as $names) {
+    foreach ($writer->getItems($names) as $item) {
+        $writer->saveDeferred($item->set('stale')->tag('shop'));
+    }
+    check(true, $writer->commit());
 }
 $writer->saveDeferred($writer->getItem('weather')->set('sunny')->tag('news'));
 check([true, 9000], [$writer->commit(), countHits($writer, $prices)]);
