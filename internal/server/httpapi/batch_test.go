@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
@@ -95,6 +97,9 @@ func TestBatch(t *testing.T) {
 		{`{"op":"delete","key":"a"}`, refused},
 		{`{"op":"delete","key":"a","overwrite":true,"ttl":"1h"}`, refused},
 		{`{"op":"get","key":"a","context":"x"}`, "invalid_request"},
+		{`{"op":"put","key":"a","value":"x","db":1}`, refused},
+		{`{"op":"get","key":"a","db":1,"latest":true}`, "invalid_request"},
+		{`{"op":"get","key":"a","db":99}`, "invalid_request"},
 		{`{"op":"append","key":"a"}`, "invalid_request"},
 	} {
 		requests, want = append(requests, c[0]), append(want, c[1])
@@ -150,6 +155,55 @@ func TestBatchTimeIsLimited(t *testing.T) {
 	})
 }
 
+// rounds is a rules.Starter that notes how many requests each call of Process finds. It answers all but those for the key "slow".
+type rounds struct {
+	queued []func()
+	sizes  []int
+}
+
+func (b *rounds) Start(ctx context.Context, q *clientop.Request, _ time.Duration, ready func()) func() clientop.Result {
+	if string(q.Key.Bytes()) == "slow" {
+		return func() clientop.Result {
+			<-ctx.Done()
+			return clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown}
+		}
+	}
+	b.queued = append(b.queued, ready)
+	return func() clientop.Result { return found(siblings("v")) }
+}
+
+func (b *rounds) Process() {
+	if len(b.queued) > 0 {
+		b.sizes = append(b.sizes, len(b.queued))
+	}
+	for _, ready := range b.queued {
+		ready()
+	}
+	b.queued = nil
+}
+
+// The requests of a batch reach the backend together. A slow key delays only its own later requests, until the client gives up.
+func TestBatchStartsRequestsTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const slowPut = `{"op":"put","key":"slow","value":"x"}`
+		requests, want := []string{slowPut, slowPut}, []string{"timeout unknown", "timeout not_written"}
+		for i := range 2 * batchWindow {
+			requests, want = append(requests, fmt.Sprintf(`{"op":"get","key":"k%d"}`, i)), append(want, "v")
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		b, w := new(rounds), httptest.NewRecorder()
+		s := newChecked(Options{Backend: &fake{}, Batches: b, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
+		s.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodPost, batchPath, strings.NewReader(batchOf(requests...))))
+		if got := outcomesOf(t, w); !slices.Equal(got, want) {
+			t.Errorf("the results are %q", got)
+		}
+		if want := []int{batchWindow - 1, batchWindow - 1, 2}; !slices.Equal(b.sizes, want) {
+			t.Errorf("the backend has got %v requests at a time, want %v", b.sizes, want)
+		}
+	})
+}
+
 func TestBatchChecksEachRight(t *testing.T) {
 	body := batchOf(`{"op":"get","key":"cart/1"}`, `{"op":"get","key":"user/1"}`, `{"op":"put","key":"cart/2","value":"x"}`,
 		`{"op":"put","key":"user/1","value":"x"}`, `{"op":"delete","key":"user/1","overwrite":true}`)
@@ -158,5 +212,23 @@ func TestBatchChecksEachRight(t *testing.T) {
 	guarded(t, &fake{result: found(siblings("v"))}).ServeHTTP(w, r)
 	if got := outcomesOf(t, w); !slices.Equal(got, []string{"v", "forbidden", "ok", "forbidden not_written", "forbidden not_written"}) {
 		t.Errorf("the results are %q", got)
+	}
+}
+
+func TestBatchReadsGuardedKeys(t *testing.T) {
+	f := &fake{result: clientop.Result{Code: contract.CodeOK, Guarded: &clientop.GuardedValue{Type: types.Value, Data: []byte("v"), Version: 7}}}
+	body := batchOf(`{"op":"get","key":"a","db":2}`, `{"op":"get","key":"a","db":1}`)
+	r, w := httptest.NewRequestWithContext(t.Context(), http.MethodPost, batchPath+"?r=1", strings.NewReader(body)), httptest.NewRecorder()
+	r.SetBasicAuth("cache", "the secret") // may read only the databases 0 and 2
+	guarded(t, f).ServeHTTP(w, r)
+	if got := outcomesOf(t, w); !slices.Equal(got, []string{"v", "forbidden"}) || !strings.Contains(w.Body.String(), `"version":"7"`) {
+		t.Errorf("the answer is %s", w.Body)
+	}
+	if database, _ := rules.DatabaseOf(2); f.asked.Op != clientop.OpGuardedGet || f.asked.Database() != database {
+		t.Errorf("the backend has got %v in %v", f.asked.Op, f.asked.Database())
+	}
+	f.result.Guarded.Type = types.Set
+	if got := outcomesOf(t, call(t, f, "POST", batchPath, batchOf(`{"op":"get","key":"a","db":0}`))); got[0] != "wrong_type" {
+		t.Errorf("the result for a set is %q", got)
 	}
 }

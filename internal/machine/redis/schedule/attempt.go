@@ -176,6 +176,7 @@ func (a *attempt) chooseUsed() {
 	// written key since. If the last key were not held, a client could change a verified key, and then still find the old value there.
 	a.holdsLast = true
 	a.used, a.verified = written, read
+	a.holdMissingKeys()
 }
 
 // plan chooses the phase that follows the jobs.
@@ -307,6 +308,7 @@ func (a *attempt) nextRequests() []*clientop.Request {
 	for _, i := range a.asked {
 		a.sent = append(a.sent, a.request(i, a.step(i)))
 	}
+	a.forgetSentData()
 	return a.sent
 }
 
@@ -371,7 +373,7 @@ func (a *attempt) request(i int, s clientop.GuardedStep) *clientop.Request {
 		// after its holds were ended, and only the last key would change.
 		q.Guarded.Until = a.until
 	}
-	if a.rereads() {
+	if a.rereads() && a.read[i].Stamp == 0 {
 		// A key that is missing both times could have existed in between. That does not matter for the keys that an attempt
 		// holds, because it holds them all at the same time.
 		q.Guarded.Until = min(a.until, a.checkBy)

@@ -19,8 +19,8 @@ const (
 	// patiencePerKey is about how long a hold takes on a small, busy cluster.
 	patiencePerKey = 600 * time.Microsecond
 
-	// HugeBytes is about the memory that a huge attempt needs.
-	HugeBytes = exec.MaxValuesBytes
+	// HugeBytes is about the memory that a huge attempt needs: for the values that it reads, and for those that replace them.
+	HugeBytes = 2 * exec.MaxValuesBytes
 )
 
 // CheckKeys returns an error line if one job cannot have all these keys. It would otherwise hold them all before its commit fails.
@@ -79,6 +79,15 @@ func (q *Transaction) noteSize(bytes int) {
 	}
 }
 
+// timeForKeys returns the time that a job with the keys of a huge attempt gets besides its timeout. It has that time between its attempts
+// too: the first one alone can take longer than the timeout.
+func (j *Job) timeForKeys() time.Duration {
+	if keys := 1 + len(j.Others); keys > clientop.LargeTransactionKeys {
+		return time.Duration(keys) * timePerKey
+	}
+	return 0
+}
+
 // patience returns clientop.GuardedStep.Patience. It grows with each loss, because other requests may have aborted the attempt.
 func (q *Transaction) patience() time.Duration {
 	if !q.IsHuge() {
@@ -86,4 +95,46 @@ func (q *Transaction) patience() time.Duration {
 	}
 	once := time.Duration(len(q.attempt.keys)) * patiencePerKey
 	return min(once*time.Duration(1+q.jobs[0].losses), clientop.MaxPatience).Truncate(time.Millisecond)
+}
+
+// forgetReadData frees the values that a huge attempt has read, after its jobs have run. With the new values, they would fill the heap of
+// a small node for seconds. The further steps need only their stamps and versions.
+func (a *attempt) forgetReadData() {
+	if !a.isHuge() {
+		return
+	}
+	for i := range a.values {
+		if !a.writes(i) {
+			a.values[i].Data = nil
+		}
+		a.read[i].Data = nil
+	}
+}
+
+// forgetSentData frees the new values in the latest holds of a huge attempt. No step sends a value twice.
+func (a *attempt) forgetSentData() {
+	if a.isHuge() && a.phase == holding {
+		for _, i := range a.asked {
+			a.values[i].Data = nil
+		}
+	}
+}
+
+// holdMissingKeys makes a huge attempt hold the keys without a record that it would otherwise verify, if its receipt has space for them. In
+// a database that can be a cache, it would have to verify them within seconds of its read, and its other holds can take longer.
+func (a *attempt) holdMissingKeys() {
+	if !a.isHuge() {
+		return
+	}
+	var missing, stamped []int
+	for _, i := range a.verified {
+		if a.read[i].Stamp == 0 {
+			missing = append(missing, i)
+		} else {
+			stamped = append(stamped, i)
+		}
+	}
+	if len(missing)+len(a.used) <= clientop.MaxWrittenKeys {
+		a.used, a.verified = append(missing, a.used...), stamped
+	}
 }
