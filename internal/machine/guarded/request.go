@@ -106,7 +106,8 @@ type ownAnswer struct {
 
 // Submit takes a client's request: it begins, waits or is refused.
 func (m *Machine) Submit(now core.Now, q *clientop.Request, out *core.Out) {
-	invariant.Require(q.Guarded.Write.Value.Omitted == 0, "no value is written without its data")
+	w := &q.Guarded.Write
+	invariant.Require(w.Value.Omitted == 0 || w.If == clientop.IfVersion, "a write without its data names the version that has it")
 	switch {
 	case m.view.ReadLayout() == nil:
 		m.finish(q, clientop.NotExecuted(contract.CodeNotReady), out)

@@ -76,6 +76,8 @@ type Command struct {
 	Peeks bool
 	// HeadOnly says that the command works on values without their data, because it only peeks or deletes.
 	HeadOnly bool
+	// KeepsData says that the command only changes the expiry, so its write can leave the data out too.
+	KeepsData bool
 	// ShowsTTL says that the reply may depend on the time until the value expires.
 	ShowsTTL bool
 	// If says when the command can be written without a read: if this condition holds and the command writes, its effect

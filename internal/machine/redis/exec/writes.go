@@ -29,7 +29,8 @@ func commandFor(name []byte, w syntax.Write) Command {
 		return k.result(v, reply)
 	}
 	c := Command{Key: name, Apply: apply, If: conditionOf(w), HeadOnly: w.Kind == syntax.DeleteEach}
-	if changesCollection(w) || w.Kind == syntax.Expire || w.Kind == syntax.Persist {
+	c.KeepsData = w.Kind == syntax.Expire || w.Kind == syntax.Persist
+	if changesCollection(w) || c.KeepsData {
 		c.Names = types.NoNames()
 	}
 	return c

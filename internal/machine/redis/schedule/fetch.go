@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // The first read of a key gets a small value, or only the size of a large one. The jobs may not need its data at all. Otherwise a second
@@ -26,6 +27,11 @@ const (
 
 func needsData(j *Job) bool { return !j.HeadOnly }
 
+// needsData is like the function of that name. A plain write can also keep the data that its version has.
+func (q *KeyQueue) needsData(j *Job) bool {
+	return needsData(j) && (!j.KeepsData || q.limits.AgreedFormat() < core.FormatKeptData)
+}
+
 // onlyPeeks reports whether the sizes of the job's values do not matter. They do for a delete, because each hold stores its value again.
 func (j *Job) onlyPeeks() bool { return j.HeadOnly && j.ReadOnly }
 
@@ -33,7 +39,7 @@ func (j *Job) onlyPeeks() bool { return j.HeadOnly && j.ReadOnly }
 func (q *KeyQueue) chooseFetch(read *clientop.Request) {
 	read.Options.ForWrite = slices.ContainsFunc(q.jobs, func(j *Job) bool { return !j.ReadOnly })
 	switch {
-	case !slices.ContainsFunc(q.jobs, needsData):
+	case !slices.ContainsFunc(q.jobs, q.needsData):
 		read.Options.Fetch = clientop.FetchHead
 	case q.expected > 0:
 		read.ExpectedBytes = q.expected
@@ -48,12 +54,12 @@ func (q *KeyQueue) chooseFetch(read *clientop.Request) {
 
 // mayFetch reports whether the next read may have to wait for memory.
 func (q *KeyQueue) mayFetch() bool {
-	return q.known != nil && q.known.Omitted > 0 && slices.ContainsFunc(q.jobs, needsData)
+	return q.known != nil && q.known.Omitted > 0 && slices.ContainsFunc(q.jobs, q.needsData)
 }
 
 // forgetIfOmitted forgets a value whose data the first job needs and lacks.
 func (q *KeyQueue) forgetIfOmitted() {
-	if q.known.Omitted > 0 && needsData(q.jobs[0]) {
+	if q.known.Omitted > 0 && q.needsData(q.jobs[0]) {
 		q.Forget()
 	}
 }

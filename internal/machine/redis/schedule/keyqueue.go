@@ -121,7 +121,7 @@ func (q *KeyQueue) apply(clock func() core.Now, began core.Now, start clientop.G
 	blind := condition == clientop.Always || condition == clientop.IfExists
 	for _, j := range q.sharing() {
 		needsStored := j.Versioned && !exec.Same(start, v) || j.Branches && blind // a script needs the time of the key
-		lacksData := v.Omitted > 0 && !j.HeadOnly
+		lacksData := v.Omitted > 0 && q.needsData(j)
 		// A guess may lack the latest write of a missing key. The renewal of a WATCH would then overlook that write.
 		lacksRead := j.Versioned && !v.Exists() && applied >= q.fresh
 		if applied > 0 && (needsStored || lacksRead || lacksData || clock().Mono-began.Mono > maxApplyTime+q.extraTime/extraApplyShare) {

@@ -193,3 +193,21 @@ func TestTimeoutsNameTheirCause(t *testing.T) {
 		}
 	}
 }
+
+func TestChangeOfTheExpiryNeedsNoData(t *testing.T) {
+	d := newDriver()
+	d.limits.Agreed = func() core.Format { return core.FormatKeptData }
+	d.add("expire k 60")
+	if read := d.next(); read.Options.Fetch != clientop.FetchHead {
+		t.Errorf("the read fetches %v", read.Options.Fetch)
+	}
+	d.finish(0, contract.CodeOK, clientop.GuardedValue{Type: types.Value, Version: 7, Data: []byte("v"), Omitted: 99})
+	d.add("get k")
+	if w := d.next().Guarded.Write; w.If != clientop.IfVersion || w.Version != 7 || w.Value.Omitted != 99 || w.Value.TTL != time.Minute {
+		t.Errorf("the write is %+v", w)
+	}
+	d.finish(0, contract.CodeOK, clientop.GuardedValue{Version: 8})
+	if read := d.next(); len(d.results) != 1 || read.Op != clientop.OpGuardedGet || read.Options.Fetch == clientop.FetchHead {
+		t.Errorf("after %d results, the next request is %+v", len(d.results), read)
+	}
+}
