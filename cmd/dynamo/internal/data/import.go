@@ -34,7 +34,7 @@ JSON Lines as dynamo export writes them, with one key per line:
   siblings   concurrent values, each with its own ttl, expires and timestamp;
              in a key with several types, one may have members, and one fields
   members    a set
-  fields     a map, which is a hash in Redis; with db, a small one keeps its order
+  fields     a map, or a Redis hash; with db, a small one keeps its order
   scores     a Redis sorted set, such as {"ann":1.5,"bob":"inf"}; needs db
   ttl        the time to live, counted from the import: 1800, 30m or 00:30:00
   expires    when the key expires, as a date or in Unix seconds or milliseconds
