@@ -46,7 +46,7 @@ type Pipelines struct {
 	scheduler *Scheduler
 	userOf    func(database kvstore.Database, key string) (clientop.Connection, bool)
 	hotUntil  map[name]time.Duration // Mono
-	busy      int                    // the pipelines that had at least minSaved waiting jobs when their latest group began
+	busy      int                    // the pipelines that had several waiting jobs when their latest group began
 	window    int
 }
 
@@ -97,7 +97,7 @@ type blockPlanner struct {
 
 // noteBacklog notes how many jobs wait in the Pipeline.
 func (p *blockPlanner) noteBacklog(jobs int) {
-	isBusy := jobs >= minSaved
+	isBusy := jobs > 1
 	switch {
 	case isBusy && !p.isBusy:
 		p.node.busy++
