@@ -8,14 +8,14 @@ import (
 	"testing"
 )
 
-// TestGeneratedCommands sends random commands for sorted sets and for several keys, and scripts with the library struct, to a node and to Redis. Their
+// TestGeneratedCommands sends random commands for sorted sets, hashes and several keys, and scripts with the library struct, to a node and to Redis. Their
 // replies must have the same bytes. Even seeds use RESP2, and the others RESP3.
 func TestGeneratedCommands(t *testing.T) {
 	const seeds, commandsPerSeed = 400, 100
 	g := readGrammar(t, "testdata/commands.grammar")
 	ours, theirs := dial(t, "tcp", startCluster(t)), dial(t, "unix", startRedis(t))
 	for seed, differing := uint64(0), 0; seed < seeds && differing < maxShown; seed++ {
-		commands, random := [][]string{{"HELLO", fmt.Sprint(2 + seed%2)}, {"DEL", "z", "lex", "y", "w", "s", "t", "h", "to"}}, rand.New(rand.NewPCG(seed, 0))
+		commands, random := [][]string{{"HELLO", fmt.Sprint(2 + seed%2)}, {"DEL", "z", "lex", "y", "w", "s", "t", "h", "to", "ordered", "copy"}}, rand.New(rand.NewPCG(seed, 0))
 		for range commandsPerSeed {
 			var command strings.Builder
 			g.generate(&command, random, "command", 0)

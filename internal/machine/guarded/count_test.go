@@ -42,16 +42,16 @@ func (c *cluster) wantCount(nodes, want string) {
 }
 
 // newCountingCluster returns a cluster whose owners have built their indexes.
-func newCountingCluster(t *testing.T, owners string) *cluster {
+func newCountingCluster(t *testing.T) *cluster {
 	t.Helper()
-	c := newCluster(t, owners)
+	c := newCluster(t, "abc")
 	c.run(names, time.Second)
 	return c
 }
 
 // The owners a and b have each missed another write, so both have one of the two keys.
 func countWithoutHashes(t *testing.T) string {
-	c := newCountingCluster(t, "abc")
+	c := newCountingCluster(t)
 	c.at("x").set("ac", value("1"))
 	c.at("y").set("bc", value("1"))
 	return c.mustCount("ab", "2 listed")
@@ -59,7 +59,7 @@ func countWithoutHashes(t *testing.T) string {
 
 // A transaction has created two keys, and has installed only the last one.
 func countDespiteHolds(t *testing.T) string {
-	c := newCountingCluster(t, "abc")
+	c := newCountingCluster(t)
 	c.begin(incrementBoth).before(clientop.InstallStep)
 	c.restart("a")
 	return c.mustCount("bca", "2 listed")
@@ -67,7 +67,7 @@ func countDespiteHolds(t *testing.T) string {
 
 // The owners a and b leave. The key is deleted and erased, and they return with their old records.
 func countVoidRecords(t *testing.T) string {
-	c := newCountingCluster(t, "abc")
+	c := newCountingCluster(t)
 	c.set("abc", value("1"))
 	c.move("cde", names)
 	c.set("cde", clientop.GuardedValue{})
@@ -77,7 +77,7 @@ func countVoidRecords(t *testing.T) string {
 }
 
 func TestCountReadsNoRecords(t *testing.T) {
-	c := newCountingCluster(t, "abc")
+	c := newCountingCluster(t)
 	for i := range 50 {
 		c.at(fmt.Sprint(i)).set("abc", value("1"))
 	}
@@ -97,7 +97,7 @@ func TestCountReadsNoRecords(t *testing.T) {
 
 // After a restart, the owners count their records again, in several steps. Clients write meanwhile.
 func TestCountsReturnAfterARestart(t *testing.T) {
-	c := newCountingCluster(t, "abc")
+	c := newCountingCluster(t)
 	keys := 3 * buildKeys
 	for i := range keys {
 		c.at(fmt.Sprint(i)).set("abc", value("1"))
@@ -121,7 +121,7 @@ func TestCountsReturnAfterARestart(t *testing.T) {
 }
 
 func TestCountIncludesAnExpiredKeyForAWhile(t *testing.T) {
-	c := newCountingCluster(t, "abc")
+	c := newCountingCluster(t)
 	c.setLasting(time.Second)
 	c.wantCount("abc", "1 counted")
 	c.run("abc", time.Minute)
@@ -129,14 +129,14 @@ func TestCountIncludesAnExpiredKeyForAWhile(t *testing.T) {
 }
 
 func TestCountsWaitForTheAgreement(t *testing.T) {
-	c := newCountingCluster(t, "abc")
+	c := newCountingCluster(t)
 	c.set("abc", value("1"))
 	c.setView("a", func(v *core.View) { v.Agreed = core.FormatKeyCounts - 1 })
 	c.wantCount("abc", "1 listed")
 }
 
 func TestCountNeedsAMajority(t *testing.T) {
-	c := newCountingCluster(t, "abc")
+	c := newCountingCluster(t)
 	c.judge("a", "bc", core.Dead)
 	c.wantCount("a", "no_majority")
 }

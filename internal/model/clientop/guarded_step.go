@@ -23,9 +23,10 @@ const (
 	// MaxStepBytes limits the value that a step reads without AnySize.
 	MaxStepBytes = 4 << 20
 
-	// MaxReceiptBytes limits one receipt, so that a state fits into core.MaxGuardedStateBytes. SharedReceiptBytes limits several
-	// receipts of a key together, and any receipt before core.FormatManyKeys.
-	MaxReceiptBytes    = 4 << 20
+	// MaxReceiptBytes limits one receipt, so that a state fits into core.MaxGuardedStateBytes.
+	MaxReceiptBytes = 4 << 20
+
+	// SharedReceiptBytes limits several receipts of a key together, and any receipt before core.FormatManyKeys.
 	SharedReceiptBytes = 512 << 10
 
 	// MaxPatience limits GuardedStep.Patience.

@@ -66,7 +66,7 @@ func (b *batchRun) start(indexes []int, ended chan<- int) *batchFlight {
 	c := b.requests[i]
 	c.beginTTL()
 	f := &batchFlight{execution: b.beginExecution(b.w, b.r, c), later: indexes[1:]}
-	f.wait = b.Batches.Start(c.contextIn(b.r), &c.Request, f.timeout, func() { ended <- i })
+	f.wait = b.Batches.Start(c.contextIn(b.r.Context()), &c.Request, f.timeout, func() { ended <- i })
 	return f
 }
 

@@ -23,15 +23,15 @@ type execution struct {
 // do executes a request, and traces and logs it if that is enabled.
 func (s *Server) do(w http.ResponseWriter, r *http.Request, c *keyRequest) clientop.Result {
 	e := s.beginExecution(w, r, c)
-	return s.endExecution(w, r, c, &e, s.Backend.Do(c.contextIn(r), &c.Request, e.timeout))
+	return s.endExecution(w, r, c, &e, s.Backend.Do(c.contextIn(r.Context()), &c.Request, e.timeout))
 }
 
-// contextIn returns the context with which the backend executes a request of r.
-func (c *keyRequest) contextIn(r *http.Request) context.Context {
+// contextIn returns the context with which the backend executes the request. It is derived from that of the HTTP request.
+func (c *keyRequest) contextIn(ctx context.Context) context.Context {
 	if c.attempt.limited != nil {
 		return c.attempt.limited
 	}
-	return r.Context()
+	return ctx
 }
 
 // beginExecution is called before the backend gets a request.

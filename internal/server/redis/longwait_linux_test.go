@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/net/poll"
@@ -36,7 +35,7 @@ func closeDuringPipeline(t *testing.T, end func(*net.TCPConn) error) (*stepper, 
 	}
 	b := &stepper{t: t, conn: here, replies: bufio.NewReader(here), waiting: make(chan *clientop.Request, 2)}
 	b.server = New(Options{
-		Backend: b, Runner: runner.New(runner.Options{Backend: b, Limits: schedule.Limits{Timeout: time.Hour, MaxBytes: 100}}),
+		Backend: b, Runner: runner.New(runner.Options{Backend: b, Timeout: time.Hour, MaxBytes: 100}),
 		Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler), Limits: rules.Limits{MaxValueBytes: 100, Timeout: time.Nanosecond},
 	})
 	t.Cleanup(b.server.broker.Close)

@@ -11,7 +11,7 @@ import (
 
 // Pipeline runs the schedule.Pipeline of one connection. It is safe for concurrent use.
 type Pipeline struct {
-	runner      *Runner
+	runner   *Runner
 	mustWait func() bool
 
 	mu      sync.Mutex // is locked before Runner.mu

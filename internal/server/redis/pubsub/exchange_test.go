@@ -148,8 +148,9 @@ func (c *testCluster) subscribe(name id.Node, channel string) time.Duration {
 	return c.now - began
 }
 
-func (c *testCluster) wantReceivers(t *testing.T, name id.Node, channel string, want int) {
+func (c *testCluster) wantReceivers(t *testing.T, name id.Node, want int) {
 	t.Helper()
+	const channel = "news"
 	if got := c.nodes[name].census.receivers([]byte(channel)); got != want {
 		t.Errorf("at %v, %s counts %d receivers of %s; want %d", c.now, name, got, channel, want)
 	}
@@ -214,8 +215,8 @@ func TestConfirmationFollowsThePeersCounts(t *testing.T) {
 		if waited := c.subscribe("a", "news"); waited > 5*testTick {
 			t.Errorf("the subscriber has waited for %v", waited)
 		}
-		c.wantReceivers(t, "b", "news", i+1)
-		c.wantReceivers(t, "c", "news", i+1)
+		c.wantReceivers(t, "b", i+1)
+		c.wantReceivers(t, "c", i+1)
 	}
 }
 
@@ -234,7 +235,7 @@ func TestOnlyOneSubscriberWaitsForASlowPeer(t *testing.T) {
 	c.delays = withoutFaults
 	c.run(3 * time.Second)
 	c.subscribe("a", "news")
-	c.wantReceivers(t, "b", "news", 7)
+	c.wantReceivers(t, "b", 7)
 }
 
 func TestNobodyWaitsForFarOrDeadPeers(t *testing.T) {
@@ -253,10 +254,10 @@ func TestSubscribersOfASilentPeerExpire(t *testing.T) {
 	c.run(time.Minute)
 	c.isolate("a")
 	c.run(copyLifetime - 2*repeatEvery)
-	c.wantReceivers(t, "b", "news", 1)
+	c.wantReceivers(t, "b", 1)
 	c.run(3 * repeatEvery)
-	c.wantReceivers(t, "b", "news", 0)
-	c.wantReceivers(t, "a", "news", 1)
+	c.wantReceivers(t, "b", 0)
+	c.wantReceivers(t, "a", 1)
 	c.run(time.Minute)
 	c.delays = withoutFaults
 	c.run(repeatEvery + 5*testTick)
@@ -273,7 +274,7 @@ func TestOwnPauseKeepsTheCopies(t *testing.T) {
 	c.delays = withoutFaults
 	for range 2 * copyLifetime / testTick {
 		c.run(testTick)
-		c.wantReceivers(t, "b", "news", 1)
+		c.wantReceivers(t, "b", 1)
 	}
 }
 
@@ -283,10 +284,10 @@ func TestRestartNeedsNoHeartbeat(t *testing.T) {
 	c.subscribe("b", "news")
 	c.restart("b")
 	c.run(6 * testTick)
-	c.wantReceivers(t, "a", "news", 1)
-	c.wantReceivers(t, "b", "news", 1)
+	c.wantReceivers(t, "a", 1)
+	c.wantReceivers(t, "b", 1)
 	c.nodes["b"].setPeers(nil) // the other node has stopped
-	c.wantReceivers(t, "b", "news", 0)
+	c.wantReceivers(t, "b", 0)
 }
 
 func TestOnlyChangesAreSent(t *testing.T) {
