@@ -85,7 +85,7 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) {
 		requests: make([]*keyRequest, n), results: make([]batchResultJSON, n), releases: make([]func(), n),
 	}
 	defer b.release()
-	b.run(b.accept(r.Context(), in.Requests, p))
+	b.run(r.Context(), b.accept(r.Context(), in.Requests, p))
 	s.writeJSON(answerByProgress(w, b.bytes), http.StatusOK, batchResultsJSON{b.results})
 }
 

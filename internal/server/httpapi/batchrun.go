@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
@@ -18,7 +19,7 @@ type batchFlight struct {
 }
 
 // run executes the requests with these indexes. Those in one list run in order.
-func (b *batchRun) run(waiting [][]int) {
+func (b *batchRun) run(ctx context.Context, waiting [][]int) {
 	inFlight := make(map[int]*batchFlight, min(len(waiting), batchWindow)) // by index
 	ended := make(chan int, len(b.requests))                               // so that the backend never blocks
 	end := func(i int) {
@@ -31,7 +32,7 @@ func (b *batchRun) run(waiting [][]int) {
 	}
 	for {
 		for ; len(waiting) > 0 && len(inFlight) < batchWindow; waiting = waiting[1:] {
-			if f := b.start(waiting[0], ended); f != nil {
+			if f := b.start(ctx, waiting[0], ended); f != nil {
 				inFlight[waiting[0][0]] = f
 			}
 		}
@@ -45,7 +46,7 @@ func (b *batchRun) run(waiting [][]int) {
 			for len(ended) > 0 { // the requests that take the places of these can then start together
 				end(<-ended)
 			}
-		case <-b.r.Context().Done(): // the waits return at once, and no further request starts
+		case <-ctx.Done(): // the waits return at once, and no further request starts
 			for i := range inFlight {
 				end(i)
 			}
@@ -55,8 +56,8 @@ func (b *batchRun) run(waiting [][]int) {
 
 // start starts the first of some requests for one key, and sends its index to ended when it has ended. If the batch may not start any
 // more requests, start fails them all, and returns nil.
-func (b *batchRun) start(indexes []int, ended chan<- int) *batchFlight {
-	if code := b.mayStart(); code != contract.CodeOK {
+func (b *batchRun) start(ctx context.Context, indexes []int, ended chan<- int) *batchFlight {
+	if code := b.mayStart(ctx); code != contract.CodeOK {
 		for _, i := range indexes {
 			b.setResult(i, clientop.NotExecuted(code))
 		}
@@ -66,16 +67,16 @@ func (b *batchRun) start(indexes []int, ended chan<- int) *batchFlight {
 	c := b.requests[i]
 	c.beginTTL()
 	f := &batchFlight{execution: b.beginExecution(b.w, b.r, c), later: indexes[1:]}
-	f.wait = b.Batches.Start(c.contextIn(b.r.Context()), &c.Request, f.timeout, func() { ended <- i })
+	f.wait = b.Batches.Start(c.contextIn(ctx), &c.Request, f.timeout, func() { ended <- i })
 	return f
 }
 
 // mayStart returns CodeOK, or the reason why the batch starts no further request.
-func (b *batchRun) mayStart() contract.Code {
+func (b *batchRun) mayStart(ctx context.Context) contract.Code {
 	switch {
 	case b.stopped.Load():
 		return contract.CodeStopped
-	case time.Now().After(b.until) || b.r.Context().Err() != nil:
+	case time.Now().After(b.until) || ctx.Err() != nil:
 		return contract.CodeTimeout
 	}
 	return contract.CodeOK
