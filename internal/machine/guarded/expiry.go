@@ -11,8 +11,8 @@ import (
 // first try guesses the value. Without a guess it names the version 0, so it fails, and the answer has the version.
 // No message contains the data; see keptdata.go.
 
-// maxExpiryTries limits these tries. A write that has lost twice gets a turn, so it rarely needs more than four.
-const maxExpiryTries = 16
+// maxExpiryTries limits these tries. The write with the most losses gets a turn, so each competing writer can cost one try.
+const maxExpiryTries = 256
 
 // beginExpiry prepares the first try, and reserves the serials of the others.
 func (r *request) beginExpiry(now core.Now, out *core.Out) {

@@ -120,7 +120,7 @@ func refusalCases() map[string][]string {
 		"MULTI; HSET g a " + half + "; HSET g b " + half + "; EXEC":             {""},
 		"EVAL redis.pcall('setrange','r',2e7,1) 1 r; lua setrange r 20000000 1": {noScripts, "SETRANGE needs_guarded_keys", "SETRANGE too_large"},
 
-		"EVAL return 2100" + strings.ReplaceAll(numbers(2100), " ", " "+half[:2000]): {noScripts, "", "EVAL limit"},
+		"EVAL return 2100" + strings.ReplaceAll(numbers(2100), " ", " "+half[:2000]): {noScripts, "EVAL limit"},
 		"MULTI; " + strings.Repeat("PUBLISH c "+half[:200<<10]+"; ", 21) + "EXEC":    {"PUBLISH limit"},
 	}
 }
