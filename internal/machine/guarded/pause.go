@@ -11,7 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// An attempt that only reads needs two reads of all its keys between which none has changed. With many keys, that rarely happens by
+// An attempt that only reads succeeds only if none of its keys changes while it reads them. With many keys, that rarely happens by
 // chance. So after a failure, its reads ask the proposers to hold back new writes until it has ended. Unlike a reservation, such a pause
 // costs no round, and readers do not wait for each other. Safety does not depend on it.
 

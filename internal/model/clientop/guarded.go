@@ -44,8 +44,8 @@ type GuardedValue struct {
 	Stamp uint64
 	// Time is the highest TIME of the scripts that have written the value, in Unix nanoseconds, or 0. A write can only raise it.
 	Time int64
-	// Omitted counts the bytes that Data lacks at its end. It is set in the result of a get that allows it; see Fetch. Between nodes
-	// with core.FormatKeptData, it is also set in a write that keeps the data of its core.Propose.ReplacedVersion.
+	// Omitted counts the bytes that Data lacks at its end. It is set in the result of a get that allows it; see Fetch.
+	// From core.FormatKeptData, it is also set in a write that keeps the data of its core.Propose.ReplacedVersion.
 	Omitted int
 }
 

@@ -78,7 +78,7 @@ type Result struct {
 	// Guarded is the result of OpGuardedGet and OpGuardedWrite, and GuardedPage that of OpGuardedList.
 	Guarded     *GuardedValue
 	GuardedPage *GuardedPage
-	// UnchangedFor, unless it is 0, says that a guarded key has had the value of a read from so long before Request.Arrived until after it.
+	// UnchangedFor is for how long before Request.Arrived a guarded key already had the value that a read has found; 0: not known.
 	// It does not travel between nodes.
 	UnchangedFor time.Duration
 	// Measured is for operators. The shell completes it from Request.Timing.

@@ -52,7 +52,7 @@ type attempt struct {
 	// checkBy is the same for a cache, whose records are erased sooner.
 	checkBy time.Duration
 
-	// These are Monos of the node. Each key has had the value that was read from at most unchangedSince until at least firstReadAt.
+	// No key has changed between unchangedSince and its read. firstReadAt is when the first read began. Both are Monos of the node.
 	unchangedSince, firstReadAt time.Duration
 
 	phase     phase

@@ -47,7 +47,7 @@ type Pipelines struct {
 	userOf    func(database kvstore.Database, key string) (clientop.Connection, bool)
 	hotUntil  map[name]time.Duration // Mono
 	busy      int                    // the pipelines that had several waiting jobs when their latest group began
-	window    int
+	window    int                    // the number of groups that all blocks with writes may replace together
 }
 
 // NewPipelines returns the Pipelines of a node. userOf returns the connection of the latest job in the KeyQueue of a key, if it has one.
@@ -137,7 +137,7 @@ func (p *blockPlanner) next(now time.Duration, waiting []*Job) *block {
 		p.blocked--
 		return nil
 	}
-	if p.isBusy && p.node.busy <= maxBusyPipelines {
+	if p.node.busy <= maxBusyPipelines {
 		if b := p.collect(now, waiting, minSaved, min(p.limit, p.node.share())); b != nil {
 			return b
 		}

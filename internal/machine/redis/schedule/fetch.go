@@ -27,7 +27,7 @@ const (
 
 func needsData(j *Job) bool { return !j.HeadOnly }
 
-// needsData is like the function of that name. A plain write can also keep the data that its version has.
+// needsData reports whether a job needs the data of the value. From core.FormatKeptData, a change of the expiry does not.
 func (q *KeyQueue) needsData(j *Job) bool {
 	return needsData(j) && (!j.KeepsData || q.limits.AgreedFormat() < core.FormatKeptData)
 }
