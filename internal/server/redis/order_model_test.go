@@ -21,6 +21,7 @@ import (
 type faultyStore struct {
 	*stepper
 	faultPercent int
+	overloaded   map[string]*sync.Once // the first request for each of these keys is refused
 
 	mu      sync.Mutex
 	random  *rand.Rand
@@ -45,6 +46,13 @@ func (s *faultyStore) draw(n int) int {
 
 func (s *faultyStore) do(q *clientop.Request, _ time.Duration) clientop.Result {
 	time.Sleep(time.Duration(1 + s.draw(int(5*time.Millisecond))))
+	isRefused := false
+	if once := s.overloaded[q.Key.String()]; once != nil {
+		once.Do(func() { isRefused = true })
+	}
+	if isRefused {
+		return clientop.NotExecuted(contract.CodeOverloaded)
+	}
 	if s.draw(100) >= s.faultPercent {
 		return s.execute(q, false)
 	}
@@ -299,4 +307,16 @@ func TestSameKeysShareOneWrite(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Both scripts wait for the overloaded key, and the transaction between them returns to its pipeline.
+func TestScriptDoesNotOvertakeACommandThatHasReturned(t *testing.T) {
+	withStepper(t, func(b *stepper) {
+		operations := []operation{
+			{"EVAL", []string{"a", "b", "found"}, "0,", 1}, {"MULTI", []string{"a", "b"}, "1,", 0}, {"EVAL", []string{"a", "b", "found"}, "2,", 1},
+		}
+		store := newFaultyStore(b, 0, 0)
+		store.overloaded = map[string]*sync.Once{"found": {}}
+		store.compare(operations, store.play(operations, 0), map[string]int{})
+	})
 }

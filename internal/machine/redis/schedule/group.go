@@ -29,24 +29,38 @@ func (p *Pipeline) newGroup(lanes []*lane, jobs []*Job) *group {
 	g.hasScripts = slices.ContainsFunc(jobs, func(j *Job) bool { return j.Branches })
 	for i, j := range jobs {
 		j.place.group, j.place.position = g, i
+		j.place.mustRepeat = false
 	}
 	return g
 }
 
-// followsDelayed reports whether an earlier job of the job's group must run again. The job then returns to its Pipeline.
-func (j *Job) followsDelayed() bool {
-	g := j.place.group
-	return g != nil && g.firstDelayed < j.place.position
+// yieldIfFollowing reports whether an earlier job of the job's group must run again. The job then gets a reply with which it returns to
+// its Pipeline.
+func (j *Job) yieldIfFollowing() bool {
+	if g := j.place.group; g == nil || g.firstDelayed >= j.place.position {
+		return false
+	}
+	j.reply = exec.Unread(nil)
+	j.noteRun(true)
+	return true
 }
 
 // noteRun notes whether the job must run again, outside of its present request or attempt.
 func (j *Job) noteRun(isDelayed bool) {
-	switch g := j.place.group; {
-	case g == nil || !g.hasScripts:
+	g := j.place.group
+	if g == nil || !g.hasScripts {
+		return
+	}
+	j.place.mustRepeat = isDelayed
+	switch {
 	case isDelayed:
 		g.firstDelayed = min(g.firstDelayed, j.place.position)
 	case g.firstDelayed == j.place.position:
+		// Later jobs may have returned to the Pipeline while this one was waiting for a stalled key.
 		g.firstDelayed = math.MaxInt
+		if i := slices.IndexFunc(g.jobs[j.place.position:], func(later *Job) bool { return later.place.mustRepeat }); i >= 0 {
+			g.firstDelayed = j.place.position + i
+		}
 	}
 }
 

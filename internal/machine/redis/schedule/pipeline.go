@@ -72,6 +72,8 @@ type place struct {
 	left     []*Job // that must run in its place, after its run has ended
 	ended    bool
 	delayed  bool // see Job.WasDelayed
+
+	mustRepeat bool // its latest run in that group does not count; see Job.noteRun
 }
 
 // New returns an empty Pipeline. Job.End calls jobEnded for each job that Next has returned.

@@ -14,8 +14,7 @@ type spareValues struct {
 
 // apply applies a job, and sets its reply.
 func (s *spareValues) apply(j *Job, before clientop.GuardedValue, env exec.Env) (after clientop.GuardedValue) {
-	if j.followsDelayed() {
-		j.reply = exec.Unread(nil)
+	if j.yieldIfFollowing() {
 		return before
 	}
 	if j.Quick { // a script would write into the buffer from which it reads

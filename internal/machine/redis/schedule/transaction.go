@@ -357,8 +357,7 @@ const (
 // runJob runs a job on its own keys alone. The keys of other jobs must not count for its limits, nor for the TIME of its scripts.
 func (q *Transaction) runJob(j *Job, env exec.Env) runOutcome {
 	j.needs = needs{space: !j.ReadOnly} // each hold needs space
-	if j.followsDelayed() {
-		j.reply = exec.Unread(nil)
+	if j.yieldIfFollowing() {
 		return replied
 	}
 	env.Previews, env.Divisible = true, j.Divide != nil

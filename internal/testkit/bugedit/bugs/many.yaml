@@ -105,5 +105,5 @@
   mistake: The scripts of a pipeline go on behind one that must run again.
   search: {plans: disruptions, seeds: 60, checkers: [pipeline], first: [5]}
   edits:
-    - in: machine/redis/schedule.Job.followsDelayed
+    - in: machine/redis/schedule.Job.yieldIfFollowing
       start: return false
