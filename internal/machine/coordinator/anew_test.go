@@ -113,6 +113,22 @@ func TestForwardBecomesAWriteOfTheNewOwner(t *testing.T) {
 	}
 }
 
+// An owner of the old layout finds no quorum there, and answers when the next layout has taken over.
+func TestForwardWithoutAQuorumGoesToTheNewOwners(t *testing.T) {
+	b := newBench(t, "f", 6)
+	r, gone, next := b.strictPut("e")
+	b.prefer(gone)
+	b.submit(r)
+	first := b.take(gone)
+	b.move(core.PhaseDone, next)
+	b.prefer("e")
+	b.answer(first, &core.Forwarded{Result: clientop.NotExecuted(contract.CodeQuorum)})
+	b.answer(b.take("e"), &core.Forwarded{Result: clientop.Result{Code: contract.CodeOK, Outcome: clientop.Written}})
+	if got := b.result(); got.Outcome != clientop.Written {
+		t.Errorf("%+v", got)
+	}
+}
+
 // The only owner in the old layout does not answer. The owner in the next layout gets the write.
 // If it refuses the write, the outcome is unknown, because of the first owner.
 func TestUnansweredForwardGoesToTheNewOwner(t *testing.T) {

@@ -287,6 +287,9 @@ func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.O
 			r.refusals.overloaded = true
 			return then(settle)
 		}
+		if result.Code == contract.CodeQuorum && r.c.view.ReadLayout().Name() != f.layout { // the new owners may have a quorum
+			return then(settle)
+		}
 		if result.Code == contract.CodeNotFound && len(r.forwards.executors) > 0 { // a late answer: another node is executing the write
 			return then(settle)
 		}
