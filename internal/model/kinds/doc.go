@@ -8,6 +8,8 @@
 //	Set         types.Set     the byte 1, and fields with empty values; see fields.go
 //	Hash        types.Map     the byte 1, and fields; or the byte 3, and fields in the order of their insertion; see order.go
 //	SortedSet   types.Map     the byte 2, and members with their scores; see members.go
+//	List        types.Map     the byte 4, and elements; see list.go
+//	Stream      types.Map     the byte 5, and ordered rows with its entries and groups; see rows.go and stream.go
 //
 // Code that treats the kinds differently uses a switch without a default, so that the linter names it when a kind is added.
 //

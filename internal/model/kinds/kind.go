@@ -12,6 +12,8 @@ const (
 	Set
 	Hash
 	SortedSet
+	List
+	Stream
 
 	// MaxKind is the highest Kind, for tests that must cover all kinds. It must stay last.
 	MaxKind Kind = iota - 1
@@ -22,12 +24,21 @@ const (
 	fieldsFormat   = 1 // a set or hash, sorted by name
 	membersFormat  = 2 // a sorted set
 	insertedFormat = 3 // a small hash in another order
+	listFormat     = 4
+	streamFormat   = 5
 )
 
 // KindOf returns the kind of a guarded value with a stored type. It needs only the first byte of the data.
 func KindOf(typ types.Type, data []byte) Kind {
-	if typ == types.Map && len(data) > 0 && data[0] == membersFormat {
-		return SortedSet
+	if typ == types.Map && len(data) > 0 {
+		switch data[0] {
+		case membersFormat:
+			return SortedSet
+		case listFormat:
+			return List
+		case streamFormat:
+			return Stream
+		}
 	}
 	// A map with the first byte of a newer release counts as a hash. Its codec then refuses it, but the key can be deleted or restored.
 	return OfOrdinary(typ)
@@ -54,7 +65,7 @@ func (k Kind) Type() types.Type {
 		return types.Value
 	case Set:
 		return types.Set
-	case Hash, SortedSet:
+	case Hash, SortedSet, List, Stream:
 		return types.Map
 	case None:
 	}
@@ -72,6 +83,10 @@ func (k Kind) String() string {
 		return "map"
 	case SortedSet:
 		return "sorted set"
+	case List:
+		return "list"
+	case Stream:
+		return "stream"
 	case None:
 	}
 	return "none"
@@ -88,22 +103,26 @@ func (k Kind) RedisName() string {
 		return "hash"
 	case SortedSet:
 		return "zset"
+	case List:
+		return "list"
+	case Stream:
+		return "stream"
 	case None:
 	}
 	return "none"
 }
 
-// IsCollection reports whether the kind has members or fields. Other size limits apply to these kinds than to strings.
+// IsCollection reports whether the kind has members, fields, elements or entries. Other size limits apply to these kinds than to strings.
 func (k Kind) IsCollection() bool {
 	switch k {
-	case Set, Hash, SortedSet:
+	case Set, Hash, SortedSet, List, Stream:
 		return true
 	case None, String:
 	}
 	return false
 }
 
-// Len returns the number of members or fields in the data of a collection. It returns 0 for other kinds, and for data that this
+// Len returns the number of members, fields, elements or entries in the data of a collection. It returns 0 for other kinds, and for data that this
 // release cannot read.
 func (k Kind) Len(data []byte) int {
 	switch k {
@@ -114,6 +133,14 @@ func (k Kind) Len(data []byte) int {
 	case SortedSet:
 		stored, _ := OpenMembers(data)
 		return stored.Len()
+	case List:
+		if stored, err := OpenList(data); err == nil {
+			return stored.Len()
+		}
+	case Stream:
+		if stored, err := OpenStream(data); err == nil {
+			return stored.Len()
+		}
 	case None, String:
 	}
 	return 0
