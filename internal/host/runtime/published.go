@@ -32,6 +32,9 @@ func newInbox() *inbox { return &inbox{waiting: make(chan *core.Envelope, maxInb
 // Agreed returns the format that all members read, as the cluster has decided. It returns 0 before the node's first view.
 func (r *Runtime) Agreed() core.Format { return r.view.Load().Agreed }
 
+// ClockOffset returns how far this node's wall clock is ahead of those of most members. It is 0 unless the clock is wrong.
+func (r *Runtime) ClockOffset() time.Duration { return r.view.Load().Clock.OffsetAt(r.clock.now()) }
+
 // Database0 returns the meaning of Redis database 0. known is false until the node has served in a cluster.
 func (r *Runtime) Database0() (meaning decision.Meaning, known bool) {
 	v := r.view.Load()

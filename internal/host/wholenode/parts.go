@@ -250,7 +250,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	}
 	budget := rules.NewBudget(o.RequestMemory)
 	p.jobs = runner.New(runner.Options{
-		Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes, Agreed: p.Runtime.Agreed,
+		Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes, Agreed: p.Runtime.Agreed, ClockOffset: p.Runtime.ClockOffset,
 		Backend: p.Runtime, Tracer: tracer, FirstOwner: o.LocalConditions, Budget: budget, SincePause: p.Runtime.SincePause,
 	})
 	p.backend = newBackend(p.Runtime, p.Top, p.jobs)

@@ -34,6 +34,7 @@ type ownerRole struct {
 	catchUp catchUp
 	clock   voteClock
 
+	listeners     listeners
 	repeatedHolds map[string]repeatedHold // by store key
 	// lostAcceptedUntil is the Mono until which a peer may accept a short round whose promise is lost; see tenure.lost.
 	lostAcceptedUntil time.Duration
@@ -43,7 +44,7 @@ type ownerRole struct {
 func newOwnerRole(c Config, store kvstore.Store, cache Cache) ownerRole {
 	return ownerRole{
 		records: newRecords(store, cache, c.Shards), clock: voteClock{heard: map[id.Node]uint64{}},
-		repeatedHolds: map[string]repeatedHold{}, counts: keyCounts{},
+		repeatedHolds: map[string]repeatedHold{}, counts: keyCounts{}, listeners: listeners{byKey: map[string][]listener{}},
 	}
 }
 
@@ -261,6 +262,7 @@ func (m *Machine) store(now core.Now, r *keystate.Record, s *core.AcceptedState,
 	m.noteCacheWrite(now, s.Key, old, r, out)
 	invariant.Require(r.Promised >= max(promised, r.Accepted), "the promise in a record never falls, and is at least its accepted ballot")
 	m.saveClock(now, out)
+	m.listeners.tell(now, s.Key, s.State, out)
 	return m.putRecord(s.Key, old, r, out)
 }
 

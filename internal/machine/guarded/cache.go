@@ -156,6 +156,8 @@ func (m *Machine) keepFor(now core.Now, p *proposal) time.Duration {
 	deadline := p.deadline
 	if p.from != nil {
 		deadline = p.from.Deadline
+	} else if p.request != nil {
+		deadline = p.request.keptUntil()
 	}
 	return min(max(deadline-now.Mono, core.MinCacheTombstoneAge)+keepMargin, keystate.KeepOutcomes)
 }

@@ -17,6 +17,8 @@
 //	pause.go        writes wait briefly for an attempt that reads many keys
 //	short.go        a write at the first owner asks both questions at once
 //	failed.go       a write that has failed stays failed
+//	unsettled.go    its node can ask for its outcome afterwards
+//	listen.go       the owners tell a node when a key changes
 //	large.go        requests and rounds wait for the transfer of a large value
 //	largecreate.go  a create reads a key with a large value first
 //	largestate.go   rounds send and copy a large value as rarely as possible

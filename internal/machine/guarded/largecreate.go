@@ -26,6 +26,7 @@ func (r *request) endCheck(now core.Now, present *clientop.GuardedValue, out *co
 	// The write is another request, so that it ignores late answers to the read.
 	next := &request{
 		Request: r.Request, m: r.m, key: r.key, partition: r.partition, serial: r.serial, clock: r.clock, began: r.began, traffic: r.traffic,
+		settleUntil: r.settleUntil,
 	}
 	r.m.end(&r.ticket)
 	r.m.start(next)

@@ -113,7 +113,7 @@ func New(c Config, store kvstore.Store, space Space, cache Cache, pool *admissio
 	}
 	m.caches = newCaches(m)
 	m.copier.m, m.sweeper.m, m.catchUp.m = m, m, m
-	m.indexer.m, m.due.m = m, m
+	m.indexer.m, m.due.m, m.listeners.m = m, m, m
 	m.trees = m.newForest(store)
 	m.copier.onAnswer, m.catchUp.onAnswer = m.copier.settle, m.catchUp.settle
 	m.catchUp.restart(core.Now{}, true)
@@ -156,6 +156,7 @@ func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
 		m.records.damaged, m.damaged = nil, 0
 	}
 	clear(m.promises)
+	m.endListening(now)
 	m.pool.Release(now.Mono, &m.sweeper.slot)
 	m.pool.Release(now.Mono, &m.due.slot)
 	m.copier.restart(now, out)
@@ -174,6 +175,8 @@ func (m *Machine) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 		m.prepare(now, e, q, out)
 	case *core.ReadMany:
 		m.answerMany(now, e, q, out)
+	case *core.Listen:
+		m.addListener(now, e, q, out)
 	case *core.Accept:
 		m.accept(now, e, q, out)
 	case *core.Erase:

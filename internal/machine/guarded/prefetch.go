@@ -24,6 +24,8 @@ func (m *Machine) PrefetchFor(e *core.Envelope) core.Prefetch {
 		return m.prefetchRecords(e.Partition, keys...)
 	case *core.Accept:
 		return m.prefetchRecords(e.Partition, q.Key)
+	case *core.Listen:
+		return m.prefetchRecords(e.Partition, q.Key)
 	case *core.Erase:
 		return m.prefetchRecords(e.Partition, q.Key)
 	case *core.Scan:

@@ -38,6 +38,8 @@ type clientRole struct {
 	usual    usualTime
 	owners   []id.Node // memory for ownersOf
 	sealings map[ring.Partition]*sealing
+	// unsettled has the writes that have ended, but whose serials are still open, by these serials.
+	unsettled map[uint64]*unsettledWrite
 	// openSteps counts the requests of transactions that may still hold or reserve a key.
 	openSteps map[attemptAt]int
 }
@@ -45,6 +47,7 @@ type clientRole struct {
 func newClientRole(c Config) clientRole {
 	return clientRole{
 		limiter: newLimiter(c), open: map[string][]uint64{}, openSteps: map[attemptAt]int{}, sealings: map[ring.Partition]*sealing{},
+		unsettled: map[uint64]*unsettledWrite{},
 	}
 }
 
@@ -59,6 +62,9 @@ type request struct {
 	try       uint64        // how often a write that only sets the expiry has lost
 	clock     time.Duration // the wall time at which Mono was 0, when its expiry was computed
 	began     time.Duration // Mono
+
+	// settleUntil is the Mono until which the write can be settled after an unknown outcome; 0: it cannot.
+	settleUntil time.Duration
 
 	asked   []id.Node     // since the latest pause; the last one has not answered yet
 	askedAt time.Duration // Mono at which the last one was asked
@@ -111,6 +117,10 @@ func (m *Machine) Submit(now core.Now, q *clientop.Request, out *core.Out) {
 	switch {
 	case m.view.ReadLayout() == nil:
 		m.finish(q, clientop.NotExecuted(contract.CodeNotReady), out)
+	case q.Op == clientop.OpGuardedListen:
+		m.listen(now, q, out)
+	case q.Guarded.Settles != 0 && !m.canSettle(now, q):
+		m.finish(q, clientop.Result{Code: contract.CodeTimeout, Outcome: clientop.Unknown}, out)
 	case m.clients >= maxRequests:
 		m.finish(q, clientop.NotExecuted(contract.CodeOverloaded), out)
 	case q.Op == clientop.OpGuardedList && q.Client != nil && !q.Client.Begins():
@@ -126,18 +136,30 @@ func (m *Machine) Submit(now core.Now, q *clientop.Request, out *core.Out) {
 			clock: now.Wall - now.Mono,
 		}
 		r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge, cmp.Or(q.Guarded.Until, core.Never))
-		if m.clients++; q.Op.IsWrite() && !q.Guarded.Step.CleansUp() {
-			m.serial++
-			r.serial, m.open[string(r.key.Data())] = m.serial, append(m.open[string(r.key.Data())], m.serial)
-			if q.Options.OnlyExpiry {
-				r.beginExpiry(now, out)
-			}
-			r.checks = r.probablyLoses(now, out)
+		m.clients++
+		if q.Guarded.Settles != 0 {
+			r.takeOverSerial()
+		} else if q.Op.IsWrite() && !q.Guarded.Step.CleansUp() {
+			r.openSerial(now, out)
 		}
 		r.countStep(1)
 		r.admit(now, out)
 	}
 	m.endStep(now, out)
+}
+
+// openSerial prepares a write that must not be executed twice.
+func (r *request) openSerial(now core.Now, out *core.Out) {
+	m := r.m
+	m.serial++
+	r.serial, m.open[string(r.key.Data())] = m.serial, append(m.open[string(r.key.Data())], m.serial)
+	if r.Guarded.SettleFor > 0 {
+		r.settleUntil = now.Mono + min(r.Guarded.SettleFor, id.MaxMessageAge)
+	}
+	if r.Options.OnlyExpiry {
+		r.beginExpiry(now, out)
+	}
+	r.checks = r.probablyLoses(now, out)
 }
 
 // answerWithGuess answers a read from this node's record, and reports whether it did.
@@ -229,7 +251,7 @@ func (r *request) forward(now core.Now, c *contact, out *core.Out) {
 	if r.sent++; r.sent == 1 {
 		m.counters.Forwarded++
 	}
-	m.sendFor(r.traffic, r.id, c.node, r.partition, r.Deadline, message, out)
+	m.sendFor(r.traffic, r.id, c.node, r.partition, r.keptUntil(), message, out) // a write has its limit in BeginBy
 	if isLarge(r.Size()) {
 		r.awaitTransfer(now, c, due)
 		return
@@ -478,7 +500,6 @@ func (r *request) answer(code contract.Code, value *clientop.GuardedValue, out *
 	m, result := r.m, clientop.Result{Code: code, Guarded: value, Outcome: clientop.NotWritten}
 	r.countStep(-1)
 	if m.clients--; r.Op.IsWrite() {
-		r.closeSerial()
 		switch {
 		case code == contract.CodeOK:
 			result.Outcome = clientop.Written
@@ -489,20 +510,20 @@ func (r *request) answer(code contract.Code, value *clientop.GuardedValue, out *
 			result.Outcome = clientop.Unknown
 			result.Code = codeOfUnknown(code)
 		}
+		r.endSerial(&result)
 	}
 	result.Stalled, result.UnchangedFor = r.stalled, r.unchangedFor
 	result.Contended = r.contended && result.Code == contract.CodeTimeout
 	m.finishAt(r.replyAt, r.Request, result, out)
 }
 
-// closeSerial notes that the write has ended, so that the owners may drop its outcome.
-func (r *request) closeSerial() {
-	key := r.key.Data()
-	open := slices.DeleteFunc(r.m.open[string(key)], func(serial uint64) bool { return serial == r.serial })
+// closeSerial notes that a write has ended, so that the owners may drop its outcome.
+func (cr *clientRole) closeSerial(key kvstore.GuardedKey, serial uint64) {
+	open := slices.DeleteFunc(cr.open[string(key.Data())], func(other uint64) bool { return other == serial })
 	if len(open) == 0 {
-		delete(r.m.open, string(key))
+		delete(cr.open, string(key.Data()))
 	} else {
-		r.m.open[string(key)] = open
+		cr.open[string(key.Data())] = open
 	}
 }
 

@@ -1,6 +1,7 @@
 package clientop
 
 import (
+	"math"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -142,9 +143,32 @@ type Guarded struct {
 	ForDelete bool
 	// MayCount says that the caller of an OpGuardedList needs only the number of keys. See GuardedPage.Counted.
 	MayCount bool
+	// SettleFor is for how long from its beginning a write with an unknown outcome can be settled; see Result.Unsettled.
+	SettleFor time.Duration
+	// Settles is set by Settlement.
+	Settles uint64
+	// Listening is that of an OpGuardedListen.
+	Listening *Listening
 	// After is the key behind which an OpGuardedList continues in the partition of Request.Range; zero: from the beginning.
 	// Request.List has the other options.
 	After kvstore.GuardedKey
+}
+
+// Settlement returns the request that asks for the outcome of a write, whose Result.Unsettled it takes. It ends with the result of that
+// write if it has succeeded. After contract.CodeConditionFailed, the write never takes effect. With other codes, it may be repeated.
+func Settlement(database kvstore.Database, key kvstore.Key, unsettled uint64) *Request {
+	never := GuardedWrite{If: IfVersion, Version: math.MaxInt64}
+	return &Request{Op: OpGuardedWrite, Key: key, Guarded: &Guarded{Database: database, Write: never, Settles: unsettled}}
+}
+
+// Listening says which change of a guarded key a client waits for.
+type Listening struct {
+	// Version and Exists are the LatestWrite and the Exists of the value that the client has seen.
+	Version uint64
+	Exists  bool
+	// Rivals is equal for the clients that take the same elements, and 0 for those that take none.
+	Rivals uint64
+	Waited time.Duration // for how long the client has waited
 }
 
 // BlocksOthers reports whether other requests may wait for the transaction of a request, because it holds, reserves or pauses keys. g may be nil.

@@ -48,6 +48,9 @@ const (
 	OpWatch
 	// OpLease asks the owners of a key to say when it changes, which core.Out.Changed then shows. Nothing is stored.
 	OpLease
+	// OpGuardedListen waits until a guarded key may have changed, and then ends with contract.CodeOK. Otherwise it ends with
+	// contract.CodeTimeout. The request has a Guarded with a Listening.
+	OpGuardedListen
 
 	// Ops is the largest operation plus one.
 	Ops = iota
@@ -131,6 +134,8 @@ var operations = func() [OpsWithVariants]OpInfo {
 		OpJoin:        {Name: "join", Right: RightAdmin},
 		OpChange:      {Name: "change", Right: RightAdmin},
 		OpLease:       {Name: "lease", Right: RightRead},
+
+		OpGuardedListen: {Name: "guarded_listen", Right: RightRead, Guarded: true},
 	}
 	variant := func(base Op, title string, takes Option) OpInfo {
 		v := t[base]

@@ -78,6 +78,8 @@ type Result struct {
 	// Guarded is the result of OpGuardedGet and OpGuardedWrite, and GuardedPage that of OpGuardedList.
 	Guarded     *GuardedValue
 	GuardedPage *GuardedPage
+	// Unsettled, unless it is 0, names a guarded write with an unknown outcome for Settlement. It does not travel between nodes.
+	Unsettled uint64
 	// UnchangedFor is for how long before Request.Arrived a guarded key already had the value that a read has found; 0: not known.
 	// It does not travel between nodes.
 	UnchangedFor time.Duration

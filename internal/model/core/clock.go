@@ -60,6 +60,17 @@ func (c Clock) At(now Now) ClockState {
 	return c.State
 }
 
+// OffsetAt returns how far the wall clock is ahead of those of most members. It is 0 if the clock is right, or nobody knows.
+func (c Clock) OffsetAt(now Now) time.Duration {
+	switch {
+	case c.State == ClockUnknown || c.Tied:
+		return 0
+	case c.At(now) == ClockUnknown: // it was set since the comparison
+		return c.Offset + now.Wall - now.Mono - c.Origin
+	}
+	return c.Offset
+}
+
 // MayDestroyAt reports whether the node may destroy what has expired by its clock.
 func (c Clock) MayDestroyAt(now Now) bool {
 	// A disputed clock is the best guess, which is enough to serve by. But it may lie between a right clock and a worse one, and

@@ -35,3 +35,6 @@ const FormatKeptData Format = 23
 
 // FormatKeyCounts is the format from which owners answer a Scan with Counts.
 const FormatKeyCounts Format = 23
+
+// FormatQueues is the format from which guarded keys can be lists and streams, and owners answer a Listen.
+const FormatQueues Format = 23

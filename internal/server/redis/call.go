@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/commands"
-	"github.com/dynamo-kv/dynamo/internal/machine/redis/refusal"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -42,6 +41,7 @@ type call struct {
 	keys     int         // number of keys, or allKeys
 	key      kvstore.Key // the first one
 	writes   bool
+	mayBlock bool
 	policy   schedule.Policy
 
 	atomic    bool // it writes all its keys or none
@@ -49,10 +49,12 @@ type call struct {
 
 	// session.mu guards these fields.
 	failed bool // a request has failed, which is logged
-	done   bool // the reply can be sent
-	last   bool // send the reply at once, because no further command has arrived
-	silent bool // the client wants no reply
-	open   int  // keys of beginKey whose work has not ended
+	// isTemporary says that failure is a temporary refusal, and that the call has written nothing.
+	isTemporary bool
+	done        bool // the reply can be sent
+	last        bool // send the reply at once, because no further command has arrived
+	silent      bool // the client wants no reply
+	open        int  // keys of beginKey whose work has not ended
 }
 
 // request is what a call asks the runtime about one key. It may ask several times, one after the other.
@@ -272,37 +274,6 @@ func (r *request) reserve(op clientop.Op, n int64) bool {
 		r.held.Add(n)
 	}
 	return ok
-}
-
-// fail makes an error the reply. The first one counts.
-func (c *call) fail(line string) {
-	c.session.mu.Lock()
-	if c.failure == "" {
-		c.failure = line
-	}
-	c.session.mu.Unlock()
-}
-
-// failRequest makes the failure of a request the reply.
-func (c *call) failRequest(op clientop.Op, r *clientop.Result) {
-	c.failWith(op, r.Code, failureOf(op, *r))
-}
-
-// failWith is failRequest with a given error line.
-func (c *call) failWith(op clientop.Op, code contract.Code, line string) {
-	if c.keys > 1 && op.IsWrite() && !c.atomic {
-		line += "; the other keys of the command may have been written"
-	}
-	if code == contract.CodeSetTooLarge {
-		c.countRefusal(c.command.Name, refusal.TooLarge)
-	}
-	c.noteFailure(code)
-	c.fail(line)
-	if code.Info().HTTPStatus >= 500 { // others are faults of the client
-		c.session.mu.Lock()
-		c.failed = true
-		c.session.mu.Unlock()
-	}
 }
 
 // end ends one of the things that the call waits for. It returns true if that was the last one.

@@ -32,7 +32,7 @@ func describeChannels(c *call, args [][]byte) {
 	case sub == "help":
 		c.reply = writeChannelsHelp
 	default:
-		c.fail(unknownSubcommand("pubsub", args[1]))
+		c.fail(syntax.UnknownSubcommand("pubsub", args[1]))
 	}
 }
 

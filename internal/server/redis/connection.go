@@ -290,7 +290,7 @@ func client(c *call, args [][]byte) {
 	case "kill", "pause", "unpause", "unblock", "tracking", "trackinginfo", "caching", "getredir", "help":
 		c.fail("ERR CLIENT " + strings.ToUpper(sub) + " is not supported")
 	default:
-		c.fail(unknownSubcommand("client", args[1]))
+		c.fail(syntax.UnknownSubcommand("client", args[1]))
 	}
 }
 

@@ -50,7 +50,7 @@ func describeCommands(c *call, args [][]byte) {
 	case syntax.Is(args[1], "getkeys") && len(args) > 2:
 		c.replyKeys(named(args[2:3])[0], args[2:])
 	default:
-		c.fail(unknownSubcommand("command", args[1]))
+		c.fail(syntax.UnknownSubcommand("command", args[1]))
 	}
 }
 
@@ -94,7 +94,7 @@ func writeFlags(w *writer, cmd *command) {
 	if cmd.Has(commands.Writes) {
 		flags = []string{"write"}
 	}
-	if cmd.Keys.CountAt() > 0 { // proxies must ask COMMAND GETKEYS
+	if cmd.Keys.AreMovable() { // proxies must ask COMMAND GETKEYS
 		flags = append(flags, "movablekeys")
 	}
 	w.set(len(flags))

@@ -12,6 +12,8 @@
 //	order.go       the policy with which a call waits for earlier ones; order_waits.go counts these waits for the status
 //	unread.go      the limits of a pipeline whose client reads no replies
 //	call.go        a command that runs, and its requests to the runtime
+//	failure.go     its errors, and their codes
+//	blocked.go     a blocking command, which waits in package blocking
 //	recent.go      the latest writes of a connection, which its requests must see
 //	table.go       joins the rows of package commands with their handlers, for each kind of database
 //	describe.go    COMMAND, which describes these tables
@@ -21,6 +23,7 @@
 //	ordinary.go    transactions, conditions and scripts for ordinary keys, which use these packages too
 //	ordinary_*.go  the other handlers for ordinary keys; begin with ordinary_reading.go and ordinary_writing.go
 //	scripts.go     EVAL and SCRIPT; package script runs them
+//	scriptkeys.go  KEYS and SCAN in scripts
 //	subscribe.go   subscribers and their queue of messages; package pubsub connects the nodes
 //	publish.go     PUBLISH
 //	channels.go    PUBSUB

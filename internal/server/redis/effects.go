@@ -20,12 +20,16 @@ type effects struct {
 	access   *users.Session // a copy, because the connection goes on with its next command
 	reserved int            // bytes for messages
 	refused  string         // the error line of the first message that was not admitted
+	listings scriptListings
 }
 
 // collectEffects returns where the call records its effects. They take place when it ends.
 func (c *call) collectEffects() *exec.Effects {
 	c.effects = &effects{call: c, access: c.session.access.Clone()}
 	c.effects.Client = c.effects
+	if !c.database.IsOrdinary() {
+		c.effects.List = c.effects.list
+	}
 	return &c.effects.Effects
 }
 

@@ -102,11 +102,6 @@ func unknownCommand(args [][]byte) string {
 	return fmt.Sprintf("ERR unknown command '%s', with args beginning with: %s", syntax.Shorten(args[0]), shown.String())
 }
 
-// unknownSubcommand returns the error line for a subcommand that does not exist.
-func unknownSubcommand(name string, sub []byte) string {
-	return fmt.Sprintf("ERR unknown subcommand '%s'. Try %s HELP.", syntax.Shorten(sub), strings.ToUpper(name))
-}
-
 // quote returns the first byte of some data for an error.
 func quote(b []byte) string { return "'" + clean(string(b[:1])) + "'" }
 

@@ -123,6 +123,7 @@ func (t *session) check(c *call, args [][]byte) string {
 	if c.writes && t.isAbandoned() {
 		return failureOf(clientop.OpPut, clientop.StalledResult())
 	}
+	c.mayBlock = t.mayBlock(cmd, args)
 	c.policy = t.policyOf(c)
 	return ""
 }

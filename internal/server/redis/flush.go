@@ -75,7 +75,7 @@ func (c *call) awaitFlush() {
 		c.fail(refusal.Loud + " " + err.Error())
 	default:
 		auditlog.RecordEnd(logger, from, auditlog.Flush, auditlog.Unknown, err.Error(), "database", c.database.Number())
-		c.failWith(clientop.OpGuardedList, contract.CodeTimeout, fmt.Sprintf("ERR FLUSHDB has not deleted all keys (%v); send it again", err))
+		c.failWith(contract.CodeTimeout, false, fmt.Sprintf("ERR FLUSHDB has not deleted all keys (%v); send it again", err))
 	}
 	if copies := queue.copies.Load(); copies > 0 {
 		c.session.wroteGuarded(&clientop.Result{Acknowledged: int(copies)})

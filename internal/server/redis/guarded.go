@@ -28,6 +28,8 @@ func runAsJob(spec *exec.Spec) handler {
 			c.refuse(line)
 		case spec.Has(commands.SetOptions) && showsPrevious(args) && !c.allows(c.session.server.needs.read.In(c.database), c.key.String()):
 			c.session.transaction.abort()
+		case c.mayBlock && cmd.Wait != nil:
+			c.block(cmd, bytesOf(args))
 		default:
 			c.submit(cmd, sizeOf(args))
 		}
@@ -80,6 +82,7 @@ func (c *call) start(cmd exec.Command, size int64) *exec.Reply {
 	keep := func(r exec.Reply) {
 		reply = r
 		c.countIfAtLimit(r)
+		c.failIfTemporary(r)
 	}
 	switch {
 	case len(cmd.Others) >= clientop.MaxTransactionKeys:
@@ -103,6 +106,11 @@ func (c *call) start(cmd exec.Command, size int64) *exec.Reply {
 // runWithoutKey is startJob for a script or transaction that names no key.
 func (c *call) runWithoutKey(cmd exec.Command, size int64, then func(exec.Reply)) {
 	reply := c.session.server.Runner.ApplyWithoutKey(cmd)
+	for reply.LacksListing() {
+		c.awaitEarlierCommands()
+		c.effects.listWanted()
+		reply = c.session.server.Runner.ApplyWithoutKey(cmd)
+	}
 	if reply.Kind != exec.KindDiscarded {
 		then(reply)
 		c.awaitTurnToPublish()
@@ -113,8 +121,8 @@ func (c *call) runWithoutKey(cmd exec.Command, size int64, then func(exec.Reply)
 	c.keys = allKeys
 	c.key = kvstore.NewKey(reply.UnreadKeys()[0])
 	c.writes = true
-	if c.session.server.isUnordered(c.database) {
-		c.awaitLateTurn(schedule.Alone) // later commands cannot know its keys
+	if c.session.server.isUnordered(c.database) || c.policy == schedule.Alone {
+		c.awaitEarlierCommands() // later commands cannot know its keys
 	} else {
 		c.awaitLateTurn(schedule.InOrder)
 	}
@@ -146,10 +154,7 @@ func (c *call) startJobWith(cmd exec.Command, unread [][]byte, size int64, then 
 // newJob returns the job of a guarded command that needs size bytes, which the caller must run. It passes its reply to then unless it
 // fails. newJob does not wait. It returns nil if the call has failed for lack of memory.
 func (c *call) newJob(cmd exec.Command, size int64, then func(exec.Reply)) *schedule.Job {
-	op := clientop.OpGuardedWrite
-	if cmd.ReadOnly {
-		op = clientop.OpGuardedGet
-	}
+	op := opOf(&cmd)
 	many := c.keys > 1
 	if !c.reserve(op, size) {
 		return nil
@@ -157,9 +162,12 @@ func (c *call) newJob(cmd exec.Command, size int64, then func(exec.Reply)) *sche
 	c.countKeyAsOpen()
 	cmd.Apply = c.reserving(op, cmd.Apply)
 	j := &schedule.Job{Command: cmd, Quick: c.isQuick(size)}
+	if c.effects != nil {
+		j.List = c.effects.listWanted
+	}
 	c.expect(j, func(r schedule.Result) {
 		if r.Code != contract.CodeOK {
-			c.failWith(op, r.Code, failureOfJob(op, &r))
+			c.failJob(op, &r)
 		} else {
 			then(r.Reply)
 		}
@@ -174,6 +182,14 @@ func (c *call) newJob(cmd exec.Command, size int64, then func(exec.Reply)) *sche
 		}
 	})
 	return j
+}
+
+// opOf returns the operation under which a guarded command fails.
+func opOf(cmd *exec.Command) clientop.Op {
+	if cmd.ReadOnly {
+		return clientop.OpGuardedGet
+	}
+	return clientop.OpGuardedWrite
 }
 
 // isQuick returns schedule.Job.Quick for a job of the call that needs size bytes.

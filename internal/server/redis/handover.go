@@ -56,6 +56,9 @@ func (f *failover) handOver() {
 func (f *failover) awaitAnswers() {
 	deadline := time.Now().Add(maxAnswerTime)
 	busy := f.server.open.List()
+	for _, t := range busy {
+		t.cancelBlocked()
+	}
 	for time.Now().Before(deadline) {
 		busy = slices.DeleteFunc(busy, func(t *session) bool {
 			t.mu.Lock()
@@ -112,6 +115,7 @@ func (t *session) leave() {
 	if idle {
 		t.hangUp()
 	}
+	t.cancelBlocked()
 }
 
 // hangUp ends the connection after its last reply. The client may be sending its next command, and a closed socket would answer that with

@@ -69,7 +69,7 @@ func info(c *call, args [][]byte) {
 	sections := []infoSection{
 		{"Server", fmt.Sprintf("redis_version:%s\nserver_name:dynamo\ndynamo_version:%s\nredis_mode:%s\nprocess_id:%d\nuptime_in_seconds:%d\nuptime_in_days:%d\n",
 			redisVersion, s.Version, c.session.mode(), os.Getpid(), uptime, uptime/(24*3600))},
-		{"Clients", fmt.Sprintf("connected_clients:%d\nmaxclients:%d\n", len(s.open.List()), s.MaxClients)},
+		{"Clients", fmt.Sprintf("connected_clients:%d\nmaxclients:%d\nblocked_clients:%d\n", len(s.open.List()), s.MaxClients, s.Runner.Blocked().Clients)},
 		{"Memory", s.describeMemory(evictionPolicy(st.Caches, c.database)) + c.session.describeCaches(st.Caches)},
 		{"Persistence", fmt.Sprintf("loading:%d\n", loading)},
 		{"Stats", fmt.Sprintf("total_commands_processed:%d\nevicted_keys:%d\nkeyspace_hits:%d\nkeyspace_misses:%d\n",
@@ -107,7 +107,13 @@ func (s *Server) usedMemory() int64 {
 // describeMemory returns the lines about memory.
 func (s *Server) describeMemory(policy string) string {
 	used := s.usedMemory()
-	return fmt.Sprintf("used_memory:%d\nused_memory_human:%.2fM\nmaxmemory:%d\nmaxmemory_policy:%s\n", used, float64(used)/(1<<20), s.MaxMemory, policy)
+	peak := s.peakMemory.Load()
+	for peak < used && !s.peakMemory.CompareAndSwap(peak, used) {
+		peak = s.peakMemory.Load()
+	}
+	peak = max(peak, used)
+	return fmt.Sprintf("used_memory:%d\nused_memory_human:%.2fM\nused_memory_peak:%d\nused_memory_peak_human:%.2fM\nmaxmemory:%d\nmaxmemory_policy:%s\n",
+		used, float64(used)/(1<<20), peak, float64(peak)/(1<<20), s.MaxMemory, policy)
 }
 
 // describeKeys returns a line for each database with its keys and their TTLs, which are estimated from this node's share. Like Redis
@@ -150,7 +156,7 @@ func config(c *call, args [][]byte) {
 		c.fail("ERR CONFIG " + strings.ToUpper(string(args[1])) + " is not supported: a node reads its settings when it starts; see dynamo serve --help")
 		return
 	default:
-		c.fail(unknownSubcommand("config", args[1]))
+		c.fail(syntax.UnknownSubcommand("config", args[1]))
 		return
 	}
 	durable := "yes" // a write is on the disk when it is answered, or soon after

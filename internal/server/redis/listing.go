@@ -38,11 +38,14 @@ type listing struct {
 	ofType  string // the name of their type; empty: any
 }
 
+func (c *call) newListing(pattern []byte) *listing {
+	return &listing{call: c, backend: c.newObservedBackend(), pattern: pattern, prefix: syntax.LiteralPrefix(pattern)}
+}
+
 // list calls read on another goroutine, if the client may list keys with the pattern. read returns false if it has set
 // the failure of the call.
 func (c *call) list(pattern []byte, read func(*listing)) {
-	l := &listing{call: c, backend: c.newObservedBackend(), pattern: bytes.Clone(pattern)}
-	l.prefix = syntax.LiteralPrefix(l.pattern)
+	l := c.newListing(bytes.Clone(pattern))
 	if c.allows(c.session.server.needs.list.In(c.database), string(l.prefix)) {
 		c.inBackground(func() { read(l) })
 	}
@@ -84,41 +87,53 @@ func (l *listing) page(q rules.KeysQuery) (page rules.KeysPage, ok bool) {
 
 func (l *listing) matches(key []byte) bool { return l.pattern == nil || syntax.Matches(l.pattern, key) }
 
-func scan(c *call, args [][]byte) {
-	begin, err := strconv.ParseUint(string(args[1]), 10, 64)
-	if err != nil || begin >= 1<<(64-cursorShift) {
-		c.fail(syntax.ErrCursor)
-		return
+// scanQuery has the arguments of SCAN.
+type scanQuery struct {
+	cursor  uint64
+	count   int
+	pattern []byte
+	ofType  string
+}
+
+// parseScan returns the arguments of SCAN, which begin with its name, or an error line.
+func parseScan(args [][]byte) (q scanQuery, line string) {
+	cursor, err := strconv.ParseUint(string(args[1]), 10, 64)
+	if err != nil || cursor >= 1<<(64-cursorShift) {
+		return q, syntax.ErrCursor
 	}
-	count, pattern, ofType := defaultCount, []byte(nil), ""
-	for i := 2; i < len(args); i += 2 {
-		if i+1 == len(args) {
-			c.fail(syntax.ErrSyntax)
-			return
-		}
-		value := args[i+1]
+	q = scanQuery{cursor: cursor, count: defaultCount, pattern: []byte("*")}
+	for option := range slices.Chunk(args[2:], 2) {
 		switch {
-		case syntax.Is(args[i], "match"):
-			pattern = value
-		case syntax.Is(args[i], "type"):
-			ofType = strings.ToLower(string(value))
-		case syntax.Is(args[i], "count"):
-			if count, err = strconv.Atoi(string(value)); err != nil {
-				c.fail(syntax.ErrInteger)
-				return
+		case len(option) < 2:
+			return q, syntax.ErrSyntax
+		case syntax.Is(option[0], "match"):
+			q.pattern = option[1]
+		case syntax.Is(option[0], "type"):
+			q.ofType = strings.ToLower(string(option[1]))
+		case syntax.Is(option[0], "count"):
+			if q.count, err = strconv.Atoi(string(option[1])); err != nil {
+				return q, syntax.ErrInteger
 			}
-			if count < 1 {
-				c.fail(syntax.ErrSyntax)
-				return
+			if q.count < 1 {
+				return q, syntax.ErrSyntax
 			}
 		default:
-			c.fail(syntax.ErrSyntax)
-			return
+			return q, syntax.ErrSyntax
 		}
 	}
-	c.list(pattern, func(l *listing) {
-		l.ofType = ofType
-		l.scan(begin, min(count, maxArgs))
+	q.count = min(q.count, maxArgs)
+	return q, ""
+}
+
+func scan(c *call, args [][]byte) {
+	q, line := parseScan(args)
+	if line != "" {
+		c.fail(line)
+		return
+	}
+	c.list(q.pattern, func(l *listing) {
+		l.ofType = q.ofType
+		l.scan(q.cursor, q.count)
 	})
 }
 
@@ -294,22 +309,28 @@ func (l *listing) all(f func([][]byte) bool) bool {
 	}
 }
 
+// collect returns all keys that match and have the type. ok is false if that has failed.
+func (l *listing) collect() (found [][]byte, ok bool) {
+	c := l.call
+	ok = l.all(func(page [][]byte) bool {
+		page, ok := l.filterByType(page)
+		size := int64(0)
+		for _, key := range page {
+			size += int64(len(key))
+		}
+		found = append(found, page...)
+		if c.held.Load()+size > maxKeysBytes {
+			c.fail("ERR there are too many keys for one reply; use SCAN")
+			return false
+		}
+		return ok && c.reserve(clientop.OpList, size)
+	})
+	return found, ok
+}
+
 func keys(c *call, args [][]byte) {
 	c.list(args[1], func(l *listing) {
-		var found [][]byte
-		ok := l.all(func(page [][]byte) bool {
-			size := int64(0)
-			for _, key := range page {
-				size += int64(len(key))
-			}
-			found = append(found, page...)
-			if c.held.Load()+size > maxKeysBytes {
-				c.fail("ERR there are too many keys for one reply; use SCAN")
-				return false
-			}
-			return c.reserve(clientop.OpList, size)
-		})
-		if ok {
+		if found, ok := l.collect(); ok {
 			c.reply = func(_ *call, w *writer) { writeKeys(w, found) }
 		}
 	})

@@ -27,6 +27,8 @@ type observed struct {
 	began  time.Duration // since Server.began
 	took   time.Duration // set when the call ends
 	logged bool          // the log has the level debug
+	// hasWaited says that a blocking command has not found an element at once, which does not make it slow.
+	hasWaited bool
 
 	// These fields have costs that the call's requests for keys do not show, until count takes them.
 	cpu       atomic.Int64 // nanoseconds of scripts and lists
@@ -188,7 +190,7 @@ func (c *call) endObserving() {
 	// Other commands without keys, such as WAIT and AUTH, take long on purpose.
 	isScript := c.command.IsScript()
 	worksOnKeys := !c.key.IsZero() || c.command.Has(commands.Lists) || isScript
-	if o.took < top.SlowTime || !worksOnKeys {
+	if o.took < top.SlowTime || !worksOnKeys || o.hasWaited {
 		return
 	}
 	slow := top.Request{

@@ -24,7 +24,7 @@ func (t *session) policyOf(c *call) schedule.Policy {
 		return schedule.NoKeys
 	case c.database.IsOrdinary():
 		return schedule.Ordinary
-	case c.keys == allKeys:
+	case c.keys == allKeys, c.mayBlock:
 		return schedule.Alone
 	case t.server.isUnordered(c.database):
 		return schedule.ByKey
@@ -62,6 +62,13 @@ func (c *call) awaitLateTurn(policy schedule.Policy) {
 	defer t.mu.Unlock()
 	c.policy = policy
 	t.waitWhile(func() bool { return !t.pipeline.Begin(c.scope()) }) // the runtime answers every request
+}
+
+// awaitEarlierCommands lets a script that seemed to have no keys run alone from now on.
+func (c *call) awaitEarlierCommands() {
+	if c.policy == schedule.NoKeys {
+		c.awaitLateTurn(schedule.Alone)
+	}
 }
 
 // runJobs passes the jobs that were started to the pipeline. It gets them together, so that they can share their requests. The caller

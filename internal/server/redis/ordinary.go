@@ -76,7 +76,7 @@ func (c *call) startOrdinary(cmd exec.Command, size int64, then func(exec.Reply)
 				"nothing was written, so send fewer commands at a time", types.MaxWork))
 		case r.Code != contract.CodeOK:
 			c.session.noteFailure(c.key.Position(), began, &r.Result)
-			c.failWith(op, r.Code, failureOfJob(op, &r))
+			c.failJob(op, &r)
 		case r.Outcome == clientop.Written && !cmd.ReadOnly:
 			c.session.wrote(c.key, began, false, &r.Result)
 			if !c.tryReserve(int64(r.Reply.Size())) { // after TRYAGAIN the client would repeat the write

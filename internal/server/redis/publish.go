@@ -4,7 +4,6 @@ import (
 	"bytes"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
-	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -24,12 +23,13 @@ func publish(c *call, args [][]byte) {
 	}
 	reply := c.collectEffects().Publish(m)
 	c.reply = func(_ *call, w *writer) { w.reply(reply) }
+	c.failIfTemporary(reply)
 }
 
 // awaitTurnToPublish lets a script without keys wait for the earlier commands of its connection, if it has published anything.
 func (c *call) awaitTurnToPublish() {
-	if c.effects != nil && len(c.effects.Messages) > 0 && c.policy == schedule.NoKeys {
-		c.awaitLateTurn(schedule.Alone)
+	if c.effects != nil && len(c.effects.Messages) > 0 {
+		c.awaitEarlierCommands()
 	}
 }
 

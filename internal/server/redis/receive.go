@@ -30,6 +30,8 @@ func (t *session) receive(err error) {
 		err = t.receiveCommand()
 	}
 	t.beforeWait()
+	t.hasEnded.Store(true)
+	t.cancelBlocked()
 	t.in.release()
 	t.endSubscriptions()
 	t.logEnd(err)

@@ -105,7 +105,7 @@ func manageScripts(c *call, args [][]byte) {
 	case sub == "kill", sub == "debug", sub == "help":
 		c.fail("ERR only SCRIPT LOAD, EXISTS and FLUSH are supported; a script ends by itself at its limits")
 	default:
-		c.fail(unknownSubcommand("script", args[1]))
+		c.fail(syntax.UnknownSubcommand("script", args[1]))
 	}
 }
 

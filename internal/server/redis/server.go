@@ -76,11 +76,13 @@ type Server struct {
 	lastID    atomic.Int64 // of a session
 	commands  atomic.Uint64
 	lookups   lookups
-	memory    *rules.Memory // of running commands and unsent replies
-	arriving  *rules.Memory // of large commands that are being read, and of large transactions before EXEC
-	lists     *semaphore.Weighted
-	bookmarks bookmarks
-	flushes   [kvstore.MaxDatabase + 1]flushQueue // by database
+	// peakMemory is the highest used_memory that INFO has shown.
+	peakMemory atomic.Int64
+	memory     *rules.Memory // of running commands and unsent replies
+	arriving   *rules.Memory // of large commands that are being read, and of large transactions before EXEC
+	lists      *semaphore.Weighted
+	bookmarks  bookmarks
+	flushes    [kvstore.MaxDatabase + 1]flushQueue // by database
 
 	sentinelConns *frame.Server       // of the Sentinel port
 	sentinelTable map[string]*command // its commands

@@ -44,6 +44,7 @@ type session struct {
 
 	abandoned atomic.Bool // the connection was found closed after a pause of the node
 	hungUp    atomic.Bool // see hangUp
+	hasEnded  atomic.Bool // nothing is read or sent any more
 
 	rights        atomic.Pointer[subscriberRights] // set before the first subscription
 	usesSentinel  atomic.Bool                      // the client has asked Sentinel here, or has subscribed to its events
@@ -54,6 +55,8 @@ type session struct {
 	// Only the sender uses these fields.
 	out     writer
 	sending []*call
+	// sentPart says that the latest replies were not the last ones of their pipeline.
+	sentPart bool
 
 	mu         sync.Mutex // guards the fields below, and some of call
 	progress   *sync.Cond // signals that a call was completed or sent, or that the session was closed
@@ -78,6 +81,7 @@ type session struct {
 	written    written    // what WAIT knows
 	recent     recentWrites
 	presence   presence
+	blocked    *blockedCall // nil unless a blocking command runs
 }
 
 // input is the part of a session that only the goroutine that reads commands uses.
@@ -148,7 +152,8 @@ func (c carrier) Close() error {
 
 // reply answers a command that was not executed with an error.
 func (t *session) reply(line string) {
-	c := &call{session: t, resp: t.resp, failure: line}
+	c := &call{session: t, resp: t.resp, database: t.database()}
+	c.fail(line)
 	c.running.Store(1)
 	if t.enqueue(c) == nil {
 		c.end()
@@ -160,6 +165,7 @@ func (t *session) reply(line string) {
 func (t *session) enqueue(c *call) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.awaitUnblocked()
 	if t.ignores(c) {
 		return errIgnored
 	}
@@ -233,6 +239,11 @@ func (t *session) Next(_ func(size int) []byte, prompt bool) frame.Waiting {
 	if t.queue = slices.Delete(t.queue, 0, n); len(t.queue) == 0 {
 		t.slow = false
 	}
+	endsPipeline := t.sending[n-1].last
+	if endsPipeline && !t.sentPart && t.packed == 0 {
+		useLoading(t.sending)
+	}
+	t.sentPart = !endsPipeline
 	t.ready, t.packed, t.writing = t.ready-n, max(0, t.packed-n), true
 	t.mu.Unlock()
 	t.out.b = t.out.b[:0]
@@ -339,6 +350,10 @@ func (t *session) close() {
 		t.server.Connections.EndRequest(t.from) // the client no longer waits for the running requests
 	}
 	t.closed = true
+	t.hasEnded.Store(true)
+	if t.blocked != nil {
+		go t.cancelBlocked() // its end would use the sender, which may be the caller
+	}
 	t.progress.Broadcast()
 	t.unlockAndResume()
 }

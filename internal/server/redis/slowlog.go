@@ -22,7 +22,7 @@ func slowlog(c *call, args [][]byte) {
 	var memory [32]byte
 	switch sub := string(syntax.Lower(args[1], &memory)); {
 	case sub != "get" && sub != "len" && sub != "reset":
-		c.fail(unknownSubcommand("slowlog", args[1]))
+		c.fail(syntax.UnknownSubcommand("slowlog", args[1]))
 	case sub == "get" && len(args) <= 3:
 		c.slowEntries(args[2:])
 	case len(args) != 2:

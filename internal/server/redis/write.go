@@ -127,6 +127,9 @@ func (w *writer) reply(r exec.Reply) {
 	case exec.KindPairs:
 		w.pairs(r.Items)
 		return
+	case exec.KindByKey:
+		w.byKey(r.Items)
+		return
 	case exec.KindDouble, exec.KindBigNumber, exec.KindVerbatim:
 		w.scriptText(r)
 	case exec.KindDiscarded:
@@ -146,6 +149,19 @@ func (w *writer) pairs(items []exec.Reply) {
 	w.array(len(items) / 2)
 	for i := 0; i < len(items); i += 2 {
 		w.reply(exec.Array(items[i : i+2]...))
+	}
+}
+
+// byKey writes arrays of a key and a value. RESP3 has a map instead.
+func (w *writer) byKey(pairs []exec.Reply) {
+	if w.resp < 3 {
+		w.reply(exec.Array(pairs...))
+		return
+	}
+	w.mapping(len(pairs))
+	for _, pair := range pairs {
+		w.reply(pair.Items[0])
+		w.reply(pair.Items[1])
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/blocking"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
@@ -44,6 +45,9 @@ type Runner struct {
 	stopped chan struct{}
 	memory  *rules.Memory // see keptValues
 
+	waitlistMu sync.Mutex // is locked before mu
+	waitlist   *blocking.Waitlist
+
 	mu        sync.Mutex
 	keys      map[name]*keyRun
 	scheduler *schedule.Scheduler
@@ -71,6 +75,7 @@ func New(o Options) *Runner {
 		keys: map[name]*keyRun{},
 	}
 	o.Guess = r.guess
+	r.waitlist = blocking.New(r.stepWaitlist)
 	r.scheduler = schedule.NewScheduler(o.Limits, random)
 	r.pipelines = schedule.NewPipelines(r.scheduler, r.userOf)
 	return r
@@ -89,6 +94,13 @@ func (r *Runner) Add(jobs ...*schedule.Job) Added {
 // add is Add for a caller that holds r.mu.
 func (r *Runner) add(now time.Duration, jobs []*schedule.Job) (added Added) {
 	for _, j := range jobs {
+		if j.TakeListing() {
+			r.running.Go(func() {
+				j.List()
+				r.Go(r.Add(j))
+			})
+			continue
+		}
 		j.Arrived = now - j.Spent
 		j.Executor = nil // it may have had fewer keys before
 		if j.NeedsTransaction() {

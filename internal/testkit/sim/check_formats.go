@@ -18,6 +18,9 @@ func (c formatChecker) observe(e event) {
 		if core.KeepsDataOfWrite(e.envelope.Msg) && e.by.view.Agreed < core.FormatKeptData {
 			c.fail("format", "%v leaves the data out of a write with the format %d", e.by.id, e.by.view.Agreed)
 		}
+		if _, listens := e.envelope.Msg.(*core.Listen); listens && e.by.agreed < core.FormatQueues {
+			c.fail("format", "%v listens to a key with the format %d", e.by.id, e.by.agreed)
+		}
 	}
 }
 

@@ -367,6 +367,9 @@ func (g *guardedRun) checkFormat(p *process, write *clientop.GuardedWrite) {
 	if kinds.HasInsertionOrder(write.Value.Type, write.Value.Data) {
 		needed = max(needed, core.FormatInsertionOrder)
 	}
+	if kind := write.Value.Kind(); kind == kinds.List || kind == kinds.Stream {
+		needed = max(needed, core.FormatQueues)
+	}
 	if needed != 0 && !slices.ContainsFunc(g.w.nodes, func(other *process) bool { return other.agreed >= needed }) {
 		g.w.fail("format", "%v writes a value of format %d before the members have agreed on it", p.id, needed)
 	}

@@ -29,6 +29,13 @@ type RedisStats struct {
 	Huge                                uint64 // among Across
 	Decisions                           uint64 // messages that ask the last key, because a hold or a receipt was left
 
+	Settlements uint64 // questions for the outcome of a write
+
+	// These count blocking commands.
+	Woken       uint64 // that have got a job after a wait
+	PushedBack  uint64
+	UnknownPops uint64
+
 	// These count the commands of pipelines.
 	Pipelined, PipelinedUnknown uint64
 	Unordered                   uint64 // among Pipelined: they had the policy of --redis-unordered
@@ -41,10 +48,12 @@ func (s *RedisStats) String() string {
 	return fmt.Sprintf("%d replies, %d unknown, %d transactions aborted; %d shared requests, %d writes after a loss; "+
 		"across keys %d replies (%d large, %d that had to succeed, %d of them during faults), %d unknown, %d failed, %d interrupted, %d reservations, %d decisions, %d discarded runs, %d with counted keys; "+
 		"%d huge transactions, %d commits at held keys, %d reads with a pause, %d guesses; "+
-		"in pipelines %d replies (%d unordered), %d unknown, %d blocks, %d divided commands",
+		"in pipelines %d replies (%d unordered), %d unknown, %d blocks, %d divided commands; "+
+		"%d settlements; %d workers woken, %d pops pushed back, %d unknown",
 		s.Replies, s.Unknown, s.Aborted, s.Shared, s.Retries, s.Across, s.Large, s.Contended, s.ContendedInFaults,
 		s.AcrossUnknown, s.AcrossFailed, s.Interrupted, s.Reservations, s.Decisions, s.Discarded, s.Counted,
-		s.Huge, s.HeldCommits, s.Pauses, s.Guesses, s.Pipelined, s.Unordered, s.PipelinedUnknown, s.Blocks, s.Divided)
+		s.Huge, s.HeldCommits, s.Pauses, s.Guesses, s.Pipelined, s.Unordered, s.PipelinedUnknown, s.Blocks, s.Divided,
+		s.Settlements, s.Woken, s.PushedBack, s.UnknownPops)
 }
 
 // guardedSender submits a guarded request at a running process. It calls done with the result, unless the process crashes first.

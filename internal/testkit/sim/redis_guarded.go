@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/blocking"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/exec"
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/schedule"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
@@ -62,6 +63,7 @@ type redisRun struct {
 	keys      [4]*redisKey // in use; every second one has several members
 	all       []*redisKey
 	crowds    []*redisCrowd
+	queues    []*jobQueue
 	pipelines []*pipelineKeys
 	nodes     map[redisServer]*redisNode       // of their latest starts
 	lastRead  map[string]clientop.GuardedValue // by key
@@ -93,6 +95,8 @@ type redisNode struct {
 	users     map[string]clientop.Connection // of the latest job in each of queues
 	scheduler *schedule.Scheduler
 	pipelines *schedule.Pipelines
+	waitlist  *blocking.Waitlist
+	step      blocking.Stepper // of the waitlist
 }
 
 // redisQueue is a schedule.Transaction or a singleQueue.
@@ -155,7 +159,7 @@ type redisCall struct {
 	began, ended time.Duration // ended is 0 while the client waits
 	finalFrom    time.Duration // when its node has answered, or else its timeout has passed there; 0: it has not arrived
 	outcome      redisOutcome
-	keepsOrder   bool     // at its latest run, its node knew that hashes may keep the order of insertion
+	hasAgreed    bool     // at its latest run, its node knew that the members have agreed on the newest format
 	replies      []string // one for each command; none if the transaction was aborted
 
 	// evictable has for each member when the first eviction began that may concern a value of this call; 0: there is none.
@@ -196,6 +200,9 @@ func (r *redisRun) replaceKeys() {
 	for _, k := range r.pipelines {
 		k.retiredAt = r.w.now
 	}
+	for _, q := range r.queues {
+		q.retiredAt = r.w.now
+	}
 }
 
 // startBurst lets the clients work for a while.
@@ -222,6 +229,9 @@ func (r *redisRun) work() {
 	if len(r.pipelines) < maxPipelineKeys && rng.IntN(pipelineShare) == 0 {
 		r.startPipelines()
 	}
+	if len(r.queues) < maxQueues && rng.IntN(queueShare) == 0 {
+		r.startQueue()
+	}
 	w.queue.push(w.now+drawTime(rng, redisPause), r.work)
 }
 
@@ -240,7 +250,7 @@ func (r *redisRun) use(k *redisKey, p *process) {
 func (r *redisRun) chooseKey() *redisKey {
 	i := r.rng.IntN(len(r.keys))
 	if k := r.keys[i]; k == nil || k.isUsedUp() {
-		r.keys[i] = &redisKey{name: fmt.Sprint("r", len(r.all)), kind: pick(r.rng, redisString, redisString, redisHash, redisSet, redisSorted)}
+		r.keys[i] = &redisKey{name: fmt.Sprint("r", len(r.all)), kind: pick(r.rng, redisString, redisString, redisHash, redisSet, redisSorted, redisList)}
 		r.keys[i].members = 1 + i%2*(1+r.rng.IntN(redisMembers-1))
 		r.keys[i].pace.timeout = defaultRequest
 		if r.w.plan.hasCaches() {
@@ -278,6 +288,9 @@ func (r *redisRun) drawCommand(k *redisKey) redisCommand {
 		move := []string{"smove", strconv.Itoa(r.rng.IntN(redisFields))}
 		return redisCommand{words: pick(r.rng, combine, combine, move, []string{"sintercard"}), on: on, other: other}
 	}
+	if k.kind == redisList && r.rng.IntN(2) == 0 {
+		return redisCommand{words: []string{"rpoplpush"}, on: on, other: other}
+	}
 	if k.kind == redisSorted && r.rng.IntN(2) == 0 {
 		combine := pick(r.rng, "zunion", "zinter", "zdiff") + pick(r.rng, "", "store")
 		return redisCommand{words: []string{pick(r.rng, combine, combine, "zintercard", "zrangestore", "zmpop")}, on: on, other: other}
@@ -297,7 +310,7 @@ func (r *redisRun) drawWords(k *redisKey) []string {
 	ttl := strconv.Itoa(1 + rng.IntN(pick(rng, 50, 2000, 60_000)))
 	kind := k.kind
 	if rng.IntN(10) == 0 {
-		kind = pick(rng, redisString, redisHash, redisSet, redisSorted)
+		kind = pick(rng, redisString, redisHash, redisSet, redisSorted, redisList)
 	}
 	switch n := rng.IntN(10); {
 	case n < 3:
@@ -307,6 +320,9 @@ func (r *redisRun) drawWords(k *redisKey) []string {
 			pick(rng, []string{"hgetall"}, []string{"hrandfield", strconv.Itoa(redisFields), "withvalues"}))
 	case kind == redisSorted:
 		return pick(rng, []string{"zadd", value, field}, []string{"zincrby", "1", field}, []string{"zrem", field}, []string{"zrange", "0", "-1", "withscores"})
+	case kind == redisList:
+		return pick(rng, []string{pick(rng, "lpush", "rpush"), field}, []string{"rpush", value}, []string{pick(rng, "lpop", "rpop")},
+			pick(rng, []string{"lrem", "0", field}, []string{"lrange", "0", "-1"}))
 	case kind == redisSet:
 		return pick(rng, []string{"sadd", field}, []string{"srem", field}, []string{"smembers"})
 	case n < 7:
@@ -398,7 +414,7 @@ func (r *redisRun) begin(k *redisKey, p *process, call *redisCall, done func()) 
 	job := &schedule.Job{Command: r.parse(k, call).Repeatable(), Database: k.database(), Patient: r.rng.IntN(2) == 0}
 	apply := job.Apply
 	job.Apply = func(v clientop.GuardedValue, env exec.Env) (clientop.GuardedValue, exec.Reply) {
-		call.keepsOrder = p.agreed >= core.FormatInsertionOrder
+		call.hasAgreed = p.agreed >= max(core.FormatInsertionOrder, core.FormatQueues)
 		return apply(v, env)
 	}
 	job.Connection = clientop.Connection(len(k.calls)) // no client has two calls in flight
@@ -529,7 +545,15 @@ func (r *redisRun) add(s redisServer, job *schedule.Job) {
 }
 
 func (r *redisRun) limitsOf(s redisServer) schedule.Limits {
-	return schedule.Limits{Timeout: s.timeout, MaxBytes: clientop.MaxGuardedBytes, Agreed: func() core.Format { return s.p.agreed }, Guess: r.guess}
+	clockOffset := func() time.Duration {
+		if s.p.view == nil {
+			return 0
+		}
+		return s.p.view.Clock.OffsetAt(core.Now{Mono: r.w.mono(s.p), Wall: r.w.wall(s.p)})
+	}
+	return schedule.Limits{
+		Timeout: s.timeout, MaxBytes: clientop.MaxGuardedBytes, Agreed: func() core.Format { return s.p.agreed }, Guess: r.guess, ClockOffset: clockOffset,
+	}
 }
 
 // guess returns what any process has last read for a key, which may be long outdated.
@@ -548,6 +572,8 @@ func (r *redisRun) nodeOf(s redisServer) *redisNode {
 			clock:     func() core.Now { return core.Now{Mono: r.w.mono(p), Wall: r.w.wall(p)} },
 		}
 		n.pipelines = schedule.NewPipelines(n.scheduler, n.userOf)
+		n.step = r.stepWaitlist(n)
+		n.waitlist = blocking.New(n.step)
 		r.nodes[s] = n
 	}
 	return r.nodes[s]
@@ -640,6 +666,8 @@ func (r *redisRun) sendAll(n *redisNode, queue redisQueue, requests []*clientop.
 // count counts a request.
 func (s *RedisStats) count(q *clientop.Guarded) {
 	switch {
+	case q.Settles != 0:
+		s.Settlements++
 	case q.Write.Losses > 0:
 		s.Retries++
 	case q.Step == nil:
@@ -654,6 +682,9 @@ func (s *RedisStats) count(q *clientop.Guarded) {
 
 // checkEnd reads and deletes all keys when the cluster has healed, and judges their histories.
 func (r *redisRun) checkEnd() {
+	if !r.checkQueues() {
+		return
+	}
 	for _, k := range r.pipelines {
 		if !r.checkPipelines(k) {
 			return
@@ -662,7 +693,8 @@ func (r *redisRun) checkEnd() {
 	for _, k := range r.all {
 		for i := range k.members {
 			// SET makes DEL write also if the key is missing, so that no owner keeps a value that was never decided.
-			if !r.mustSucceed(k, i, [][]string{{"get"}, {"hgetall"}, {"smembers"}, {"zrange", "0", "-1", "withscores"}, {"pttl"}, {"set", "1"}}) || !r.mustSucceed(k, i, [][]string{{"del"}}) {
+			if !r.mustSucceed(k, i, [][]string{{"get"}, {"hgetall"}, {"smembers"}, {"zrange", "0", "-1", "withscores"}, {"lrange", "0", "-1"}, {"pttl"}, {"set", "1"}}) ||
+				!r.mustSucceed(k, i, [][]string{{"del"}}) {
 				return
 			}
 		}

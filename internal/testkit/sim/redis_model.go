@@ -31,6 +31,7 @@ const (
 	redisHash
 	redisSet
 	redisSorted
+	redisList
 )
 
 // Replies as showReplies writes them.
@@ -58,6 +59,7 @@ type redisModel struct {
 type redisValue struct {
 	kind     redisKind
 	text     string
+	elements string              // of a list, with spaces between them
 	fields   [redisFields]string // empty: missing
 	reversed bool                // the hash has both fields, and "1" comes first
 	lasts    time.Duration       // until then at least, and perhaps longer; 0: the value has no TTL
@@ -168,7 +170,7 @@ func (m *redisModel) goneFrom() time.Duration {
 func (s *redisStore) noteNewValues(old *[redisMembers]redisModel, call *redisCall) {
 	for i := range s.keys {
 		m := &s.keys[i]
-		isNew := m.kind != old[i].kind || m.text != old[i].text || m.fields != old[i].fields || m.reversed != old[i].reversed
+		isNew := m.kind != old[i].kind || m.text != old[i].text || m.elements != old[i].elements || m.fields != old[i].fields || m.reversed != old[i].reversed
 		if m.kind != redisMissing && (isNew || m.evictable == 0 && call.uses(i)) { // the call may have deleted and rewritten it
 			m.evictable = call.evictable[i]
 		}
@@ -190,6 +192,8 @@ func (s *redisStore) call(c *redisCall) (replies []string) {
 	}
 	for i, command := range c.commands {
 		switch m, words := &s.keys[command.on], command.words; {
+		case isForLists(words[0]) && !c.hasAgreed:
+			replies = append(replies, "ERR")
 		case command.among > 0:
 			replies = append(replies, s.undeclared(command))
 		case command.other != command.on:
@@ -201,7 +205,7 @@ func (s *redisStore) call(c *redisCall) (replies []string) {
 		case words[0] == "hset", words[0] == "hincrby":
 			onlySecond := m.kind == redisHash && m.fields[0] == ""
 			replies = append(replies, m.execute(words[0], words[1:], c.began))
-			m.reversed = m.reversed || onlySecond && m.fields[0] != "" && c.keepsOrder
+			m.reversed = m.reversed || onlySecond && m.fields[0] != "" && c.hasAgreed
 		case words[0] == "hrandfield": // simplifyReplies has sorted its reply
 			sorted := *m
 			sorted.reversed = false
@@ -288,6 +292,8 @@ func (m *redisModel) execute(name string, args []string, sent time.Duration) str
 		return m.add(args, sent)
 	case "get", "incr", "append", "eval":
 		return m.onString(name, args, sent)
+	case "lpush", "rpush", "lpop", "rpop", "lrem", "lrange":
+		return m.onList(name, args)
 	case "sadd", "srem", "smembers":
 		return m.onFields(redisSet, name, args)
 	case "zadd", "zincrby":
@@ -433,7 +439,7 @@ func showReplies(r exec.Reply, multi bool) (texts []string) {
 		text = fmt.Sprint(r.Number)
 	case exec.KindError:
 		text, _, _ = strings.Cut(text, " ")
-	case exec.KindMap, exec.KindSet, exec.KindPairs, exec.KindArray:
+	case exec.KindMap, exec.KindSet, exec.KindPairs, exec.KindArray, exec.KindByKey:
 		text = fmt.Sprint(showReplies(r, true))
 	default:
 	}

@@ -37,6 +37,8 @@ func (m *redisModel) executeWith(other *redisModel, words []string) string {
 			m.set(words[1], nil, 0)
 		}
 		return truth(!otherExists)
+	case "rpoplpush":
+		return m.moveElement(other)
 	case "smove":
 		return m.move(other, words[1:])
 	case "zrangestore":

@@ -37,6 +37,11 @@ const (
 	Quick             // it has no key, and never takes long
 	Slow              // it may take long even for a small key, because a negative count repeats members
 
+	// What it needs:
+
+	Blocks      // outside of transactions and scripts, it may wait for a write
+	NeedsQueues // the members must have agreed on core.FormatQueues
+
 	// What its arguments are:
 
 	SetOptions    // after a key and a value it takes the conditions NX and XX, and GET, which needs the right to read

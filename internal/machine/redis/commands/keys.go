@@ -2,6 +2,7 @@ package commands
 
 import (
 	"iter"
+	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
@@ -20,6 +21,10 @@ const (
 	Counted            // the second argument is the number of keys, which follow it
 	CountedFirst       // the first argument is that number
 	KeyAndCounted      // the first argument is a key, and the second one is the number of further keys
+	CountedSecond      // as Counted, but the first argument is a timeout
+	BeforeLast         // all but the last one
+	AfterFirst         // all but the first one
+	AfterStreams       // the first half of those behind the option STREAMS
 )
 
 // Positions returns the first and the last key among the arguments, and the distance of two keys, as COMMAND does. The name is at
@@ -36,6 +41,10 @@ func (k Keys) Positions() (first, last, step int) {
 		return 1, -1, 2
 	case SecondKey:
 		return 2, 2, 1
+	case BeforeLast:
+		return 1, -2, 1
+	case AfterFirst:
+		return 2, -1, 1
 	default:
 		return 0, 0, 0
 	}
@@ -46,7 +55,7 @@ func (k Keys) CountAt() int {
 	switch k {
 	case CountedFirst:
 		return 1
-	case Counted, KeyAndCounted:
+	case Counted, KeyAndCounted, CountedSecond:
 		return 2
 	default:
 		return 0
@@ -79,10 +88,34 @@ func (k Keys) In(args [][]byte) iter.Seq[[]byte] {
 				return
 			}
 		}
-		for _, key := range args[k.CountAt()+1:][:k.Count(args)] {
+		for _, key := range k.movable(args) {
 			if !yield(key) {
 				return
 			}
 		}
 	}
+}
+
+// AreMovable reports whether the positions of some keys depend on other arguments.
+func (k Keys) AreMovable() bool { return k.CountAt() > 0 || k == AfterStreams }
+
+// movable returns the keys whose positions depend on other arguments.
+func (k Keys) movable(args [][]byte) [][]byte {
+	if k != AfterStreams {
+		return args[k.CountAt()+1:][:k.Count(args)]
+	}
+	is := func(i int, word string) bool { return strings.EqualFold(string(args[i]), word) }
+	for i := 1; i < len(args); i++ {
+		switch rest := args[i+1:]; {
+		case is(i, "group"):
+			i += 2
+		case is(i, "block"), is(i, "count"):
+			i++
+		case is(i, "streams") && len(rest)%2 == 0:
+			return rest[:len(rest)/2]
+		case !is(i, "noack"):
+			return nil
+		}
+	}
+	return nil
 }

@@ -16,13 +16,8 @@ func missing() (all []Command) {
 		whyNot string
 	}{
 		{"fcall fcall_ro function", 0, "there are no functions; send a script with EVAL to a guarded database"},
-		{"lpush rpush lpushx rpushx lpop rpop llen lrange lindex linsert lset lrem ltrim lpos lmpop lmove rpoplpush", 0, noType},
-		{"blpop brpop blmpop blmove brpoplpush", 0, noType},
-		{"xadd xack xautoclaim xclaim xdel xgroup xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim", 0, noType},
-		{"xinfo", Inspects, noType},
-		{"setbit getbit bitcount bitfield bitfield_ro bitop bitpos pfadd pfcount pfmerge pfdebug pfselftest", 0, noType},
+		{"pfadd pfcount pfmerge pfdebug pfselftest", 0, noType},
 		{"geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore", 0, noType},
-		{"bzmpop bzpopmax bzpopmin", 0, "no command waits for a key; poll with ZPOPMIN or ZPOPMAX"},
 		{"hexpire hpexpire hexpireat hpexpireat hpersist httl hpttl hexpiretime hpexpiretime", 0, "only a whole key can expire; use EXPIRE"},
 		{"ssubscribe sunsubscribe", ForSubscribers, notSharded},
 		{"spublish", 0, notSharded},

@@ -9,6 +9,17 @@ const (
 	noFractions = "numbers with a fraction do not add up to the same sum on all nodes, unlike those of INCRBY"
 	noTwoKeys   = "several ordinary keys cannot be used in one step"
 	noSorted    = "sorted sets would not merge"
+	noLists     = "lists would not merge, and two nodes could pop the same element"
+	noStreams   = "streams would not merge, and two nodes could give out the same ID"
+	noBits      = "concurrent changes of single bits would not merge"
+)
+
+// Flags that many commands for lists and streams share.
+const (
+	readsQueue  = Reads | NeedsQueues
+	writesQueue = Writes | NeedsQueues
+	popsQueue   = Reads | Writes | NeedsQueues
+	blockingPop = popsQueue | Atomic | Blocks
 )
 
 // Groups returns the commands that some database has.
@@ -19,6 +30,9 @@ func Groups() []Group {
 		{"sets", "set", forSets()},
 		{"hashes", "hash", forHashes()},
 		{"sorted sets", "sorted-set", forSortedSets()},
+		{"lists", "list", forLists()},
+		{"streams", "stream", forStreams()},
+		{"bitmaps", "bitmap", forBitmaps()},
 		{"keys", "generic", forKeys()},
 		{"expiry", "generic", forExpiry()},
 		{"transactions", "transactions", forTransactions()},
@@ -132,6 +146,9 @@ func forSortedSets() []Command {
 		{"zremrangebylex", 4, OneKey, Writes, Guarded, "removes the members between two names", noSorted},
 		{"zrangestore", -5, TwoKeys, Reads | Writes | IntoFirst | Atomic, Guarded, "stores the result of ZRANGE in the first key", noSorted},
 		{"zmpop", -4, CountedFirst, Reads | Writes | Atomic, Guarded, "ZPOPMIN or ZPOPMAX for the first of the keys that exists", noSorted},
+		{"bzpopmin", -3, BeforeLast, blockingPop, Guarded, "waits for a member in one of the keys, and removes the lowest one", noSorted},
+		{"bzpopmax", -3, BeforeLast, blockingPop, Guarded, "waits for a member in one of the keys, and removes the highest one", noSorted},
+		{"bzmpop", -5, CountedSecond, blockingPop, Guarded, "ZMPOP that waits for a member", noSorted},
 		{"zunion", -3, CountedFirst, Reads | Atomic, Guarded, "the members of any of the sets or sorted sets, with merged scores", noSorted},
 		{"zinter", -3, CountedFirst, Reads | Atomic, Guarded, "the members that all sets or sorted sets have, with merged scores", noSorted},
 		{"zdiff", -3, CountedFirst, Reads | Atomic, Guarded, "the members that only the first set or sorted set has", noSorted},
@@ -139,6 +156,65 @@ func forSortedSets() []Command {
 		{"zunionstore", -4, KeyAndCounted, Reads | Writes | IntoFirst | Atomic, Guarded, "stores the result of ZUNION in the first key", noSorted},
 		{"zinterstore", -4, KeyAndCounted, Reads | Writes | IntoFirst | Atomic, Guarded, "stores the result of ZINTER in the first key", noSorted},
 		{"zdiffstore", -4, KeyAndCounted, Reads | Writes | IntoFirst | Atomic, Guarded, "stores the result of ZDIFF in the first key", noSorted},
+	}
+}
+
+func forLists() []Command {
+	return []Command{
+		{"lpush", -3, OneKey, writesQueue, Guarded, "adds elements at the left end of a list", noLists},
+		{"rpush", -3, OneKey, writesQueue, Guarded, "adds elements at the right end of a list", noLists},
+		{"lpushx", -3, OneKey, writesQueue, Guarded, "LPUSH if the list exists", noLists},
+		{"rpushx", -3, OneKey, writesQueue, Guarded, "RPUSH if the list exists", noLists},
+		{"lpop", -2, OneKey, popsQueue, Guarded, "removes elements from the left end", noLists},
+		{"rpop", -2, OneKey, popsQueue, Guarded, "removes elements from the right end", noLists},
+		{"llen", 2, OneKey, readsQueue, Guarded, "the number of elements", noLists},
+		{"lindex", 3, OneKey, readsQueue, Guarded, "the element at a position", noLists},
+		{"lrange", 4, OneKey, readsQueue, Guarded, "the elements between two positions", noLists},
+		{"lpos", -3, OneKey, readsQueue, Guarded, "the positions of an element; with RANK, COUNT and MAXLEN", noLists},
+		{"lset", 4, OneKey, writesQueue, Guarded, "replaces the element at a position", noLists},
+		{"linsert", 5, OneKey, writesQueue, Guarded, "adds an element before or after another one", noLists},
+		{"lrem", 4, OneKey, writesQueue, Guarded, "removes the elements with a value", noLists},
+		{"ltrim", 4, OneKey, writesQueue, Guarded, "keeps only the elements between two positions", noLists},
+		{"lmove", 5, TwoKeys, popsQueue | Atomic, Guarded, "moves an element from an end of one list to an end of another", noLists},
+		{"rpoplpush", 3, TwoKeys, popsQueue | Atomic, Guarded, "LMOVE with RIGHT and LEFT", noLists},
+		{"lmpop", -4, CountedFirst, popsQueue | Atomic, Guarded, "LPOP or RPOP for the first of the keys that exists", noLists},
+		{"blpop", -3, BeforeLast, blockingPop, Guarded, "waits for an element in one of the keys, and removes it from the left end", noLists},
+		{"brpop", -3, BeforeLast, blockingPop, Guarded, "waits for an element in one of the keys, and removes it from the right end", noLists},
+		{"blmove", 6, TwoKeys, blockingPop, Guarded, "LMOVE that waits for an element", noLists},
+		{"brpoplpush", 4, TwoKeys, blockingPop, Guarded, "RPOPLPUSH that waits for an element", noLists},
+		{"blmpop", -5, CountedSecond, blockingPop, Guarded, "LMPOP that waits for an element", noLists},
+	}
+}
+
+func forStreams() []Command {
+	return []Command{
+		{"xadd", -5, OneKey, writesQueue, Guarded, "adds an entry to a stream; with NOMKSTREAM, MAXLEN and MINID", noStreams},
+		{"xtrim", -4, OneKey, writesQueue, Guarded, "removes the oldest entries", noStreams},
+		{"xdel", -3, OneKey, writesQueue, Guarded, "removes entries by their IDs", noStreams},
+		{"xsetid", -3, OneKey, writesQueue, Guarded, "sets the last ID of a stream", noStreams},
+		{"xlen", 2, OneKey, readsQueue, Guarded, "the number of entries", noStreams},
+		{"xrange", -4, OneKey, readsQueue, Guarded, "the entries between two IDs", noStreams},
+		{"xrevrange", -4, OneKey, readsQueue, Guarded, "XRANGE from the newest entry", noStreams},
+		{"xread", -4, AfterStreams, readsQueue | Atomic | Blocks, Guarded, "the entries behind an ID; with BLOCK it waits for one", noStreams},
+		{"xgroup", -2, SecondKey, writesQueue, Guarded, "CREATE, SETID, DESTROY, CREATECONSUMER and DELCONSUMER", noStreams},
+		{"xreadgroup", -7, AfterStreams, blockingPop, Guarded, "delivers entries to a consumer of a group; with BLOCK it waits for one", noStreams},
+		{"xack", -4, OneKey, writesQueue, Guarded, "acknowledges pending entries", noStreams},
+		{"xpending", -3, OneKey, readsQueue, Guarded, "the entries that a group has not acknowledged", noStreams},
+		{"xclaim", -6, OneKey, popsQueue, Guarded, "gives pending entries to another consumer", noStreams},
+		{"xautoclaim", -6, OneKey, popsQueue, Guarded, "XCLAIM for the next idle entries", noStreams},
+		{"xinfo", -2, SecondKey, readsQueue, Guarded, "STREAM, GROUPS and CONSUMERS", noStreams},
+	}
+}
+
+func forBitmaps() []Command {
+	return []Command{
+		{"setbit", 4, OneKey, Reads | Writes, Guarded, "sets one bit of a value", noBits},
+		{"getbit", 3, OneKey, Reads, Guarded, "one bit of a value", noBits},
+		{"bitcount", -2, OneKey, Reads, Guarded, "the number of bits that are set", noBits},
+		{"bitpos", -3, OneKey, Reads, Guarded, "the position of the first bit that is set or clear", noBits},
+		{"bitop", -4, AfterFirst, Reads | Writes | IntoFirst | Atomic, Guarded, "stores AND, OR, XOR or NOT of values in the first key", noBits},
+		{"bitfield", -2, OneKey, Reads | Writes, Guarded, "reads and changes integers of any width in a value", noBits},
+		{"bitfield_ro", -2, OneKey, Reads, Guarded, "BITFIELD with only GET", noBits},
 	}
 }
 
@@ -193,8 +269,8 @@ func forScripts() []Command {
 
 func forListings() []Command {
 	return []Command{
-		{"scan", -2, NoKey, Lists, Everywhere, "some keys; with MATCH, COUNT and TYPE", ""},
-		{"keys", 2, NoKey, Lists, Everywhere, "all keys that match a pattern", ""},
+		{"scan", -2, NoKey, Lists | InScripts, Everywhere, "some keys; with MATCH, COUNT and TYPE", ""},
+		{"keys", 2, NoKey, Lists | InScripts, Everywhere, "all keys that match a pattern", ""},
 		{"dbsize", 1, NoKey, Lists, Everywhere, "the number of keys; database 100 counts them one by one", ""},
 		{"randomkey", 1, NoKey, Lists, Everywhere, "any key", ""},
 	}
@@ -235,7 +311,7 @@ func forTools() []Command {
 		{"time", 1, NoKey, Queues | InScripts, Everywhere, "the node's time", ""},
 		{"acl", -2, NoKey, PartlyRefused, Everywhere, "only WHOAMI", ""},
 		{"cluster", -2, NoKey, 0, Everywhere, "not supported: any node serves any key", ""},
-		{"memory", -2, SecondKey, Reads | Inspects | PartlyRefused, Everywhere, "only USAGE: the bytes of a key in one replica", ""},
+		{"memory", -2, SecondKey, Reads | InScripts | Inspects | PartlyRefused, Everywhere, "only USAGE: the bytes of a key in one replica", ""},
 		{"readonly", 1, NoKey, Quick, Everywhere, "OK, because any node serves reads", ""},
 		{"readwrite", 1, NoKey, Quick, Everywhere, "OK, because any node serves writes", ""},
 		{"slowlog", -2, NoKey, 0, Everywhere, "GET, LEN and RESET for the slow requests of this node, from all interfaces", ""},

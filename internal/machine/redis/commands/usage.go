@@ -11,7 +11,7 @@ type usage struct{ names, arguments string }
 // Usages returns the arguments of each command that has any, for COMMAND DOCS. Optional ones are in brackets, which do not nest.
 func Usages() map[string]string {
 	usages := map[string]string{}
-	for _, row := range slices.Concat(usagesForValues(), otherUsages()) {
+	for _, row := range slices.Concat(usagesForValues(), usagesForQueues(), otherUsages()) {
 		for name := range strings.FieldsSeq(row.names) {
 			usages[name] = row.arguments
 		}
@@ -72,6 +72,54 @@ func usagesForValues() []usage {
 		{"zunionstore zinterstore", "destination " + counted + weights},
 		{"zdiffstore", "destination " + counted},
 		{"zmpop", counted + " MIN|MAX [COUNT count]"},
+		{"bzmpop", "timeout " + counted + " MIN|MAX [COUNT count]"},
+
+		{"setbit", "key offset value"},
+		{"getbit", "key offset"},
+		{"bitcount", "key [first last] [BYTE|BIT]"},
+		{"bitpos", "key bit [first] [last] [BYTE|BIT]"},
+		{"bitop", "AND|OR|XOR|NOT destination key [key ...]"},
+		{"bitfield", "key [GET type offset] [SET type offset value] [INCRBY type offset amount] [OVERFLOW WRAP|SAT|FAIL]"},
+		{"bitfield_ro", "key [GET type offset]"},
+	}
+}
+
+func usagesForQueues() []usage {
+	const (
+		pop     = "numkeys key [key ...] LEFT|RIGHT [COUNT count]"
+		streams = "STREAMS key [key ...] id [id ...]"
+	)
+	return []usage{
+		{"llen xlen", "key"},
+		{"lpush rpush lpushx rpushx", "key element [element ...]"},
+		{"lpop rpop", "key [count]"},
+		{"lindex", "key index"},
+		{"lrange ltrim", "key first last"},
+		{"lpos", "key element [RANK rank] [COUNT count] [MAXLEN length]"},
+		{"lset", "key index element"},
+		{"linsert", "key BEFORE|AFTER pivot element"},
+		{"lrem", "key count element"},
+		{"lmove", "source destination LEFT|RIGHT LEFT|RIGHT"},
+		{"blmove", "source destination LEFT|RIGHT LEFT|RIGHT timeout"},
+		{"rpoplpush", "source destination"},
+		{"brpoplpush", "source destination timeout"},
+		{"lmpop", pop},
+		{"blmpop", "timeout " + pop},
+		{"blpop brpop bzpopmin bzpopmax", "key [key ...] timeout"},
+
+		{"xadd", "key [NOMKSTREAM] [MAXLEN length|MINID id] [LIMIT count] id field value [field value ...]"},
+		{"xtrim", "key MAXLEN|MINID threshold [LIMIT count]"},
+		{"xdel", "key id [id ...]"},
+		{"xsetid", "key id [ENTRIESADDED count] [MAXDELETEDID id]"},
+		{"xrange", "key first last [COUNT count]"},
+		{"xrevrange", "key last first [COUNT count]"},
+		{"xread", "[COUNT count] [BLOCK ms] " + streams},
+		{"xreadgroup", "GROUP group consumer [COUNT count] [BLOCK ms] [NOACK] " + streams},
+		{"xack", "key group id [id ...]"},
+		{"xpending", "key group [IDLE ms] [first last count] [consumer]"},
+		{"xclaim", "key group consumer min-idle-ms id [id ...] [IDLE ms] [TIME time-ms] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]"},
+		{"xautoclaim", "key group consumer min-idle-ms first [COUNT count] [JUSTID]"},
+		{"xgroup xinfo", "subcommand [key] [argument ...]"},
 	}
 }
 

@@ -16,6 +16,8 @@ import (
 type Env struct {
 	Now      int64 // Unix nanoseconds
 	MaxBytes int   // largest string
+	// ClockOffset is how far Now is ahead of the clocks of most members. It is 0 unless this node's clock is wrong.
+	ClockOffset time.Duration
 	// Agreed is the format that all members read. Commands store nothing that needs a newer one.
 	Agreed core.Format
 	// Database is that of the guarded keys.
@@ -37,6 +39,8 @@ type Env struct {
 	Lookups *Lookups
 	// Values has the keys of a command with Others, or of a script within another command.
 	Values *Values
+	// Try is set for a blocking command whose client waits.
+	Try *Try
 	// InScript says that a script calls the commands. Its scans then have pages.
 	InScript bool
 	// Previews says that a discarded run leaves its changes in Values. The caller must not store them.
@@ -89,6 +93,8 @@ type Command struct {
 	WatchesMissing bool
 	// Branches says that the value decides which commands run, as in a script.
 	Branches bool
+	// Wait is nil unless the command blocks when it runs alone.
+	Wait *Wait
 	// Names has the only members or fields on which the reply depends, beside those that the command changes. nil: it may depend on all.
 	Names types.Names
 }
@@ -158,9 +164,11 @@ func (vs *Values) runAll(commands []Command, env Env) Reply {
 	undo := vs.Mark(env)
 	env.Work = &Work{}
 	var unread KeySet
+	lacksListing := false
 	replies := collect(len(commands), func(i int) Reply {
 		// The transaction goes on after a discarded script, so that one run finds the unread keys of all scripts.
 		reply := vs.Run(&commands[i], env)
+		lacksListing = lacksListing || reply.LacksListing()
 		for _, key := range reply.UnreadKeys() {
 			if len(unread.Keys) < clientop.MaxTransactionKeys {
 				unread.Add(key)
@@ -174,6 +182,10 @@ func (vs *Values) runAll(commands []Command, env Env) Reply {
 	if len(unread.Keys) > 0 {
 		vs.Discard(len(vs.All), undo, env)
 		return Unread(unread.Keys)
+	}
+	if lacksListing {
+		undo()
+		return Unlisted()
 	}
 	if replies.Kind != KindArray {
 		undo()

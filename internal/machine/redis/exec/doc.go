@@ -24,6 +24,12 @@
 //	effects.go     collects the published messages and the refusals of a script or transaction
 //	lookups.go     counts the keys that commands find and miss
 //	sorted.go …    sorted sets, which only guarded keys have
+//	lists.go       lists; pops.go has the commands that pop from one of several keys, or move an element
+//	streams.go …   streams, with their groups
+//	waiting.go     how blocking commands run and wait
+//	subcommands.go XGROUP and XINFO, whose key follows a word
+//	bitmaps.go …   the commands for the bits of a string
+//	usage.go       MEMORY USAGE
 //	strings.go …   the other handlers, one file for each group
 //
 // Replies and errors are those of Redis 7.2.

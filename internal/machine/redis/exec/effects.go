@@ -31,7 +31,11 @@ type Client interface {
 // Effects collects what a run of a script or transaction does beside changing keys. A run may be repeated or fail to commit, so
 // its caller carries out only the effects of the last one. With a nil Effects, PUBLISH fails and nothing is collected.
 type Effects struct {
-	Client   Client
+	Client Client
+	// List returns the reply of KEYS or SCAN in a script. If isListed is false, the reply has no keys, and the run must not count. The
+	// keys are then listed before the next run. nil: scripts cannot list keys.
+	List func(args [][]byte) (reply Reply, isListed bool)
+
 	Messages []core.Publication
 	Refused  []refusal.Kind // also those that a script has caught
 
@@ -42,7 +46,7 @@ type Effects struct {
 func (e *Effects) Collect(c Command) Command {
 	apply := c.Apply
 	c.Apply = func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply) {
-		*e = Effects{Client: e.Client}
+		*e = Effects{Client: e.Client, List: e.List}
 		env.Effects = e
 		return apply(v, env)
 	}

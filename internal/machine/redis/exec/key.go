@@ -14,6 +14,7 @@ import (
 type key struct {
 	clientop.GuardedValue
 	Env
+	name    []byte  // of the key; only set for the handlers of Spec.onKey
 	command string  // its name
 	out     builder // for a Reader; it is here to save an allocation
 }

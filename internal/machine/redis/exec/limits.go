@@ -29,7 +29,7 @@ const (
 // isGuarded reports whether the commands work on guarded keys, which have higher limits than ordinary ones.
 func (e *Env) isGuarded() bool { return e.Recording == nil }
 
-// maxEntries returns how many members or fields a set, hash or sorted set can have.
+// maxEntries returns how many members, fields, elements or entries a key can have.
 func (e *Env) maxEntries() int {
 	if e.isGuarded() {
 		return clientop.MaxGuardedEntries
@@ -44,7 +44,7 @@ func (k *key) checkSize(before *clientop.GuardedValue) Reply {
 	case k.Type == before.Type && size <= len(before.Data): // a value above a lowered limit may shrink
 	case isCollection && k.isGuarded():
 		if size > clientop.MaxGuardedBytes {
-			return Refusal(refusal.TooLarge, fmt.Sprintf("ERR a set, hash or sorted set can have at most %d MiB; remove some of its data, or use several keys",
+			return Refusal(refusal.TooLarge, fmt.Sprintf("ERR a set, hash, sorted set, list or stream can have at most %d MiB; remove some of its data, or use several keys",
 				clientop.MaxGuardedBytes>>20))
 		}
 	case size > k.MaxBytes:

@@ -117,7 +117,7 @@ func (r *Reader) ReadsFields() bool {
 	switch r.Kind {
 	case kinds.Set, kinds.Hash:
 		return true
-	case kinds.None, kinds.String, kinds.SortedSet:
+	case kinds.None, kinds.String, kinds.SortedSet, kinds.List, kinds.Stream:
 	}
 	return false
 }

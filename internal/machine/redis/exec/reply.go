@@ -29,6 +29,7 @@ const (
 	KindSet
 	KindMap   // its items are names and values in turns
 	KindPairs // as KindMap, but RESP3 has an array for each pair
+	KindByKey // its items are arrays of a key and a value; RESP3 has a map instead
 	// KindDiscarded never reaches a client: the command has changed nothing, and must run again. See Unread.
 	KindDiscarded
 
@@ -77,7 +78,7 @@ func (r Reply) DiffersFromRedis() bool {
 	switch line := string(r.Data); {
 	case r.Kind != KindError, strings.HasPrefix(line, "NOPERM "): // Redis checks rights too
 		return false
-	case line == errUnreadable, line == errDamagedSet, line == errLongPattern, line == ErrEmptyKey:
+	case line == errUnreadable, line == errDamagedSet, line == errDamagedList, line == errDamagedStream, line == errLongPattern, line == ErrEmptyKey:
 		return true
 	}
 	return r.Aborts || r.Refused != refusal.None

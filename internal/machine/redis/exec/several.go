@@ -1,6 +1,8 @@
 package exec
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -19,7 +21,7 @@ func (t Table) atomicHandlers() map[string]atomicHandler {
 	zunion := sortedOperation{combine: (*combination).union, hasWeights: true}
 	zinter := sortedOperation{combine: (*combination).intersection, hasWeights: true}
 	zdiff := sortedOperation{combine: (*combination).difference}
-	return map[string]atomicHandler{
+	all := map[string]atomicHandler{
 		"copy": copyValue,
 		"rename": func(vs *Values, keys [][]byte, env Env) Reply {
 			return rename(vs.use(keys[0]), vs.use(keys[1]), false, &env)
@@ -44,8 +46,12 @@ func (t Table) atomicHandlers() map[string]atomicHandler {
 		"zdiffstore":  zdiff.store("zdiffstore"),
 		"zintercard":  zintercard,
 		"zrangestore": zrangestore,
-		"zmpop":       t.zmpop,
+		"xread":       readStreams("xread"),
+		"xreadgroup":  readStreams("xreadgroup"),
+		"bitop":       bitop,
 	}
+	maps.Copy(all, popHandlers())
+	return all
 }
 
 // ErrEmptyKey refuses a key without a name, which Redis accepts.
@@ -54,7 +60,7 @@ const ErrEmptyKey = "ERR a key cannot be empty"
 // parseSeveral is Parse for a command with several keys.
 func (s *Spec) parseSeveral(args [][]byte) (Command, string) {
 	if s.Keys.CountAt() > 0 && s.Keys.Count(args) == 0 {
-		return Command{}, "ERR numkeys must be at least 1, and so many keys must follow it"
+		return Command{}, s.wrongKeyCount(args[s.Keys.CountAt()])
 	}
 	keys := slices.Collect(s.Keys.In(args))
 	args = args[1:]
@@ -68,6 +74,8 @@ func (s *Spec) parseSeveral(args [][]byte) (Command, string) {
 		case env.Recording != nil:
 			env.Effects.Refuse(s.Name, refusal.NeedsGuarded)
 			return Refusal(refusal.NeedsGuarded, "ERR "+strings.ToUpper(s.Name)+" is not supported in scripts for ordinary keys; "+refusal.UseGuarded)
+		case s.awaitsUpgrade(&env):
+			return s.refuseUntilUpgrade()
 		}
 		for i, key := range keys {
 			vs.Find(key).demand()
@@ -80,7 +88,19 @@ func (s *Spec) parseSeveral(args [][]byte) (Command, string) {
 	c.ReadOnly = !s.Has(commands.Writes)
 	c.HeadOnly = s.Has(commands.Peeks | commands.Deletes)
 	c.Peeks = s.Has(commands.Peeks)
+	if s.wait != nil {
+		c.Wait = s.wait(args)
+	}
 	return c, ""
+}
+
+// wrongKeyCount returns the error line for a wrong number of keys.
+func (s *Spec) wrongKeyCount(arg []byte) string {
+	if isPop := s.Has(commands.Writes) && !s.Has(commands.IntoFirst); !isPop {
+		return "ERR numkeys must be at least 1, and so many keys must follow it"
+	}
+	_, line := parseAtLeast(arg, 1, "ERR numkeys should be greater than 0")
+	return cmp.Or(line, syntax.ErrSyntax)
 }
 
 // splitCounted returns the keys and the options of arguments that begin with the number of keys. parseSeveral has checked it.
@@ -102,6 +122,22 @@ func (vs *Values) replace(name []byte, command string, env Env, write func(*key)
 		return k.result(v, reply)
 	}}
 	return vs.Run(&store, env)
+}
+
+// change runs a handler on one of the keys, as a step of a command.
+func (vs *Values) change(name []byte, command string, env Env, h handler, args ...[]byte) Reply {
+	c := changeOf(name, command, h, args)
+	return vs.Run(&c, env)
+}
+
+// changeOf returns a command that runs a handler on a guarded key.
+func changeOf(name []byte, command string, h handler, args [][]byte) Command {
+	apply := func(v clientop.GuardedValue, env Env) (clientop.GuardedValue, Reply) {
+		k := key{GuardedValue: Visible(v), Env: env, name: name, command: command}
+		reply := h(&k, args)
+		return k.result(v, reply)
+	}
+	return Command{Key: name, Apply: apply, If: clientop.IfVersion}
 }
 
 // run executes a command for one key as a step of another command. Its number of arguments must be right.
@@ -155,7 +191,7 @@ func (t Table) msetnx(vs *Values, args [][]byte, env Env) Reply {
 func rename(from, to *Value, onlyIfMissing bool, env *Env) Reply {
 	switch {
 	case !from.isVisible():
-		return Error("ERR no such key")
+		return Error(errNoKey)
 	case onlyIfMissing && to.isVisible():
 		return truth(false)
 	case from != to:

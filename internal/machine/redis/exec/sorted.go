@@ -174,50 +174,6 @@ func zpop(d direction) handler {
 	}
 }
 
-// zmpop is ZPOPMIN or ZPOPMAX for the first key that exists.
-func (t Table) zmpop(vs *Values, args [][]byte, env Env) Reply {
-	keys, options := splitCounted(args)
-	command, n, line := parseMultiPop(options)
-	if line != "" {
-		return Error(line)
-	}
-	first := slices.IndexFunc(keys, func(name []byte) bool { return vs.use(name).isVisible() })
-	if first < 0 {
-		return Reply{Kind: KindNullArray}
-	}
-	popped := t.run(vs, env, command, keys[first], n)
-	if popped.Kind == KindError {
-		return popped
-	}
-	pairs := Array() // they are nested in RESP2 too
-	for pair := range slices.Chunk(popped.Items, 2) {
-		pairs.Items = append(pairs.Items, Array(pair...))
-	}
-	return Array(Bulk(keys[first]), pairs)
-}
-
-// parseMultiPop returns the command and the count for the options of ZMPOP, or an error line.
-func parseMultiPop(options [][]byte) (command string, n []byte, line string) {
-	hasCount := len(options) == 3 && syntax.Is(options[1], "count")
-	switch {
-	case len(options) != 1 && !hasCount:
-		return "", nil, syntax.ErrSyntax
-	case syntax.Is(options[0], "min"):
-		command = "zpopmin"
-	case syntax.Is(options[0], "max"):
-		command = "zpopmax"
-	default:
-		return "", nil, syntax.ErrSyntax
-	}
-	if !hasCount {
-		return command, []byte("1"), ""
-	}
-	if count, isNumber := types.Number(options[2]); !isNumber || count < 1 {
-		return "", nil, "ERR COUNT must be a positive integer"
-	}
-	return command, options[2], ""
-}
-
 func zcard(k *key, _ [][]byte) Reply {
 	return k.withSet(func(set kinds.StoredMembers) Reply { return count(set.Len()) })
 }

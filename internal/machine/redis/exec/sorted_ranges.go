@@ -51,17 +51,19 @@ func parseRanks(lower, upper []byte) (span, string) {
 	if !ok1 || !ok2 {
 		return nil, syntax.ErrInteger
 	}
-	return func(set kinds.StoredMembers) (from, to int) {
-		n := int64(set.Len())
-		position := func(rank int64) int {
-			if rank < 0 {
-				return int(max(rank+n, -1))
-			}
-			return int(min(rank, n))
+	return func(set kinds.StoredMembers) (from, to int) { return ranksBetween(first, last, set.Len()) }, ""
+}
+
+// ranksBetween returns the ranks from one position to another as a range without its end. Negative positions count from the end.
+func ranksBetween(first, last int64, length int) (from, to int) {
+	position := func(rank int64) int {
+		if rank < 0 {
+			return int(max(rank+int64(length), -1))
 		}
-		from = max(position(first), 0)
-		return from, max(from, min(position(last)+1, set.Len()))
-	}, ""
+		return int(min(rank, int64(length)))
+	}
+	from = max(position(first), 0)
+	return from, max(from, min(position(last)+1, length))
 }
 
 // bound compares a member with one end of a range.

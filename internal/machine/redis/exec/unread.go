@@ -14,6 +14,12 @@ func Unread(keys [][]byte) Reply {
 	return r
 }
 
+// Unlisted returns the reply of a run that was discarded because it has used KEYS or SCAN, and Effects.List had no listing yet.
+func Unlisted() Reply { return Reply{Kind: KindDiscarded, Number: 1} }
+
+// LacksListing reports whether the reply is that of Unlisted.
+func (r Reply) LacksListing() bool { return r.Kind == KindDiscarded && r.Number == 1 }
+
 // Discard ends a run that has used unread keys, with the result of vs.Mark. It keeps the first n keys.
 func (vs *Values) Discard(n int, undo func(), env Env) {
 	vs.All, vs.positions = vs.All[:n], nil

@@ -78,3 +78,11 @@ func NoteRemoval(before, after *clientop.GuardedValue) {
 		after.Removed = max(before.Removed, after.Removed)
 	}
 }
+
+// KnownVersion returns the LatestWrite of a value, or 0 if a command has changed it since it was read.
+func KnownVersion(v *clientop.GuardedValue) uint64 {
+	if v.Removed == removedNow {
+		return 0
+	}
+	return v.LatestWrite()
+}

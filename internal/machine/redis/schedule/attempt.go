@@ -197,6 +197,12 @@ func (a *attempt) hasReadOneMoment() bool { return a.unchangedSince < a.firstRea
 // abandon ends an attempt that has certainly not committed.
 func (a *attempt) abandon() { a.enter(releasing) }
 
+// install ends an attempt that has committed.
+func (a *attempt) install() {
+	a.held = a.othersHeld()
+	a.enter(installing)
+}
+
 // enter begins a phase, or the following one if it needs no request.
 func (a *attempt) enter(p phase) {
 	a.phase = p
@@ -222,8 +228,7 @@ func (a *attempt) advance() {
 	case verifying:
 		a.enter(committing)
 	case committing:
-		a.held = a.othersHeld()
-		a.enter(installing)
+		a.install()
 	case installing:
 		a.enter(dropping)
 	case checking, dropping, releasing:

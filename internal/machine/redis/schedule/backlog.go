@@ -40,6 +40,8 @@ type Limits struct {
 	MaxBytes int           // largest string
 	// Agreed returns the format that all members read at present. It may be nil, and must be safe for concurrent use.
 	Agreed func() core.Format
+	// ClockOffset returns exec.Env.ClockOffset. It may be nil, and must be safe for concurrent use.
+	ClockOffset func() time.Duration
 	// Guess returns what a guarded key probably has, or a missing value. It may wait briefly, and may be nil. No reply or write depends on it.
 	Guess func(database kvstore.Database, key kvstore.Key) clientop.GuardedValue
 }
@@ -71,6 +73,8 @@ type backlog struct {
 	fresh  int    // the number of jobs at the front that can be answered from what the latest request has found
 	spared int    // the number of jobs at the front whose request has failed because of other jobs
 
+	unsettled *settlement // nil unless the latest write of key has an unknown outcome, and jobs wait for it
+
 	history
 }
 
@@ -88,7 +92,12 @@ type history struct {
 func (q *backlog) Add(jobs ...*Job) { q.jobs = append(q.jobs, jobs...) }
 
 // Len returns the number of jobs that have not ended.
-func (q *backlog) Len() int { return len(q.jobs) }
+func (q *backlog) Len() int {
+	if q.unsettled != nil {
+		return len(q.jobs) + len(q.unsettled.jobs)
+	}
+	return len(q.jobs)
+}
 
 // left returns the time until the deadline of a job.
 func (q *backlog) left(now core.Now, j *Job) time.Duration {
@@ -140,6 +149,10 @@ func (q *backlog) failRead(now core.Now, n int, r clientop.Result) time.Duration
 // fail ends the first n jobs after their request has failed. If the node has only refused it because it is overloaded,
 // patient jobs stay for another try, and fail returns the pause before it.
 func (q *backlog) fail(now core.Now, n int, r clientop.Result) time.Duration {
+	if r.Unsettled != 0 {
+		q.beginSettlement(n, Result{Result: r, Delay: q.delay()})
+		return 0
+	}
 	if r.Code != contract.CodeOverloaded || r.Outcome != clientop.NotWritten {
 		q.end(n, Result{Result: r, Delay: q.delay()})
 		return 0
@@ -177,7 +190,13 @@ func (q *backlog) endLate(r clientop.Result) { q.end(1, Result{Result: r, Delay:
 
 // end ends the first n jobs.
 func (q *backlog) end(n int, r Result) {
-	for _, j := range q.jobs[:n] {
+	q.endJobs(q.jobs[:n], r)
+	q.drop(n)
+}
+
+// endJobs ends some jobs, each with its own reply.
+func (q *backlog) endJobs(jobs []*Job, r Result) {
+	for _, j := range jobs {
 		own := r
 		own.Reply = j.reply
 		if j.wasRerunTooOften(q.limits.Timeout, r.Delay) {
@@ -185,6 +204,10 @@ func (q *backlog) end(n int, r Result) {
 		}
 		j.End(own)
 	}
+}
+
+// drop removes the first n jobs.
+func (q *backlog) drop(n int) {
 	clear(q.jobs[:n])
 	q.jobs, q.fresh = q.jobs[n:], max(0, q.fresh-n)
 	q.spared = max(0, q.spared-n)

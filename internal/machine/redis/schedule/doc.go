@@ -25,6 +25,7 @@
 //	preview.go     a Transaction reads such keys itself, if they are few
 //	huge.go        an attempt with thousands of keys gets more time
 //	blame.go       if a shared request fails because of some jobs, the others run again
+//	settle.go      after a write with an unknown outcome, its jobs wait until the owners have said what has become of it
 //	stalled.go     the jobs of a key that does not answer step aside
 //	abandoned.go   after a pause of the node, the writes of closed connections are dropped
 //	stopwatch.go   measures what a job has waited for

@@ -102,6 +102,10 @@ func (j *Job) endOrRepeat(r Result) []*Job {
 	switch {
 	case j.needsDividing(&r):
 		return j.Divide()
+	case r.Code == contract.CodeOK && r.Reply.LacksListing():
+		j.unlisted = true
+		j.Extend(nil) // so it runs alone, and after all earlier jobs
+		return []*Job{j}
 	case r.Code == contract.CodeOK && r.Reply.Kind == exec.KindDiscarded:
 		unread := r.Reply.UnreadKeys()
 		if len(unread) == 0 { // it has only followed a delayed job

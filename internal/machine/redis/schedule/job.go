@@ -20,12 +20,17 @@ type Job struct {
 	Origin       clientop.Origin     // may be nil
 	ArrivedAfter time.Duration       // see clientop.Request; unlike Arrived, it is on the clock of the shards
 	Patient      bool                // it waits while the node is overloaded
+	Settles      bool                // after a write with an unknown outcome, it waits for that beyond its timeout
 	Quick        bool                // it takes little time with a small value, and Done takes little too, so an event loop may run both
 	Arrived      time.Duration       // Mono; the user sets it when it adds the job to a queue
 	Spent        time.Duration       // of its timeout, before its run was discarded; the user moves Arrived back by it
 	Executor     Executor            // of the present run; may be nil
 	// Done is called once, from a method of the job's queue. It must not block, nor use that queue.
 	Done func(Result)
+
+	// List makes the listings that a script has lacked. It waits for them. The user of a Pipeline must call it before it adds a job to a
+	// queue, if TakeListing says so. It is nil unless the job has scripts.
+	List func()
 
 	// Divide returns one job for each key of the command. A Pipeline with the policy InOrder calls it instead of Done if the command
 	// exceeds the limits of a transaction. It must not block. nil: the command cannot be divided.
@@ -44,6 +49,7 @@ type Job struct {
 
 	declared *exec.Command   // the command as it was before Extend or its first preview; nil: it still is
 	idle     map[string]bool // the keys that the latest discarded run has not used
+	unlisted bool            // see TakeListing
 	reruns   int             // the calls of Extend
 	previews int             // how many of its runs were previews
 	found    []*scheduledKey // after a preview: the undeclared keys on which it runs in its present attempt; otherwise nil
@@ -62,6 +68,13 @@ type name struct {
 
 // WasDelayed reports whether a Pipeline has run the job without a block, after it has waited for jobs with other keys.
 func (j *Job) WasDelayed() bool { return j.place.delayed }
+
+// TakeListing reports whether the latest run has lacked a listing, and forgets that.
+func (j *Job) TakeListing() bool {
+	unlisted := j.unlisted
+	j.unlisted = false
+	return unlisted
+}
 
 // End ends the present run of a job. Its Pipeline may run it again; otherwise End calls Done.
 func (j *Job) End(r Result) {

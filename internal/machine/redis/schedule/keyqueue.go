@@ -57,6 +57,11 @@ func (q *KeyQueue) IsQuick() bool {
 // Next ends the jobs that need no request. It returns the next request with its timeout, or nil if no job is left. It reads
 // the clock several times, because commands can take long.
 func (q *KeyQueue) Next(clock func() core.Now) (*clientop.Request, time.Duration) {
+	if q.unsettled != nil {
+		if question, timeout := q.nextSettlement(clock()); question != nil {
+			return question, timeout
+		}
+	}
 	for len(q.jobs) > 0 {
 		now := clock()
 		if q.known != nil {
@@ -162,6 +167,9 @@ func newEnv(now core.Now, l *Limits, random *rand.Rand) exec.Env {
 	env.Now = int64((now.Wall + time.Millisecond - 1).Truncate(time.Millisecond))
 	env.Random = random
 	env.Agreed = l.AgreedFormat()
+	if l.ClockOffset != nil {
+		env.ClockOffset = l.ClockOffset()
+	}
 	return env
 }
 
@@ -171,6 +179,7 @@ func (q *KeyQueue) send(now core.Now, n int, w clientop.GuardedWrite) (*clientop
 	w.Value.Left = 0
 	r := &clientop.Request{Op: clientop.OpGuardedWrite, Key: q.key, Connection: q.jobs[0].Connection, Guarded: &clientop.Guarded{Database: q.database, Write: w}}
 	r.ArrivedAfter, r.Origin = ArrivedAfter(q.jobs[:n]), soleOrigin(q.jobs[:n])
+	q.keepOutcome(now, r, q.jobs[:n])
 	if n == 0 {
 		r.Op = clientop.OpGuardedGet
 		r.Guarded.Peeks = !slices.ContainsFunc(q.jobs, func(j *Job) bool { return !j.Peeks })
@@ -184,6 +193,9 @@ func (q *KeyQueue) send(now core.Now, n int, w clientop.GuardedWrite) (*clientop
 // Finish takes the result of the request, and ends the jobs that it decides. It returns the pause before the next call of Next.
 func (q *KeyQueue) Finish(now core.Now, r clientop.Result) time.Duration {
 	q.noteResult(now, &r)
+	if q.unsettled != nil {
+		return q.finishSettlement(r)
+	}
 	if q.sent.written == 0 {
 		return q.finishRead(now, r)
 	}

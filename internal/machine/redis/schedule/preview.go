@@ -84,7 +84,7 @@ func (q *Transaction) findKeys(j *Job, own *exec.Values) runOutcome {
 		}
 	}
 	unread := j.reply.UnreadKeys()
-	if q.block() != nil || !j.mayUseAnyKey() {
+	if q.block() != nil || !j.mayUseAnyKey() || j.reply.LacksListing() {
 		return replied
 	}
 	fits := len(q.queues)+len(unread) <= clientop.SmallTransactionKeys

@@ -65,13 +65,18 @@ func (q *Transaction) Next(clock func() core.Now) ([]*clientop.Request, time.Dur
 		q.arrivedAfter = ArrivedAfter(q.jobs)
 	}
 	for _, r := range requests {
-		r.ArrivedAfter = q.arrivedAfter
+		r.ArrivedAfter = max(r.ArrivedAfter, q.arrivedAfter)
 	}
 	return requests, timeout
 }
 
 func (q *Transaction) next(clock func() core.Now) ([]*clientop.Request, time.Duration) {
 	a := &q.attempt
+	if q.unsettled != nil {
+		if question, timeout := q.nextSettlement(clock()); question != nil {
+			return []*clientop.Request{question}, timeout
+		}
+	}
 	for !a.isDecided() {
 		switch now := clock(); {
 		case q.hasLateJob(now):
@@ -83,7 +88,12 @@ func (q *Transaction) next(clock func() core.Now) ([]*clientop.Request, time.Dur
 			q.run(clock, now)
 		default:
 			q.sentAt = now.Mono
-			return a.nextRequests(), q.stepTimeout(now)
+			requests := a.nextRequests()
+			if a.phase == committing {
+				q.key = requests[0].Key
+				q.keepOutcome(now, requests[0], q.jobs[:q.ran])
+			}
+			return requests, q.stepTimeout(now)
 		}
 	}
 	return a.nextRequests(), q.limits.Timeout
@@ -399,6 +409,9 @@ func (q *Transaction) runJob(j *Job, env exec.Env) runOutcome {
 // next call of Next.
 func (q *Transaction) Finish(now core.Now, results []clientop.Result) time.Duration {
 	a := &q.attempt
+	if q.unsettled != nil {
+		return q.finishSettlement(results[0])
+	}
 	failure, failed := firstFailure(results)
 	if a.isDecided() {
 		if failed {
@@ -537,7 +550,7 @@ func (q *Transaction) giveUp(now core.Now, r clientop.Result, failedKeys []int) 
 	}
 	if a.phase == committing && r.Outcome == clientop.Unknown {
 		// The commit may have succeeded. So the holds stay until somebody asks the last key, and all jobs that may have written
-		// fail, also those without that key. A second run would apply them twice.
+		// wait for that, also those without that key. A second run would apply them twice.
 		a.enter(ended)
 		q.handover = handover{}
 		return q.failShared(now, q.ran, r)

@@ -1,5 +1,10 @@
 package syntax
 
+import (
+	"fmt"
+	"strings"
+)
+
 // Errors that clients recognize by their text.
 const (
 	ErrSyntax      = "ERR syntax error"
@@ -20,4 +25,9 @@ func Shorten(text []byte) []byte { return text[:min(len(text), MaxShownBytes)] }
 // WrongArity returns the error line for a command with too few or too many arguments.
 func WrongArity(name string) string {
 	return "ERR wrong number of arguments for '" + name + "' command"
+}
+
+// UnknownSubcommand returns the error line for a subcommand that does not exist.
+func UnknownSubcommand(name string, sub []byte) string {
+	return fmt.Sprintf("ERR unknown subcommand '%s'. Try %s HELP.", Shorten(sub), strings.ToUpper(name))
 }

@@ -914,6 +914,8 @@ type Envelope struct {
 	//	*Envelope_Postponed
 	//	*Envelope_ReadMany
 	//	*Envelope_ReadManyReply
+	//	*Envelope_Listen
+	//	*Envelope_ListenReply
 	//	*Envelope_CellsAsk
 	//	*Envelope_CellsReply
 	//	*Envelope_Slice
@@ -1461,6 +1463,24 @@ func (x *Envelope) GetReadManyReply() *ReadManyReply {
 	return nil
 }
 
+func (x *Envelope) GetListen() *Listen {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_Listen); ok {
+			return x.Listen
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetListenReply() *ListenReply {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_ListenReply); ok {
+			return x.ListenReply
+		}
+	}
+	return nil
+}
+
 func (x *Envelope) GetCellsAsk() *CellsAsk {
 	if x != nil {
 		if x, ok := x.Message.(*Envelope_CellsAsk); ok {
@@ -1775,6 +1795,14 @@ type Envelope_ReadManyReply struct {
 	ReadManyReply *ReadManyReply `protobuf:"bytes,87,opt,name=read_many_reply,json=readManyReply,proto3,oneof"`
 }
 
+type Envelope_Listen struct {
+	Listen *Listen `protobuf:"bytes,98,opt,name=listen,proto3,oneof"`
+}
+
+type Envelope_ListenReply struct {
+	ListenReply *ListenReply `protobuf:"bytes,99,opt,name=listen_reply,json=listenReply,proto3,oneof"`
+}
+
 type Envelope_CellsAsk struct {
 	CellsAsk *CellsAsk `protobuf:"bytes,57,opt,name=cells_ask,json=cellsAsk,proto3,oneof"`
 }
@@ -1922,6 +1950,10 @@ func (*Envelope_Postponed) isEnvelope_Message() {}
 func (*Envelope_ReadMany) isEnvelope_Message() {}
 
 func (*Envelope_ReadManyReply) isEnvelope_Message() {}
+
+func (*Envelope_Listen) isEnvelope_Message() {}
+
+func (*Envelope_ListenReply) isEnvelope_Message() {}
 
 func (*Envelope_CellsAsk) isEnvelope_Message() {}
 
@@ -6030,6 +6062,141 @@ func (x *KeyState) GetUnchangedFor() uint64 {
 	return 0
 }
 
+// Listen asks an owner to answer when a guarded key has another value than the sender has seen. It needs format 23.
+type Listen struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Database uint32                 `protobuf:"varint,1,opt,name=database,proto3" json:"database,omitempty"`
+	Key      []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// Version is that of the latest write that the sender has seen.
+	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	// Exists says that this write has left a value.
+	Exists bool `protobuf:"varint,4,opt,name=exists,proto3" json:"exists,omitempty"`
+	// Rivals is equal for the clients that take the same elements, and 0 for those that take none.
+	Rivals uint64 `protobuf:"fixed64,5,opt,name=rivals,proto3" json:"rivals,omitempty"`
+	// Waited is the number of nanoseconds for which the sender's client has waited.
+	Waited        uint64 `protobuf:"varint,6,opt,name=waited,proto3" json:"waited,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Listen) Reset() {
+	*x = Listen{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Listen) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Listen) ProtoMessage() {}
+
+func (x *Listen) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Listen.ProtoReflect.Descriptor instead.
+func (*Listen) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *Listen) GetDatabase() uint32 {
+	if x != nil {
+		return x.Database
+	}
+	return 0
+}
+
+func (x *Listen) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *Listen) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Listen) GetExists() bool {
+	if x != nil {
+		return x.Exists
+	}
+	return false
+}
+
+func (x *Listen) GetRivals() uint64 {
+	if x != nil {
+		return x.Rivals
+	}
+	return 0
+}
+
+func (x *Listen) GetWaited() uint64 {
+	if x != nil {
+		return x.Waited
+	}
+	return 0
+}
+
+// ListenReply answers a Listen.
+type ListenReply struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Ahead is the number of rivals that get an answer too, and have waited longer.
+	Ahead         uint32 `protobuf:"varint,1,opt,name=ahead,proto3" json:"ahead,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListenReply) Reset() {
+	*x = ListenReply{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListenReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListenReply) ProtoMessage() {}
+
+func (x *ListenReply) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListenReply.ProtoReflect.Descriptor instead.
+func (*ListenReply) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
+}
+
+func (x *ListenReply) GetAhead() uint32 {
+	if x != nil {
+		return x.Ahead
+	}
+	return 0
+}
+
 // ProposedWrite is a put or delete of a guarded key.
 type ProposedWrite struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -6048,7 +6215,7 @@ type ProposedWrite struct {
 
 func (x *ProposedWrite) Reset() {
 	*x = ProposedWrite{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6060,7 +6227,7 @@ func (x *ProposedWrite) String() string {
 func (*ProposedWrite) ProtoMessage() {}
 
 func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6073,7 +6240,7 @@ func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedWrite.ProtoReflect.Descriptor instead.
 func (*ProposedWrite) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ProposedWrite) GetCondition() WriteIf {
@@ -6141,7 +6308,7 @@ type ProposedValue struct {
 
 func (x *ProposedValue) Reset() {
 	*x = ProposedValue{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6153,7 +6320,7 @@ func (x *ProposedValue) String() string {
 func (*ProposedValue) ProtoMessage() {}
 
 func (x *ProposedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6166,7 +6333,7 @@ func (x *ProposedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedValue.ProtoReflect.Descriptor instead.
 func (*ProposedValue) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ProposedValue) GetType() uint32 {
@@ -6267,7 +6434,7 @@ type Proposed struct {
 
 func (x *Proposed) Reset() {
 	*x = Proposed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6279,7 +6446,7 @@ func (x *Proposed) String() string {
 func (*Proposed) ProtoMessage() {}
 
 func (x *Proposed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6292,7 +6459,7 @@ func (x *Proposed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposed.ProtoReflect.Descriptor instead.
 func (*Proposed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Proposed) GetCode() Code {
@@ -6355,7 +6522,7 @@ type Postponed struct {
 
 func (x *Postponed) Reset() {
 	*x = Postponed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6367,7 +6534,7 @@ func (x *Postponed) String() string {
 func (*Postponed) ProtoMessage() {}
 
 func (x *Postponed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6380,7 +6547,7 @@ func (x *Postponed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Postponed.ProtoReflect.Descriptor instead.
 func (*Postponed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Postponed) GetBytes() uint32 {
@@ -6402,7 +6569,7 @@ type GuardName struct {
 
 func (x *GuardName) Reset() {
 	*x = GuardName{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6414,7 +6581,7 @@ func (x *GuardName) String() string {
 func (*GuardName) ProtoMessage() {}
 
 func (x *GuardName) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6427,7 +6594,7 @@ func (x *GuardName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardName.ProtoReflect.Descriptor instead.
 func (*GuardName) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *GuardName) GetNumber() uint64 {
@@ -6471,7 +6638,7 @@ type Prepare struct {
 
 func (x *Prepare) Reset() {
 	*x = Prepare{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6483,7 +6650,7 @@ func (x *Prepare) String() string {
 func (*Prepare) ProtoMessage() {}
 
 func (x *Prepare) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6496,7 +6663,7 @@ func (x *Prepare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepare.ProtoReflect.Descriptor instead.
 func (*Prepare) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Prepare) GetGuard() *GuardName {
@@ -6602,7 +6769,7 @@ type Prepared struct {
 
 func (x *Prepared) Reset() {
 	*x = Prepared{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6614,7 +6781,7 @@ func (x *Prepared) String() string {
 func (*Prepared) ProtoMessage() {}
 
 func (x *Prepared) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6627,7 +6794,7 @@ func (x *Prepared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepared.ProtoReflect.Descriptor instead.
 func (*Prepared) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Prepared) GetDisk() uint64 {
@@ -6760,7 +6927,7 @@ type Accept struct {
 
 func (x *Accept) Reset() {
 	*x = Accept{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6772,7 +6939,7 @@ func (x *Accept) String() string {
 func (*Accept) ProtoMessage() {}
 
 func (x *Accept) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6785,7 +6952,7 @@ func (x *Accept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accept.ProtoReflect.Descriptor instead.
 func (*Accept) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Accept) GetGuard() *GuardName {
@@ -6923,7 +7090,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6935,7 +7102,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6948,7 +7115,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Accepted) GetDisk() uint64 {
@@ -7007,7 +7174,7 @@ type Erase struct {
 
 func (x *Erase) Reset() {
 	*x = Erase{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7019,7 +7186,7 @@ func (x *Erase) String() string {
 func (*Erase) ProtoMessage() {}
 
 func (x *Erase) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7032,7 +7199,7 @@ func (x *Erase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erase.ProtoReflect.Descriptor instead.
 func (*Erase) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Erase) GetGuard() *GuardName {
@@ -7093,7 +7260,7 @@ type Scan struct {
 
 func (x *Scan) Reset() {
 	*x = Scan{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7105,7 +7272,7 @@ func (x *Scan) String() string {
 func (*Scan) ProtoMessage() {}
 
 func (x *Scan) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[68]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7118,7 +7285,7 @@ func (x *Scan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scan.ProtoReflect.Descriptor instead.
 func (*Scan) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{68}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Scan) GetGuard() *GuardName {
@@ -7238,7 +7405,7 @@ type Scanned struct {
 
 func (x *Scanned) Reset() {
 	*x = Scanned{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7250,7 +7417,7 @@ func (x *Scanned) String() string {
 func (*Scanned) ProtoMessage() {}
 
 func (x *Scanned) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[69]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7263,7 +7430,7 @@ func (x *Scanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scanned.ProtoReflect.Descriptor instead.
 func (*Scanned) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{69}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Scanned) GetDisk() uint64 {
@@ -7355,7 +7522,7 @@ type KeyCount struct {
 
 func (x *KeyCount) Reset() {
 	*x = KeyCount{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7367,7 +7534,7 @@ func (x *KeyCount) String() string {
 func (*KeyCount) ProtoMessage() {}
 
 func (x *KeyCount) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[70]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7380,7 +7547,7 @@ func (x *KeyCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCount.ProtoReflect.Descriptor instead.
 func (*KeyCount) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{70}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *KeyCount) GetKeys() uint64 {
@@ -7415,7 +7582,7 @@ type AcceptedState struct {
 
 func (x *AcceptedState) Reset() {
 	*x = AcceptedState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7427,7 +7594,7 @@ func (x *AcceptedState) String() string {
 func (*AcceptedState) ProtoMessage() {}
 
 func (x *AcceptedState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[71]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7440,7 +7607,7 @@ func (x *AcceptedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptedState.ProtoReflect.Descriptor instead.
 func (*AcceptedState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{71}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *AcceptedState) GetDatabase() uint32 {
@@ -7499,7 +7666,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7511,7 +7678,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[72]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7524,7 +7691,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{72}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Vote) GetBallot() *Ballot {
@@ -7568,7 +7735,7 @@ type Voted struct {
 
 func (x *Voted) Reset() {
 	*x = Voted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7580,7 +7747,7 @@ func (x *Voted) String() string {
 func (*Voted) ProtoMessage() {}
 
 func (x *Voted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[73]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7593,7 +7760,7 @@ func (x *Voted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voted.ProtoReflect.Descriptor instead.
 func (*Voted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{73}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Voted) GetBallot() *Ballot {
@@ -7656,7 +7823,7 @@ type Ballot struct {
 
 func (x *Ballot) Reset() {
 	*x = Ballot{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7668,7 +7835,7 @@ func (x *Ballot) String() string {
 func (*Ballot) ProtoMessage() {}
 
 func (x *Ballot) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[74]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7681,7 +7848,7 @@ func (x *Ballot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ballot.ProtoReflect.Descriptor instead.
 func (*Ballot) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{74}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Ballot) GetRound() uint64 {
@@ -7714,7 +7881,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7726,7 +7893,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[75]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7739,7 +7906,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{75}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Refused) GetWhy() Refusal {
@@ -7780,7 +7947,7 @@ type Gossip struct {
 
 func (x *Gossip) Reset() {
 	*x = Gossip{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7792,7 +7959,7 @@ func (x *Gossip) String() string {
 func (*Gossip) ProtoMessage() {}
 
 func (x *Gossip) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[76]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7805,7 +7972,7 @@ func (x *Gossip) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gossip.ProtoReflect.Descriptor instead.
 func (*Gossip) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{76}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Gossip) GetState() *GossipState {
@@ -7825,7 +7992,7 @@ type GossipReply struct {
 
 func (x *GossipReply) Reset() {
 	*x = GossipReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[77]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7837,7 +8004,7 @@ func (x *GossipReply) String() string {
 func (*GossipReply) ProtoMessage() {}
 
 func (x *GossipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[77]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7850,7 +8017,7 @@ func (x *GossipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipReply.ProtoReflect.Descriptor instead.
 func (*GossipReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{77}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *GossipReply) GetState() *GossipState {
@@ -7917,7 +8084,7 @@ type GossipState struct {
 
 func (x *GossipState) Reset() {
 	*x = GossipState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[78]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7929,7 +8096,7 @@ func (x *GossipState) String() string {
 func (*GossipState) ProtoMessage() {}
 
 func (x *GossipState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[78]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7942,7 +8109,7 @@ func (x *GossipState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipState.ProtoReflect.Descriptor instead.
 func (*GossipState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{78}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *GossipState) GetCluster() uint64 {
@@ -8124,7 +8291,7 @@ type SiteVersion struct {
 
 func (x *SiteVersion) Reset() {
 	*x = SiteVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[79]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8136,7 +8303,7 @@ func (x *SiteVersion) String() string {
 func (*SiteVersion) ProtoMessage() {}
 
 func (x *SiteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[79]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8149,7 +8316,7 @@ func (x *SiteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteVersion.ProtoReflect.Descriptor instead.
 func (*SiteVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{79}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *SiteVersion) GetName() string {
@@ -8212,7 +8379,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[80]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8224,7 +8391,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[80]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8237,7 +8404,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{80}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Bucket) GetIndex() uint32 {
@@ -8282,7 +8449,7 @@ type RecordVersion struct {
 
 func (x *RecordVersion) Reset() {
 	*x = RecordVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[81]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8294,7 +8461,7 @@ func (x *RecordVersion) String() string {
 func (*RecordVersion) ProtoMessage() {}
 
 func (x *RecordVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[81]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8307,7 +8474,7 @@ func (x *RecordVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordVersion.ProtoReflect.Descriptor instead.
 func (*RecordVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{81}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RecordVersion) GetMember() uint64 {
@@ -8415,7 +8582,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[82]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8427,7 +8594,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[82]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8440,7 +8607,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{82}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Member) GetId() string {
@@ -8738,7 +8905,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[83]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8750,7 +8917,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[83]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8763,7 +8930,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{83}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Fill) GetPartitions() uint32 {
@@ -8848,7 +9015,7 @@ type Options struct {
 
 func (x *Options) Reset() {
 	*x = Options{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[84]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8860,7 +9027,7 @@ func (x *Options) String() string {
 func (*Options) ProtoMessage() {}
 
 func (x *Options) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[84]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8873,7 +9040,7 @@ func (x *Options) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Options.ProtoReflect.Descriptor instead.
 func (*Options) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{84}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Options) GetR() uint32 {
@@ -8975,7 +9142,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[85]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8987,7 +9154,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[85]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9000,7 +9167,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{85}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Result) GetCode() Code {
@@ -9088,7 +9255,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"PartAnswer\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\x06R\amessage\x12\x18\n" +
-	"\arefused\x18\x02 \x01(\bR\arefused\"\x91\x1a\n" +
+	"\arefused\x18\x02 \x01(\bR\arefused\"\xfb\x1a\n" +
 	"\bEnvelope\x12\x10\n" +
 	"\x03req\x18\x01 \x01(\x06R\x03req\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12#\n" +
@@ -9152,7 +9319,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\ascanned\x187 \x01(\v2\x12.dynamo.v1.ScannedH\x00R\ascanned\x124\n" +
 	"\tpostponed\x18U \x01(\v2\x14.dynamo.v1.PostponedH\x00R\tpostponed\x122\n" +
 	"\tread_many\x18V \x01(\v2\x13.dynamo.v1.ReadManyH\x00R\breadMany\x12B\n" +
-	"\x0fread_many_reply\x18W \x01(\v2\x18.dynamo.v1.ReadManyReplyH\x00R\rreadManyReply\x122\n" +
+	"\x0fread_many_reply\x18W \x01(\v2\x18.dynamo.v1.ReadManyReplyH\x00R\rreadManyReply\x12+\n" +
+	"\x06listen\x18b \x01(\v2\x11.dynamo.v1.ListenH\x00R\x06listen\x12;\n" +
+	"\flisten_reply\x18c \x01(\v2\x16.dynamo.v1.ListenReplyH\x00R\vlistenReply\x122\n" +
 	"\tcells_ask\x189 \x01(\v2\x13.dynamo.v1.CellsAskH\x00R\bcellsAsk\x128\n" +
 	"\vcells_reply\x18: \x01(\v2\x15.dynamo.v1.CellsReplyH\x00R\n" +
 	"cellsReply\x12(\n" +
@@ -9480,7 +9649,16 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05lived\x18\x03 \x01(\x04R\x05lived\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\fR\x05state\x12\x18\n" +
 	"\aomitted\x18\x05 \x01(\rR\aomitted\x12#\n" +
-	"\runchanged_for\x18\x06 \x01(\x04R\funchangedFor\"\xb9\x01\n" +
+	"\runchanged_for\x18\x06 \x01(\x04R\funchangedFor\"\x98\x01\n" +
+	"\x06Listen\x12\x1a\n" +
+	"\bdatabase\x18\x01 \x01(\rR\bdatabase\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x16\n" +
+	"\x06exists\x18\x04 \x01(\bR\x06exists\x12\x16\n" +
+	"\x06rivals\x18\x05 \x01(\x06R\x06rivals\x12\x16\n" +
+	"\x06waited\x18\x06 \x01(\x04R\x06waited\"#\n" +
+	"\vListenReply\x12\x14\n" +
+	"\x05ahead\x18\x01 \x01(\rR\x05ahead\"\xb9\x01\n" +
 	"\rProposedWrite\x120\n" +
 	"\tcondition\x18\x01 \x01(\x0e2\x12.dynamo.v1.WriteIfR\tcondition\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12.\n" +
@@ -9864,7 +10042,7 @@ func file_dynamo_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
+var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 88)
 var file_dynamo_v1_peer_proto_goTypes = []any{
 	(Phase)(0),               // 0: dynamo.v1.Phase
 	(State)(0),               // 1: dynamo.v1.State
@@ -9933,34 +10111,36 @@ var file_dynamo_v1_peer_proto_goTypes = []any{
 	(*KeyRead)(nil),          // 64: dynamo.v1.KeyRead
 	(*ReadManyReply)(nil),    // 65: dynamo.v1.ReadManyReply
 	(*KeyState)(nil),         // 66: dynamo.v1.KeyState
-	(*ProposedWrite)(nil),    // 67: dynamo.v1.ProposedWrite
-	(*ProposedValue)(nil),    // 68: dynamo.v1.ProposedValue
-	(*Proposed)(nil),         // 69: dynamo.v1.Proposed
-	(*Postponed)(nil),        // 70: dynamo.v1.Postponed
-	(*GuardName)(nil),        // 71: dynamo.v1.GuardName
-	(*Prepare)(nil),          // 72: dynamo.v1.Prepare
-	(*Prepared)(nil),         // 73: dynamo.v1.Prepared
-	(*Accept)(nil),           // 74: dynamo.v1.Accept
-	(*Accepted)(nil),         // 75: dynamo.v1.Accepted
-	(*Erase)(nil),            // 76: dynamo.v1.Erase
-	(*Scan)(nil),             // 77: dynamo.v1.Scan
-	(*Scanned)(nil),          // 78: dynamo.v1.Scanned
-	(*KeyCount)(nil),         // 79: dynamo.v1.KeyCount
-	(*AcceptedState)(nil),    // 80: dynamo.v1.AcceptedState
-	(*Vote)(nil),             // 81: dynamo.v1.Vote
-	(*Voted)(nil),            // 82: dynamo.v1.Voted
-	(*Ballot)(nil),           // 83: dynamo.v1.Ballot
-	(*Refused)(nil),          // 84: dynamo.v1.Refused
-	(*Gossip)(nil),           // 85: dynamo.v1.Gossip
-	(*GossipReply)(nil),      // 86: dynamo.v1.GossipReply
-	(*GossipState)(nil),      // 87: dynamo.v1.GossipState
-	(*SiteVersion)(nil),      // 88: dynamo.v1.SiteVersion
-	(*Bucket)(nil),           // 89: dynamo.v1.Bucket
-	(*RecordVersion)(nil),    // 90: dynamo.v1.RecordVersion
-	(*Member)(nil),           // 91: dynamo.v1.Member
-	(*Fill)(nil),             // 92: dynamo.v1.Fill
-	(*Options)(nil),          // 93: dynamo.v1.Options
-	(*Result)(nil),           // 94: dynamo.v1.Result
+	(*Listen)(nil),           // 67: dynamo.v1.Listen
+	(*ListenReply)(nil),      // 68: dynamo.v1.ListenReply
+	(*ProposedWrite)(nil),    // 69: dynamo.v1.ProposedWrite
+	(*ProposedValue)(nil),    // 70: dynamo.v1.ProposedValue
+	(*Proposed)(nil),         // 71: dynamo.v1.Proposed
+	(*Postponed)(nil),        // 72: dynamo.v1.Postponed
+	(*GuardName)(nil),        // 73: dynamo.v1.GuardName
+	(*Prepare)(nil),          // 74: dynamo.v1.Prepare
+	(*Prepared)(nil),         // 75: dynamo.v1.Prepared
+	(*Accept)(nil),           // 76: dynamo.v1.Accept
+	(*Accepted)(nil),         // 77: dynamo.v1.Accepted
+	(*Erase)(nil),            // 78: dynamo.v1.Erase
+	(*Scan)(nil),             // 79: dynamo.v1.Scan
+	(*Scanned)(nil),          // 80: dynamo.v1.Scanned
+	(*KeyCount)(nil),         // 81: dynamo.v1.KeyCount
+	(*AcceptedState)(nil),    // 82: dynamo.v1.AcceptedState
+	(*Vote)(nil),             // 83: dynamo.v1.Vote
+	(*Voted)(nil),            // 84: dynamo.v1.Voted
+	(*Ballot)(nil),           // 85: dynamo.v1.Ballot
+	(*Refused)(nil),          // 86: dynamo.v1.Refused
+	(*Gossip)(nil),           // 87: dynamo.v1.Gossip
+	(*GossipReply)(nil),      // 88: dynamo.v1.GossipReply
+	(*GossipState)(nil),      // 89: dynamo.v1.GossipState
+	(*SiteVersion)(nil),      // 90: dynamo.v1.SiteVersion
+	(*Bucket)(nil),           // 91: dynamo.v1.Bucket
+	(*RecordVersion)(nil),    // 92: dynamo.v1.RecordVersion
+	(*Member)(nil),           // 93: dynamo.v1.Member
+	(*Fill)(nil),             // 94: dynamo.v1.Fill
+	(*Options)(nil),          // 95: dynamo.v1.Options
+	(*Result)(nil),           // 96: dynamo.v1.Result
 }
 var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	12,  // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
@@ -9971,11 +10151,11 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	38,  // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
 	41,  // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
 	42,  // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
-	84,  // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
+	86,  // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
 	43,  // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
 	44,  // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
-	85,  // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
-	86,  // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
+	87,  // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
+	88,  // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
 	45,  // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
 	46,  // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
 	28,  // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
@@ -9993,8 +10173,8 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	58,  // 27: dynamo.v1.Envelope.poll:type_name -> dynamo.v1.Poll
 	59,  // 28: dynamo.v1.Envelope.polled:type_name -> dynamo.v1.Polled
 	60,  // 29: dynamo.v1.Envelope.trim:type_name -> dynamo.v1.Trim
-	81,  // 30: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
-	82,  // 31: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
+	83,  // 30: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
+	84,  // 31: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
 	49,  // 32: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
 	50,  // 33: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
 	26,  // 34: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
@@ -10002,90 +10182,92 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	30,  // 36: dynamo.v1.Envelope.barrier:type_name -> dynamo.v1.Barrier
 	31,  // 37: dynamo.v1.Envelope.barrier_reply:type_name -> dynamo.v1.BarrierReply
 	61,  // 38: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
-	69,  // 39: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
-	72,  // 40: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
-	73,  // 41: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
-	74,  // 42: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
-	75,  // 43: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
-	76,  // 44: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
-	77,  // 45: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
-	78,  // 46: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
-	70,  // 47: dynamo.v1.Envelope.postponed:type_name -> dynamo.v1.Postponed
+	71,  // 39: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
+	74,  // 40: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
+	75,  // 41: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
+	76,  // 42: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
+	77,  // 43: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
+	78,  // 44: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
+	79,  // 45: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
+	80,  // 46: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
+	72,  // 47: dynamo.v1.Envelope.postponed:type_name -> dynamo.v1.Postponed
 	63,  // 48: dynamo.v1.Envelope.read_many:type_name -> dynamo.v1.ReadMany
 	65,  // 49: dynamo.v1.Envelope.read_many_reply:type_name -> dynamo.v1.ReadManyReply
-	32,  // 50: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
-	33,  // 51: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
-	47,  // 52: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
-	21,  // 53: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
-	22,  // 54: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
-	24,  // 55: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
-	25,  // 56: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
-	13,  // 57: dynamo.v1.Envelope.published:type_name -> dynamo.v1.Published
-	18,  // 58: dynamo.v1.Envelope.script_ask:type_name -> dynamo.v1.ScriptAsk
-	19,  // 59: dynamo.v1.Envelope.script_reply:type_name -> dynamo.v1.ScriptReply
-	14,  // 60: dynamo.v1.Envelope.subscribers:type_name -> dynamo.v1.Subscribers
-	15,  // 61: dynamo.v1.Envelope.subscribers_reply:type_name -> dynamo.v1.SubscribersReply
-	16,  // 62: dynamo.v1.Envelope.clients_ask:type_name -> dynamo.v1.ClientsAsk
-	17,  // 63: dynamo.v1.Envelope.clients_reply:type_name -> dynamo.v1.ClientsReply
-	48,  // 64: dynamo.v1.Follow.repairs:type_name -> dynamo.v1.Item
-	48,  // 65: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
-	23,  // 66: dynamo.v1.Followed.marks:type_name -> dynamo.v1.RowMark
-	36,  // 67: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
-	2,   // 68: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
-	93,  // 69: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
-	94,  // 70: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
-	48,  // 71: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
-	48,  // 72: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
-	20,  // 73: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
-	48,  // 74: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
-	54,  // 75: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
-	54,  // 76: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
-	54,  // 77: dynamo.v1.Poll.keys:type_name -> dynamo.v1.KeyDigest
-	48,  // 78: dynamo.v1.Polled.copies:type_name -> dynamo.v1.Item
-	54,  // 79: dynamo.v1.Trim.keys:type_name -> dynamo.v1.KeyDigest
-	67,  // 80: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
-	62,  // 81: dynamo.v1.Propose.step:type_name -> dynamo.v1.ProposedStep
-	71,  // 82: dynamo.v1.ReadMany.guard:type_name -> dynamo.v1.GuardName
-	64,  // 83: dynamo.v1.ReadMany.keys:type_name -> dynamo.v1.KeyRead
-	66,  // 84: dynamo.v1.ReadManyReply.states:type_name -> dynamo.v1.KeyState
-	8,   // 85: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
-	68,  // 86: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
-	4,   // 87: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
-	68,  // 88: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
-	71,  // 89: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
-	71,  // 90: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
-	71,  // 91: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
-	71,  // 92: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
-	80,  // 93: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
-	33,  // 94: dynamo.v1.Scanned.cells:type_name -> dynamo.v1.CellsReply
-	79,  // 95: dynamo.v1.Scanned.count:type_name -> dynamo.v1.KeyCount
-	83,  // 96: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
-	83,  // 97: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
-	83,  // 98: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
-	83,  // 99: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
-	6,   // 100: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
-	87,  // 101: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
-	87,  // 102: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
-	91,  // 103: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
-	0,   // 104: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
-	89,  // 105: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
-	90,  // 106: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
-	88,  // 107: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
-	0,   // 108: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
-	1,   // 109: dynamo.v1.Member.state:type_name -> dynamo.v1.State
-	0,   // 110: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
-	92,  // 111: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
-	3,   // 112: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
-	7,   // 113: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
-	4,   // 114: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
-	5,   // 115: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
-	9,   // 116: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
-	9,   // 117: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
-	117, // [117:118] is the sub-list for method output_type
-	116, // [116:117] is the sub-list for method input_type
-	116, // [116:116] is the sub-list for extension type_name
-	116, // [116:116] is the sub-list for extension extendee
-	0,   // [0:116] is the sub-list for field type_name
+	67,  // 50: dynamo.v1.Envelope.listen:type_name -> dynamo.v1.Listen
+	68,  // 51: dynamo.v1.Envelope.listen_reply:type_name -> dynamo.v1.ListenReply
+	32,  // 52: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
+	33,  // 53: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
+	47,  // 54: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
+	21,  // 55: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
+	22,  // 56: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
+	24,  // 57: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
+	25,  // 58: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
+	13,  // 59: dynamo.v1.Envelope.published:type_name -> dynamo.v1.Published
+	18,  // 60: dynamo.v1.Envelope.script_ask:type_name -> dynamo.v1.ScriptAsk
+	19,  // 61: dynamo.v1.Envelope.script_reply:type_name -> dynamo.v1.ScriptReply
+	14,  // 62: dynamo.v1.Envelope.subscribers:type_name -> dynamo.v1.Subscribers
+	15,  // 63: dynamo.v1.Envelope.subscribers_reply:type_name -> dynamo.v1.SubscribersReply
+	16,  // 64: dynamo.v1.Envelope.clients_ask:type_name -> dynamo.v1.ClientsAsk
+	17,  // 65: dynamo.v1.Envelope.clients_reply:type_name -> dynamo.v1.ClientsReply
+	48,  // 66: dynamo.v1.Follow.repairs:type_name -> dynamo.v1.Item
+	48,  // 67: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
+	23,  // 68: dynamo.v1.Followed.marks:type_name -> dynamo.v1.RowMark
+	36,  // 69: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
+	2,   // 70: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
+	95,  // 71: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
+	96,  // 72: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
+	48,  // 73: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
+	48,  // 74: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
+	20,  // 75: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
+	48,  // 76: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
+	54,  // 77: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
+	54,  // 78: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
+	54,  // 79: dynamo.v1.Poll.keys:type_name -> dynamo.v1.KeyDigest
+	48,  // 80: dynamo.v1.Polled.copies:type_name -> dynamo.v1.Item
+	54,  // 81: dynamo.v1.Trim.keys:type_name -> dynamo.v1.KeyDigest
+	69,  // 82: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
+	62,  // 83: dynamo.v1.Propose.step:type_name -> dynamo.v1.ProposedStep
+	73,  // 84: dynamo.v1.ReadMany.guard:type_name -> dynamo.v1.GuardName
+	64,  // 85: dynamo.v1.ReadMany.keys:type_name -> dynamo.v1.KeyRead
+	66,  // 86: dynamo.v1.ReadManyReply.states:type_name -> dynamo.v1.KeyState
+	8,   // 87: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
+	70,  // 88: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
+	4,   // 89: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
+	70,  // 90: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
+	73,  // 91: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
+	73,  // 92: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
+	73,  // 93: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
+	73,  // 94: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
+	82,  // 95: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
+	33,  // 96: dynamo.v1.Scanned.cells:type_name -> dynamo.v1.CellsReply
+	81,  // 97: dynamo.v1.Scanned.count:type_name -> dynamo.v1.KeyCount
+	85,  // 98: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
+	85,  // 99: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
+	85,  // 100: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
+	85,  // 101: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
+	6,   // 102: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
+	89,  // 103: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
+	89,  // 104: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
+	93,  // 105: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
+	0,   // 106: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
+	91,  // 107: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
+	92,  // 108: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
+	90,  // 109: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
+	0,   // 110: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
+	1,   // 111: dynamo.v1.Member.state:type_name -> dynamo.v1.State
+	0,   // 112: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
+	94,  // 113: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
+	3,   // 114: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
+	7,   // 115: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
+	4,   // 116: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
+	5,   // 117: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
+	9,   // 118: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
+	9,   // 119: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
+	119, // [119:120] is the sub-list for method output_type
+	118, // [118:119] is the sub-list for method input_type
+	118, // [118:118] is the sub-list for extension type_name
+	118, // [118:118] is the sub-list for extension extendee
+	0,   // [0:118] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_peer_proto_init() }
@@ -10140,6 +10322,8 @@ func file_dynamo_v1_peer_proto_init() {
 		(*Envelope_Postponed)(nil),
 		(*Envelope_ReadMany)(nil),
 		(*Envelope_ReadManyReply)(nil),
+		(*Envelope_Listen)(nil),
+		(*Envelope_ListenReply)(nil),
 		(*Envelope_CellsAsk)(nil),
 		(*Envelope_CellsReply)(nil),
 		(*Envelope_Slice)(nil),
@@ -10162,7 +10346,7 @@ func file_dynamo_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_peer_proto_rawDesc), len(file_dynamo_v1_peer_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   86,
+			NumMessages:   88,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -501,11 +501,11 @@ func isReply(t rapid.TB, m core.Message) bool {
 	case *core.Apply, *core.Slice, *core.Relay, *core.Hint, *core.Read, *core.Forward, *core.Pull, *core.Gossip, *core.TreeCompare, *core.BucketAsk,
 		*core.CellsAsk, *core.Confirm, *core.Forget, *core.Vote, *core.List, *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan,
 		*core.Follow, *core.Lease, *core.Changed, *core.Track, *core.Poll, *core.Trim, *core.Barrier, *core.Published, *core.ScriptAsk,
-		*core.Subscribers, *core.ClientsAsk, *core.ReadMany:
+		*core.Subscribers, *core.ClientsAsk, *core.ReadMany, *core.Listen:
 		return false
 	case *core.ReadManyReply, *core.Applied, *core.Relayed, *core.Hinted, *core.ReadReply, *core.Forwarded, *core.PullReply, *core.Refused, *core.GossipReply,
 		*core.TreeDiffer, *core.CellsReply, *core.BucketReply, *core.Confirmed, *core.Forgotten, *core.Voted, *core.Listed,
-		*core.Postponed, *core.Polled,
+		*core.Postponed, *core.Polled, *core.ListenReply,
 		*core.Proposed, *core.Prepared, *core.Accepted, *core.Scanned, *core.Followed, *core.Tracked, *core.BarrierReply, *core.ScriptReply,
 		*core.SubscribersReply, *core.ClientsReply:
 		return true

@@ -43,8 +43,10 @@ func guardedSize(m core.Message) int {
 		return size
 	case *core.Proposed:
 		return 2*flagBytes + fixedBytes + 3*varintBytes + guardedValueBytes + len(m.Value.Data)
-	case *core.Postponed:
+	case *core.Postponed, *core.ListenReply:
 		return varintBytes
+	case *core.Listen:
+		return guardedKeyBytes + len(m.Key.Bytes()) + 2*varintBytes + flagBytes + fixedBytes
 	case *core.ReadMany:
 		return readManySize(m)
 	case *core.ReadManyReply:
@@ -84,6 +86,12 @@ func encodeGuarded(out *peerpb.Envelope, m core.Message) {
 		out.Message = &peerpb.Envelope_ReadMany{ReadMany: encodeReadMany(m)}
 	case *core.ReadManyReply:
 		out.Message = &peerpb.Envelope_ReadManyReply{ReadManyReply: encodeReadManyReply(m)}
+	case *core.Listen:
+		out.Message = &peerpb.Envelope_Listen{Listen: &peerpb.Listen{
+			Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Version: m.Version, Exists: m.Exists, Rivals: m.Rivals, Waited: uint64(m.Waited),
+		}}
+	case *core.ListenReply:
+		out.Message = &peerpb.Envelope_ListenReply{ListenReply: &peerpb.ListenReply{Ahead: uint32(m.Ahead)}}
 	case *core.Prepare:
 		out.Message = &peerpb.Envelope_Prepare{Prepare: &peerpb.Prepare{
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), First: uint64(m.First), Last: uint64(m.Last),
@@ -171,6 +179,10 @@ func guardedMessage(in *peerpb.Envelope) (m core.Message, reply bool, err error)
 		return asRequest(readMany(in.ReadMany))
 	case *peerpb.Envelope_ReadManyReply:
 		return asReply(readManyReply(in.ReadManyReply))
+	case *peerpb.Envelope_Listen:
+		return asRequest(listen(in.Listen))
+	case *peerpb.Envelope_ListenReply:
+		return asReply(&core.ListenReply{Ahead: int(min(in.ListenReply.Ahead, math.MaxUint16))}, nil)
 	case *peerpb.Envelope_Prepare:
 		return asRequest(prepare(in.Prepare))
 	case *peerpb.Envelope_Prepared:
@@ -187,6 +199,12 @@ func guardedMessage(in *peerpb.Envelope) (m core.Message, reply bool, err error)
 		return asReply(scanned(in.Scanned))
 	}
 	return nil, false, errUnknown
+}
+
+func listen(in *peerpb.Listen) (core.Message, error) {
+	key, err := kvstore.ParseGuardedKey(uint64(in.Database), in.Key)
+	seen := clientop.Listening{Version: in.Version, Exists: in.Exists, Rivals: in.Rivals, Waited: nanoseconds(in.Waited)}
+	return &core.Listen{Key: key, Listening: seen}, err
 }
 
 func propose(in *peerpb.Propose) (core.Message, error) {

@@ -57,7 +57,7 @@ func genGuarded(t *rapid.T) core.Message {
 	guard := ring.Name{Number: rapid.Uint64Max(decision.MaxGuardNumber).Draw(t, "guard"), Digest: rapid.Uint64().Draw(t, "digest")}
 	disk, yes := rapid.Uint64().Draw(t, "disk"), rapid.Bool().Draw(t, "granted or done")
 	a, b := genGuardedBallot(t), genGuardedBallot(t)
-	switch rapid.IntRange(0, 11).Draw(t, "guarded kind") {
+	switch rapid.IntRange(0, 13).Draw(t, "guarded kind") {
 	case 0:
 		return genPropose(t)
 	case 1:
@@ -79,6 +79,10 @@ func genGuarded(t *rapid.T) core.Message {
 		return &core.ReadMany{Guard: guard, Keys: []core.KeyRead{{Key: genGuardedKey(t), Peeks: yes}, {Key: genGuardedKey(t)}}, Pause: disk}
 	case 11:
 		return &core.ReadManyReply{Disk: disk, States: []core.KeyState{{Settled: yes, Accepted: a, State: genBytes(t, "state")}, {}}}
+	case 12:
+		return &core.Listen{Key: genGuardedKey(t), Listening: clientop.Listening{Version: uint64(a), Exists: yes, Rivals: disk}}
+	case 13:
+		return &core.ListenReply{Ahead: rapid.IntRange(0, math.MaxUint16).Draw(t, "ahead")}
 	case 8:
 		database := kvstore.Database(rapid.Uint8Max(kvstore.MaxDatabase).Draw(t, "database"))
 		m := &core.Scan{Guard: guard, After: genGuardedAfter(t), Database: database, ListOptions: genList(t).ListOptions}
@@ -120,6 +124,8 @@ func guardedSamples() []core.Message {
 		},
 		&core.Proposed{Code: contract.CodeConditionFailed, Value: value.Within(1), Again: true, Start: 1, Clock: 2, Delay: 3, AcceptedWithin: 4},
 		&core.Postponed{Bytes: 1},
+		&core.Listen{Key: key, Listening: clientop.Listening{Version: 1, Exists: true, Rivals: 2, Waited: 3}},
+		&core.ListenReply{Ahead: 1},
 		&core.ReadMany{Guard: guard, Keys: []core.KeyRead{{Key: key, Allowance: 1, Peeks: true, AtProposer: true}}, Pause: 2, Resume: true},
 		&core.ReadManyReply{Disk: 1, Shards: 2, States: []core.KeyState{{Settled: true, Accepted: 3, Lived: 4, State: state, Omitted: 5, UnchangedFor: 6}}},
 		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2, Cleans: true, Peeks: true, Known: 3, OnlyUse: true, Allowance: 4},

@@ -7,6 +7,7 @@
 //	fetch.go       the search for a script at other nodes
 //	run.go         one run and its errors
 //	redis.go       the table redis
+//	commands.go    the commands that a script calls
 //	undeclared.go  the keys that are not in KEYS
 //	time.go        a TIME that does not go back
 //	reply.go       conversions between replies and values of Lua

@@ -41,13 +41,15 @@ type run struct {
 	script *Script
 	env    exec.Env
 
-	declared   exec.KeySet
-	values     *exec.Values // of the keys that the node has read, and then of the unread ones
-	unread     [][]byte     // the undeclared keys that the node has not read
-	time       int64        // the reply to TIME, in Unix nanoseconds
-	sawTime    bool         // the script has called TIME
-	own        ownErrors
-	replyBytes int // memory of the reply so far
+	declared exec.KeySet
+	values   *exec.Values // of the keys that the node has read, and then of the unread ones
+	unread   [][]byte     // the undeclared keys that the node has not read
+	time     int64        // the reply to TIME, in Unix nanoseconds
+	sawTime  bool         // the script has called TIME
+	// lacksListing says that KEYS or SCAN has found no keys, because the node has not listed them yet.
+	lacksListing bool
+	own          ownErrors
+	replyBytes   int // memory of the reply so far
 }
 
 func runOf(l *lua.State) *run { return l.Host.(*run) }
@@ -66,6 +68,9 @@ func (r *run) apply() exec.Reply {
 	undo := r.values.Mark(r.env)
 	reply, ok := r.executeWithinLimits()
 	switch {
+	case r.lacksListing:
+		r.values.Discard(len(r.values.All)-len(r.unread), undo, r.env)
+		return exec.Unlisted()
 	case len(r.unread) > 0:
 		// The script has taken these keys for missing ones, so even its errors mean nothing.
 		r.storeTime() // for a preview

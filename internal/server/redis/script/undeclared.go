@@ -9,11 +9,12 @@ import (
 
 // checkKeys returns an error if the script must not use one of the keys of a command, and otherwise null.
 func (r *run) checkKeys(name string, c *exec.Command) exec.Reply {
-	reply := r.checkKey(name, c.Key)
-	for i := 0; i < len(c.Others) && reply.Kind != exec.KindError; i++ {
-		reply = r.checkKey(name, c.Others[i])
+	for _, key := range c.Keys() {
+		if reply := r.checkKey(name, key); reply.Kind == exec.KindError {
+			return reply
+		}
 	}
-	return reply
+	return exec.Reply{}
 }
 
 func (r *run) checkKey(command string, key []byte) exec.Reply {
