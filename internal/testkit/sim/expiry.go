@@ -63,18 +63,22 @@ func (w *facts) misledTime(k *keyHistory) time.Duration {
 	return w.now
 }
 
-// noteWrongClocks is called when a node changes its record of a key. It notes whether the node has a wrong clock, which it takes
-// for right or tied because most clocks that it reaches are wrong.
+// noteWrongClocks is called when a node changes its record of a key.
 func (w *facts) noteWrongClocks(p *process, v *core.View, k *keyHistory) {
-	if p.skew.Abs() <= core.MaxClockError {
-		return
-	}
-	now := core.Now{Wall: w.wall(p), Mono: w.mono(p)}
-	servesByClock := v.Clock.At(now) == core.ClockRight || !v.Clock.TieAt(now).IsZero()
-	if servesByClock && w.reachesMostlyWrongClocks(v) {
+	if w.isMisled(p, v) {
 		k.wrongWall = max(k.wrongWall, w.now+p.skew)
 		k.misled = true
 	}
+}
+
+// isMisled reports whether a node has a wrong clock, which it takes for right or tied because most clocks that it reaches are wrong.
+func (w *facts) isMisled(p *process, v *core.View) bool {
+	if p.skew.Abs() <= core.MaxClockError {
+		return false
+	}
+	now := core.Now{Wall: w.wall(p), Mono: w.mono(p)}
+	servesByClock := v.Clock.At(now) == core.ClockRight || !v.Clock.TieAt(now).IsZero()
+	return servesByClock && w.reachesMostlyWrongClocks(v)
 }
 
 // reachesMostlyWrongClocks reports whether more than half of the clocks are wrong that a node with a wrong clock compares: its own,

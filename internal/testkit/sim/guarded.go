@@ -108,6 +108,7 @@ type guardedRun struct {
 	sent    map[sentWrite]*guardedCall // the writes that nodes have taken
 	// sentWrites has the writes of send, by store key.
 	sentWrites map[string][]*guardedCall
+	misledBy   map[string]time.Duration // by store key; see noteMisledRound
 
 	disks guardedDisks
 	large largeValues
@@ -178,6 +179,7 @@ func newGuardedRun(w *world) *guardedRun {
 	g.large = newLargeValues(w)
 	g.evictions = map[string][]eviction{}
 	g.sentWrites = map[string][]*guardedCall{}
+	g.misledBy = map[string]time.Duration{}
 	g.votes = newVoteChecker(w.facts)
 	g.disruptor.w = w
 	for i := range w.plan.Guarded.Clients {
@@ -410,7 +412,10 @@ func (g *guardedRun) noteSend(p *process, e *core.Envelope) {
 		if m.Step.Is(clientop.DecideStep) {
 			g.stats.Redis.Decisions++
 		}
+	case *core.Prepare:
+		g.noteMisledRound(p, m.Key)
 	case *core.Accept:
+		g.noteMisledRound(p, m.Key)
 		g.noteAccept(m)
 	case *core.Accepted:
 		g.noteVote(p, m)
@@ -420,6 +425,13 @@ func (g *guardedRun) noteSend(p *process, e *core.Envelope) {
 		if m.Seals {
 			g.stats.Seals++
 		}
+	}
+}
+
+// noteMisledRound notes the error of a proposer's clock, if it takes the clock for right because most clocks that it reaches are wrong.
+func (g *guardedRun) noteMisledRound(p *process, key kvstore.GuardedKey) {
+	if p.view != nil && g.w.isMisled(p, p.view) {
+		g.misledBy[string(key.Data())] = max(g.misledBy[string(key.Data())], p.skew.Abs())
 	}
 }
 

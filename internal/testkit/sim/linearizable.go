@@ -58,6 +58,9 @@ func (g *guardedRun) judge(k *guardedKey) {
 	g.w.verify(func() {
 		// Values that expire at a point in time do so by the clocks of the nodes. One that takes its clock for right may be off by this much.
 		slack := g.w.clockError() * 5 / 2
+		if by := g.misledBy[string(k.key().Data())]; g.w.excusedIf(by != 0 && g.findOrder(effects, slack) != "", mostClocksWrong) {
+			slack += by
+		}
 		if obstacle := g.findOrder(effects, slack); obstacle != "" {
 			g.w.fail("linearizable", "the history of %v has no valid order %s", k.key(), obstacle)
 		} else if obstacle := g.findOrder(g.withFinalFailures(k, effects), slack); obstacle != "" {
