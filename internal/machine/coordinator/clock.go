@@ -26,6 +26,17 @@ type ownClock struct {
 	uncompared queue
 	// origin is Wall minus Mono at the time when their expiry was computed. It changes if the clock is set.
 	origin time.Duration
+	// releasedAt is the Mono at which such writes were last submitted again.
+	releasedAt time.Duration
+}
+
+// readySince returns the Mono from which a request has waited for nothing but its turn. A node that was not busy must not refuse a write as
+// overloaded because it has waited for the comparison.
+func (o *ownClock) readySince(q *clientop.Request) time.Duration {
+	if q.NeedsClock() {
+		return max(q.Arrived, o.releasedAt)
+	}
+	return q.Arrived
 }
 
 // givenUpAt returns the Mono from which this node uses its clock without a comparison, or core.Never if the state is known.
@@ -149,6 +160,7 @@ func (c *Coordinator) submitCompared(now core.Now, out *core.Out) {
 	waiting := c.clock.uncompared.waiting
 	c.clock.uncompared.waiting = nil
 	for _, q := range waiting {
+		c.clock.releasedAt = now.Mono
 		if wasSetSince(now, c.clock.origin) {
 			c.refuseRequest(q, contract.CodeNotReady, out)
 		} else {

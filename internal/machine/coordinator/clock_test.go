@@ -188,3 +188,18 @@ func TestWaitingEndsWhenTheComparisonIsGivenUp(t *testing.T) {
 	b.pass(time.Second)
 	b.take("b")
 }
+
+// After a slow request, the limiter lets others wait for only half of their time. The wait for the comparison may be longer.
+func TestWaitForTheComparisonIsNoOverload(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.clockView(core.ClockUnknown)
+	b.submit(b.expiring())
+	timeout := b.clock.uncompared.waiting[0].Deadline - b.now.Mono
+	b.submit(b.getOwned())
+	b.now.Mono, b.now.Wall = b.now.Mono+timeout*7/10, b.now.Wall+timeout*7/10
+	b.answerReads(0)
+	b.result()
+
+	b.clockView(core.ClockRight)
+	b.take("b")
+}

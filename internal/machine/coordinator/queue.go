@@ -101,7 +101,7 @@ func (c *Coordinator) checkReady(now core.Now, q *clientop.Request, out *core.Ou
 	switch {
 	case c.view.ReadLayout() == nil, c.isOfOtherCluster(q):
 		c.refuseRequest(q, contract.CodeNotReady, out)
-	case c.Backlog(now).IsLate(now.Mono, q.Arrived, q.Deadline):
+	case c.Backlog(now).IsLate(now.Mono, c.clock.readySince(q), q.Deadline):
 		c.refuseExpired(q, contract.CodeOverloaded, out)
 	case may == contract.CodeNotReady:
 		c.queueForClock(now, q, out)
