@@ -24,6 +24,8 @@ func TestStoredBytesAndNames(t *testing.T) {
 		SortedSet: {
 			types.Map, storedMembers, EncodeMembers([]Member{{b, math.Inf(-1)}, {nil, 1.5}, {a, 1.5}}), 3, "sorted set", "zset",
 		},
+		List:   {types.Map, "\x04\x01b\x00\x01a", EncodeList([][]byte{b, nil, a}), 3, "list", "list"},
+		Stream: {types.Map, storedStream, sampleStream().Encode(), 1, "stream", "stream"},
 	}
 	for kind := range MaxKind + 1 {
 		want, found := values[kind]

@@ -33,7 +33,7 @@ func newOrdinaryTrial() *trial {
 
 // newGuardedTrial returns a trial for guarded keys.
 func newGuardedTrial() *trial {
-	return &trial{env: exec.Env{Now: now(), MaxBytes: clientop.MaxGuardedBytes, Agreed: core.FormatNewest, Random: rand.New(rand.NewPCG(0, 0))}}
+	return &trial{env: exec.Env{Now: now(), MaxBytes: clientop.MaxGuardedBytes, Agreed: core.FormatQueues, Random: rand.New(rand.NewPCG(0, 0))}}
 }
 
 // largestString returns the size of the largest string that the commands have left. MaxValueBytes does not limit guarded collections.

@@ -83,6 +83,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 			"Envelope.Msg.Result.Unfilled", // of reads, which are not forwarded
 			"Envelope.Msg.Result.Guarded",  // guarded requests are not forwarded, but proposed
 			"Envelope.Msg.Result.Contended",
+			"Envelope.Msg.Result.Unsettled",
 			"Envelope.Msg.Result.Stalled",      // a forwarded write names a time, and has no origin
 			"Envelope.Msg.Result.UnchangedFor", // guarded reads are not forwarded
 			"Envelope.Msg.Result.GuardedPage")
