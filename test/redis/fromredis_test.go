@@ -40,7 +40,7 @@ func asArguments(words []string) (args []any) {
 	return args
 }
 
-// checkCopy checks that a copy has the keys of a database whose types it can have, and that the same ones expire.
+// checkCopy checks that a copy has the keys of a database, and that the same ones expire.
 func checkCopy(t *testing.T, original, copied *redis.Client) {
 	t.Helper()
 	content := func(c *redis.Client) map[string]string {
@@ -56,6 +56,10 @@ func checkCopy(t *testing.T, original, copied *redis.Client) {
 				all[key] = fmt.Sprint(hours, c.ZRangeWithScores(ctx, key, 0, -1).Val())
 			case "hash":
 				all[key] = fmt.Sprint(hours, c.HGetAll(ctx, key).Val())
+			case "list":
+				all[key] = fmt.Sprint(hours, c.LRange(ctx, key, 0, -1).Val())
+			case "stream":
+				all[key] = fmt.Sprint(hours, c.XRange(ctx, key, "-", "+").Val(), c.XPending(ctx, key, "g").Val())
 			}
 		}
 		return all
@@ -78,14 +82,16 @@ func TestCopyOnce(t *testing.T) {
 			send(t, c, fmt.Sprint("SET key", i, " ", db))
 		}
 		send(t, c, "ZADD z 0.1 a -inf \xff")
-		send(t, c, "SAVE")
+		for _, command := range []string{"XADD x 1 a 1", "XADD x 2 a \xff", "XGROUP CREATE x g 0", "XREADGROUP GROUP g w COUNT 1 STREAMS x >", "SAVE"} {
+			send(t, c, command)
+		}
 	}
 	for _, source := range []string{running, startRedis(t, "--dir", dir)} {
 		node := startCluster(t)
 		for db := range 2 {
 			pipe := fmt.Sprintf("python3 %sexport.py 'unix://%s?db=%d' | %s import --addr %s", recipe, source, db, program, node)
 			out := run(t, exec.CommandContext(t.Context(), "sh", "-c", pipe), "PYTHONPATH="+filepath.Join(os.Getenv("REDIS_CLIENTS"), "python"))
-			if want := "left out: the list b'l'\nkeys that were left out: 1\n607 keys written\n"; out != want {
+			if want := "609 keys written\n"; out != want {
 				t.Errorf("%s prints %q; want %q", pipe, out, want)
 			}
 			checkCopy(t, connect(t, "unix", source, db), connect(t, "tcp", node, db))
@@ -121,9 +127,11 @@ func TestFilterOfRedisShake(t *testing.T) {
 		check(works, "SET f 1 NX", "SET f 2 xx", "SETNX g 1", "HSETNX h g 1", "MSETNX k 1 m 2", "SMOVE s t 1", "RENAME k n", "RENAMENX m o",
 			"APPEND a x", "SETRANGE a 0 y", "SUNIONSTORE u s t", "COPY a q", "ZADD z 1 a 2 b", "ZUNIONSTORE y 2 z s", "ZMPOP 1 z MIN",
 			"GEOADD p 1 1 a")
-		check(leftOut, "RPUSH l a b", "LPOP l", "XADD x * a 1", "PUBLISH news a")
+		check(works, "RPUSH l a b c", "BLPOP l 0", "BLMOVE l active LEFT LEFT 0", "XADD x * a 1", "XADD x MAXLEN ~ 5 * a 2", "XGROUP CREATE x g 0",
+			"XREADGROUP GROUP g w COUNT 1 STREAMS x >", "SETBIT bits 1 1")
+		check(leftOut, "PUBLISH news a")
 		checkCopy(t, source, target)
-		check(ends, "MOVE a 2", "COPY q r DB 2", "SETBIT bits 1 1", "PFADD log a")
+		check(ends, "MOVE a 2", "COPY q r DB 2", "PFADD log a")
 		check(works, "FLUSHDB")
 	}
 }

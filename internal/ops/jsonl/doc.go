@@ -2,8 +2,9 @@
 // package backup, which reads them from the nodes and writes them there. The help of dynamo import describes the format.
 //
 // An export turns each record into a line (line.go), with fields that prove its end (end.go). An import removes compression
-// and UTF-16 (input.go), reads the objects (objects.go), turns each into a record (parse.go, json.go, fields.go), and refuses keys that
-// it has had (seen.go). Other formats (format.go) first become plain objects, which templates turn into lines (records.go).
+// and UTF-16 (input.go), reads the objects (objects.go), turns each into a record (parse.go, json.go, and a file for each
+// kind of collection), and refuses keys that it has had (seen.go).
+// Other formats (format.go) first become plain objects, which templates turn into lines (records.go).
 // These are items of DynamoDB (dynamodb.go) and tables (header.go, table.go, rows.go), whose cells have quotes (csv.go) or
 // escapes (dump.go). A cell that can be read in two ways gets a warning (doubts.go).
 //

@@ -153,6 +153,8 @@ func TestEachKindSurvives(t *testing.T) {
 		kinds.Set:       fields,
 		kinds.Hash:      fields,
 		kinds.SortedSet: kinds.EncodeMembers([]kinds.Member{{Name: []byte("a"), Score: 1.5}}),
+		kinds.List:      kinds.EncodeList([][]byte{{0xff}, {}, []byte("a")}),
+		kinds.Stream:    kinds.NewStream().Encode(),
 	}
 	for kind := kinds.None + 1; kind <= kinds.MaxKind; kind++ {
 		if data[kind] == nil {

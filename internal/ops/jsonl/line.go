@@ -29,18 +29,21 @@ type line struct {
 	Database0 string `json:"redis_db0,omitempty"`
 }
 
-// content is a value, a set, a map or a sorted set.
+// content is the value of a key of any kind.
 type content struct {
-	Value         *string          `json:"value,omitempty"`
-	ValueBase64   []byte           `json:"value_base64,omitempty"`
-	Members       []string         `json:"members,omitempty"`
-	MembersBase64 [][]byte         `json:"members_base64,omitempty"`
-	Fields        textFields       `json:"fields,omitempty"`
-	FieldsBase64  textFields       `json:"fields_base64,omitempty"`
-	Scores        map[string]score `json:"scores,omitempty"`
-	ScoresBase64  map[string]score `json:"scores_base64,omitempty"`
-	Expires       time.Time        `json:"expires,omitzero"`
-	Timestamp     time.Time        `json:"timestamp,omitzero"`
+	Value          *string          `json:"value,omitempty"`
+	ValueBase64    []byte           `json:"value_base64,omitempty"`
+	Members        []string         `json:"members,omitempty"`
+	MembersBase64  [][]byte         `json:"members_base64,omitempty"`
+	Fields         textFields       `json:"fields,omitempty"`
+	FieldsBase64   textFields       `json:"fields_base64,omitempty"`
+	Scores         map[string]score `json:"scores,omitempty"`
+	ScoresBase64   map[string]score `json:"scores_base64,omitempty"`
+	Elements       []string         `json:"elements,omitempty"`
+	ElementsBase64 [][]byte         `json:"elements_base64,omitempty"`
+	Stream         *streamJSON      `json:"stream,omitempty"`
+	Expires        time.Time        `json:"expires,omitzero"`
+	Timestamp      time.Time        `json:"timestamp,omitzero"`
 }
 
 // encode returns the line for a record that has values.
@@ -95,6 +98,10 @@ func (c *content) fillGuarded(v clientop.GuardedValue) error {
 		return err
 	case kinds.SortedSet:
 		return c.fillScores(v.Data)
+	case kinds.List:
+		return c.fillElements(v.Data)
+	case kinds.Stream:
+		return c.fillStream(v.Data)
 	case kinds.None:
 	}
 	return nil

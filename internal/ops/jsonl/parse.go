@@ -81,7 +81,8 @@ func subjectOf(field string) string {
 		return "key"
 	case "row", "row_base64":
 		return "row"
-	case "value", "value_base64", "siblings", "members", "members_base64", "fields", "fields_base64", "scores", "scores_base64":
+	case "value", "value_base64", "siblings", "members", "members_base64", "fields", "fields_base64", "scores", "scores_base64",
+		"elements", "elements_base64", "stream":
 		return "content"
 	case "expires", "ttl":
 		return "expiry"
@@ -120,12 +121,17 @@ func (p *parser) readField(name string, first json.Token) {
 		p.array(name, first, p.readSibling)
 	case "scores", "scores_base64":
 		p.readScores(name, first)
+	case "elements", "elements_base64":
+		p.readElements(name, first)
+	case "stream":
+		p.readStream(first)
 	default:
 		if !p.readValueField(&p.own, name, first) {
 			if p.record.Key.IsZero() {
 				p.failf("the field %s is unknown; for plain records, name the key, as in --key 'user/{id}'", quote(name))
 			}
-			p.failf("the field %s is unknown; use key, row, value, siblings, members, fields, scores, ttl, expires, timestamp, db and version", quote(name))
+			p.failf("the field %s is unknown; use key, row, value, siblings, members, fields, scores, elements, stream, ttl, expires, timestamp, db and version",
+				quote(name))
 		}
 	}
 }
@@ -215,6 +221,10 @@ func (p *parser) complete() {
 		p.failf("each sibling has its own ttl, expires and timestamp; move them there")
 	case v.Type == types.Value:
 		v.Type = types.None
+	case v.Data != nil: // a list or stream is encoded already
+		if !guarded {
+			p.failf("only guarded databases have lists and streams; add db")
+		}
 	case p.scores != nil:
 		v.Data = p.encodeScores()
 	case !hasSiblings:

@@ -48,6 +48,13 @@ var goodLines = [][2]string{
 		`{"key":"a","db":1,"scores":{"x":0.1,"y":"-inf","z":"1e300"},"scores_base64":{"/w==":"Infinity"}}`,
 		`{"key":"a","db":1,"scores":{"x":0.1,"y":"-inf","z":1e+300},"scores_base64":{"/w==":"inf"}}`,
 	},
+	{`{"key":"a","db":1,"elements":["x","",{"job":1},"x"]}`, `{"key":"a","db":1,"elements":["x","","{\"job\":1}","x"]}`},
+	{
+		`{"key":"a","db":1,"stream":{"entries":[{"id":5,"fields":["n",1,"n",2]}],"groups":[{"name":"g"}]}}`,
+		`{"key":"a","db":1,"stream":{"entries":[{"id":"5-0","fields":["n","1","n","2"]}],"last_id":"5-0","entries_added":1,` +
+			`"groups":[{"name":"g","last_id":"0-0"}]}}`,
+	},
+	{streamLine, streamLine},
 }
 
 func TestGoodLines(t *testing.T) {
@@ -63,6 +70,16 @@ func TestGoodLines(t *testing.T) {
 
 // badLines has lines, and a part of their errors.
 var badLines = [][2]string{
+	{`{"key":"a","elements":["x"]}`, "only guarded databases have lists and streams"},
+	{`{"key":"a","db":1,"elements":[]}`, "the list is empty"},
+	{`{"key":"a","db":1,"elements":["x"],"elements_base64":["eA=="]}`, "both elements and elements_base64"},
+	{`{"key":"a","db":1,"stream":{"entries":[{"id":"2","fields":["a","b"]},{"id":"1-5","fields":["a","b"]}]}}`, "has the id 1-5"},
+	{`{"key":"a","db":1,"stream":{"entries":[{"id":"1-1","fields":["a"]}]}}`, "names and values in turns"},
+	{`{"key":"a","db":1,"stream":{"entries":[{"id":"*"}]}}`, "it must be a stream ID"},
+	{`{"key":"a","db":1,"stream":{"groups":[{"name":"g"},{"name":"g"}]}}`, `the group "g" occurs twice`},
+	{`{"key":"a","db":1,"stream":{"groups":[{"consumers":[{"name":"c"},{"name":"c"}]}]}}`, "a consumer occurs twice"},
+	{`{"key":"a","db":1,"stream":{"groups":[{"consumers":[{"pending":[{"id":"1"},{"id":"1-0"}]}]}]}}`, "pending twice"},
+	{`{"key":"a","db":1,"stream":{"groups":[{"lag":1}]}}`, `a group has the field "lag"`},
 	{`{"key":"a","scores":{"x":1}}`, "only guarded databases have sorted sets"},
 	{`{"key":"a","db":1,"scores":{}}`, "the sorted set is empty"},
 	{`{"key":"a","db":1,"scores":{"x":"nan"}}`, "it must be a number"},
@@ -165,3 +182,8 @@ func TestDigestFollowsTheLine(t *testing.T) {
 		t.Error("a changed line has the same digest")
 	}
 }
+
+// streamLine has each field of a stream.
+const streamLine = `{"key":"a","db":1,"stream":{"entries":[{"id":"5-1","fields_base64":["/w==",""]}],"last_id":"7-0","max_deleted_id":"7-0",` +
+	`"entries_added":3,"groups":[{"name_base64":"/w==","last_id":"7-0","entries_read":3,"consumers":[{"name":"idle","seen":4},` +
+	`{"name":"worker","seen":9,"active":8,"pending":[{"id":"5-1","delivered":6,"deliveries":2},{"id":"7-0","delivered":8,"deliveries":1}]}]}]}}`

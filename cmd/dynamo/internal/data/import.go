@@ -27,6 +27,8 @@ JSON Lines as dynamo export writes them, with one key per line:
   {"key":"tags","members":["new","red"]}
   {"key":"user","fields":{"name":"Ada","logins":3}}
   {"key":"seat","db":1,"value":"ann"}
+  {"key":"jobs","db":1,"elements":["first","second"]}
+  {"key":"log","db":1,"stream":{"entries":[{"id":"1-0","fields":["n",1]}]}}
 
   key        1 to 2048 bytes; for a row, the name of its collection
   row        the sort key of a row
@@ -36,6 +38,8 @@ JSON Lines as dynamo export writes them, with one key per line:
   members    a set
   fields     a map, or a Redis hash; with db, a small one keeps its order
   scores     a Redis sorted set, such as {"ann":1.5,"bob":"inf"}; needs db
+  elements   a Redis list, from the left; needs db
+  stream     a Redis stream, with the groups that an export shows; needs db
   ttl        the time to live, counted from the import: 1800, 30m or 00:30:00
   expires    when the key expires, as a date or in Unix seconds or milliseconds
   timestamp  when it was written, in the same format; by default now
@@ -46,10 +50,10 @@ JSON Lines as dynamo export writes them, with one key per line:
   total      in the last line of an export: the number of its lines
 
 Bytes that are not UTF-8 go into key_base64, row_base64, value_base64,
-members_base64, scores_base64 and fields_base64, which has names and values in
-base64. A field that is null counts as missing. The file may be compressed with
-gzip, be in UTF-16 with a byte order mark, have a JSON array, or spread objects
-over several lines.
+members_base64, scores_base64, elements_base64 and fields_base64, which has
+names and values in base64. A field that is null counts as missing. The file may
+be compressed with gzip, be in UTF-16 with a byte order mark, have a JSON array,
+or spread objects over several lines.
 
 If the input is empty or lacks lines of an export, the command imports what is
 there, and exits with 2. Add --partial if you have filtered or split the export.
