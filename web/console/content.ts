@@ -11,7 +11,7 @@ export interface Sibling {
   expires: string | undefined;
 }
 
-/** A member of a set, a field of a map, or a member of a sorted set with its score as text. */
+/** A member of a set, or a field, a member of a sorted set, an index of a list or an ID of a stream, each with its value. */
 export interface Entry {
   name: Bytes;
   value: Bytes;
@@ -30,7 +30,7 @@ export interface Place extends Name {
 }
 
 /** What a read has found. A value or a counter has siblings, and the other types have entries. */
-export interface Content extends Pick<KeyContent, "type" | "context" | "version" | "expires"> {
+export interface Content extends Pick<KeyContent, "type" | "groups" | "context" | "version" | "expires"> {
   place: Place;
   siblings: Sibling[];
   entries: Entry[];
@@ -73,8 +73,15 @@ export function entryOf({ entries }: Content, name: Bytes): Entry | undefined {
   return entries.find((entry) => equal(entry.name, name));
 }
 
-/** Returns the words for the type of a key, for its entries, and for their values. The last is empty if they have none. */
-export function wordsFor({ type, place }: Content): { type: string; entry: string; value: string } {
+/** Reports whether a key is a list or a stream. Their entries have no names that a user has chosen, and the console does not edit them. */
+export function isQueue({ type }: Content): boolean {
+  return type === "list" || type === "stream";
+}
+
+/** Returns the words for the type of a key, for its entries, and for their values. value is empty if they have none. */
+export function wordsFor({ type, place }: Content): { type: string; entry: string; entries?: string; value: string } {
   if (type === "map") return { type: place.database ? "hash" : "map", entry: "field", value: "value" };
+  if (type === "list") return { type, entry: "element", value: "value" };
+  if (type === "stream") return { type, entry: "entry", entries: "entries", value: "fields" };
   return { type, entry: "member", value: type === "sorted set" ? "score" : "" };
 }

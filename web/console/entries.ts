@@ -1,7 +1,7 @@
 // Draws the members or fields of a key, which may be many.
 
 import { type Child, el, fill } from "../shared/dom.ts";
-import type { Entry } from "./content.ts";
+import { type Content, type Entry, isQueue, wordsFor } from "./content.ts";
 import { nameOf, visible } from "./format.ts";
 import { drawDownload } from "./value.ts";
 
@@ -27,6 +27,7 @@ export class EntryTable {
   private entries: Entry[] = [];
   /** The names of the entries in lower case. It is computed for the first search. */
   private names: string[] | undefined;
+  private searchesValues = false;
   private matches: Entry[] = [];
   /** The most rows that are shown. */
   private limit = entriesAtOnce;
@@ -46,10 +47,13 @@ export class EntryTable {
   }
 
   /** Draws entries, each with its buttons. The caller must put the result on the page at once. */
-  draw(entries: Entry[], words: { entry: string; value: string }, buttonsOf: (entry: Entry) => Child): Child {
+  draw(content: Content, buttonsOf: (entry: Entry) => Child): Child {
+    const { entries } = content;
+    const words = wordsFor(content);
     queueMicrotask(() => this.scroller.scrollTo({ top: this.scrollTop }));
     this.entries = entries;
     this.names = undefined;
+    this.searchesValues = isQueue(content);
     this.drawRow = (entry) =>
       el(
         "tr",
@@ -59,7 +63,7 @@ export class EntryTable {
         el("td", { class: "buttons" }, buttonsOf(entry)),
       );
     this.drawRows();
-    this.search.placeholder = `Search for a ${words.entry}`;
+    this.search.placeholder = this.searchesValues ? `Search the ${words.type}` : `Search for a ${words.entry}`;
     this.search.ariaLabel = this.search.placeholder;
     const offersSearch = entries.length > maxWithoutSearch || this.search.value !== "";
     return [offersSearch && el("div", { class: "row" }, this.search, this.count), this.scroller, this.more];
@@ -74,9 +78,10 @@ export class EntryTable {
     this.appendRows();
   }
 
-  /** Returns the entries whose names contain a text. */
+  /** Returns the entries whose names contain a text. In a list or stream, their values count too. */
   private find(wanted: string): Entry[] {
-    const names = this.names ?? this.entries.map(({ name }) => nameOf(name).toLowerCase());
+    const textOf = ({ name, value }: Entry) => (this.searchesValues ? `${nameOf(name)} ${nameOf(value)}` : nameOf(name));
+    const names = this.names ?? this.entries.map((entry) => textOf(entry).toLowerCase());
     this.names = names;
     return this.entries.filter((_, i) => names[i]?.includes(wanted));
   }

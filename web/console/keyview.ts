@@ -4,12 +4,13 @@ import { type Attributes, byId, type Child, el, fill, plural } from "../shared/d
 import { drawVersion } from "../shared/key.ts";
 import { messageOf } from "./api.ts";
 import { deleteRows, describeRows, mayHaveRows } from "./collection.ts";
-import { type Content, exists, type Name, type Sibling, wordsFor } from "./content.ts";
+import { type Content, exists, isQueue, type Name, type Sibling, wordsFor } from "./content.ts";
 import { dotOf, drawCopies, isSibling, versionsIn } from "./copies.ts";
 import { drawCreator, drawExpiryEditor, drawValueEditor, type Editing, EntryEditor, type Run, type Vacancy } from "./editors.ts";
 import { keepOnly, type Outcome, Outdated } from "./edits.ts";
 import type { Field } from "./fields.ts";
 import { moment, size, titleOf, visible } from "./format.ts";
+import { drawGroups } from "./groups.ts";
 import { type Found, lookUp } from "./lookup.ts";
 import { addressOf, shownNumber } from "./route.ts";
 import { drawDownload, expiryOf } from "./value.ts";
@@ -212,12 +213,16 @@ function drawKey(found: Found, content: Content, editing: Editing): HTMLElement 
     return draw(siblings.length > 1 ? `has ${siblings.length} siblings` : single, stored, drawValueEditor(content, editing));
   }
   const words = wordsFor(content);
-  const editor = new EntryEditor(content, editing);
+  const editor = isQueue(content) ? undefined : new EntryEditor(content, editing);
   const { table } = editing.workspace.entriesIn(place.database);
   return draw(
-    `is a ${words.type} with ${plural(entries.length, words.entry)}`,
-    [muted(`It ${expiryOf(content.expires)}.`), table.draw(entries, words, (entry) => mayWrite && editor.drawButtons(entry))],
-    [editor.element, drawExpiryEditor(content, editing)],
+    `is a ${words.type} with ${plural(entries.length, words.entry, words.entries)}`,
+    [
+      muted(`It ${expiryOf(content.expires)}.`),
+      table.draw(content, (entry) => mayWrite && editor?.drawButtons(entry)),
+      content.type === "stream" && drawGroups(content.groups ?? []),
+    ],
+    [editor?.element, drawExpiryEditor(content, editing)],
   );
 }
 

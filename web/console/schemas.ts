@@ -991,12 +991,14 @@ export interface components {
         };
         /** @description The type, the content and the expiry of a key, all from one read. */
         KeyContent: {
-            /** @description none, value, counter, set, map or sorted set; a Redis hash is a map. */
+            /** @description none, value, counter, set, map, sorted set, list or stream; a Redis hash is a map. */
             type: string;
             /** @description the siblings of a value, or the number of a counter. */
             values?: components["schemas"]["Value"][];
             /** @description of the other types, ordered by name or by rank. */
             entries?: components["schemas"]["KeyEntry"][];
+            /** @description of a stream. */
+            groups?: components["schemas"]["StreamGroup"][];
             /** @description covers the content of an ordinary key. */
             context?: string;
             /** @description of a guarded key that exists. */
@@ -1004,7 +1006,7 @@ export interface components {
             /** @description absent if the key never expires; of siblings the newest one counts. */
             expires?: string;
         };
-        /** @description A member of a set or sorted set, or a field of a map. */
+        /** @description A member of a set or sorted set, a field of a map, an element of a list with its index, or an entry of a stream with its ID. */
         KeyEntry: {
             /**
              * Format: byte
@@ -1013,9 +1015,37 @@ export interface components {
             name_base64?: string;
             /**
              * Format: byte
-             * @description the value of a field, or a score as text; absent if it is empty.
+             * @description a value or element, a score as text, or a line for each field of an entry; absent if it is empty.
              */
             value_base64?: string;
+        };
+        /** @description A consumer group of a stream. */
+        StreamGroup: {
+            /**
+             * Format: byte
+             * @description absent if it is empty.
+             */
+            name_base64?: string;
+            /** @description of the delivered entries. */
+            last_id: string;
+            consumers: number;
+            /** @description the number of entries that were delivered, and not acknowledged. */
+            pending: number;
+            /** @description the first 100 of them. */
+            oldest?: components["schemas"]["PendingEntry"][];
+        };
+        /** @description An entry of a stream that a consumer has not acknowledged. */
+        PendingEntry: {
+            id: string;
+            /**
+             * Format: byte
+             * @description absent if its name is empty.
+             */
+            consumer_base64?: string;
+            /** @description the time of the latest delivery. */
+            delivered: string;
+            /** Format: int64 */
+            deliveries: number;
         };
         /** @description What a client has read of the part that it changes. */
         SeenContent: {
@@ -1046,7 +1076,7 @@ export interface components {
             name_base64?: string | null;
             /**
              * Format: byte
-             * @description the value of a field, or a score as text; absent if it is empty.
+             * @description a value or element, a score as text, or a line for each field of an entry; absent if it is empty.
              */
             value_base64?: string | null;
             /** @description removes the entry. */
@@ -1148,7 +1178,7 @@ export interface components {
             kind: string;
             /** @description of a guarded key. */
             database?: number;
-            /** @description value, set, map or sorted set. */
+            /** @description value, set, map, sorted set, list or stream. */
             type: string;
             /** Format: int64 */
             bytes: number;
@@ -1672,7 +1702,7 @@ export interface components {
         };
         /** @description Describes the value of a guarded key. */
         GuardedValue: {
-            /** @description value, set or map. */
+            /** @description value, set, map, list or stream. */
             type: string;
             /** @description a decimal number. */
             version: string;
@@ -2020,6 +2050,8 @@ export type TopClient = components['schemas']['TopClient'];
 export type Rights = components['schemas']['Rights'];
 export type KeyContent = components['schemas']['KeyContent'];
 export type KeyEntry = components['schemas']['KeyEntry'];
+export type StreamGroup = components['schemas']['StreamGroup'];
+export type PendingEntry = components['schemas']['PendingEntry'];
 export type SeenContent = components['schemas']['SeenContent'];
 export type EntryChange = components['schemas']['EntryChange'];
 export type Sizes = components['schemas']['Sizes'];

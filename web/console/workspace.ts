@@ -5,7 +5,7 @@ import { EntryTable } from "./entries.ts";
 import { Fields } from "./fields.ts";
 import type { Bytes } from "./format.ts";
 
-/** Belongs to the set, map or sorted set in one database. */
+/** Belongs to the key with entries in one database. */
 export interface EntryState {
   table: EntryTable;
   /** The names of the entries whose forms are open, the latest first. */

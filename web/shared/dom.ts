@@ -46,8 +46,8 @@ export function byId<E extends Element>(id: string, type: new () => E): E {
 }
 
 /** Returns "1 node" or "2 nodes". */
-export function plural(count: number, noun: string): string {
-  return `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
+export function plural(count: number, noun: string, nouns = `${noun}s`): string {
+  return `${count.toLocaleString("en")} ${count === 1 ? noun : nouns}`;
 }
 
 /** Returns a class that sets the CSS variable --colour. There are eight colours, which repeat. */

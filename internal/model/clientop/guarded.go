@@ -15,7 +15,7 @@ const (
 	// limit they have for their own clients.
 	MaxGuardedBytes = id.MaxValueBytes
 
-	// MaxGuardedEntries limits the members or fields of a guarded set, hash or sorted set. A command may walk over all of them.
+	// MaxGuardedEntries limits the members, fields, elements or entries of a guarded key. A command may walk over all of them.
 	MaxGuardedEntries = 100_000
 
 	// SmallGuardedBytes is the size above which a value is large. Nodes announce its transfer, and wait longer for it.

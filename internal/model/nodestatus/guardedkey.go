@@ -44,7 +44,7 @@ type Owner struct {
 
 // GuardedValue describes the value of a guarded key.
 type GuardedValue struct {
-	Type    string    `json:"type"`             // value, set or map
+	Type    string    `json:"type"`             // value, set, map, list or stream
 	Version string    `json:"version"`          // a decimal number
 	Expires time.Time `json:"expires,omitzero"` // when the value expires; absent if it never does
 	Bytes   int       `json:"bytes"`

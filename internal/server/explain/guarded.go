@@ -35,9 +35,9 @@ func Guarded(ctx context.Context, backend rules.Backend, st *telemetry.ClusterSt
 // typeName returns nodestatus.GuardedValue.Type.
 func typeName(kind kinds.Kind) string {
 	switch kind {
-	case kinds.SortedSet: // the API promises one of three names
+	case kinds.SortedSet: // programs know it by this name
 		return kinds.Hash.String()
-	case kinds.None, kinds.String, kinds.Set, kinds.Hash:
+	case kinds.None, kinds.String, kinds.Set, kinds.Hash, kinds.List, kinds.Stream:
 	}
 	return kind.String()
 }

@@ -84,7 +84,7 @@ func (s *Server) setGuardedChange(q *clientop.Request, database kvstore.Database
 func (s *Server) applyEntryChange(key []byte, v *clientop.GuardedValue, change *contentChangeJSON) (none clientop.GuardedValue, err error) {
 	name, args := change.command(v.Kind())
 	if name == "" {
-		return none, &rules.Refused{Code: contract.CodeWrongType, Message: "the guarded key is a value, which has no members or fields"}
+		return none, &rules.Refused{Code: contract.CodeWrongType, Message: "the guarded key is a " + v.Kind().String() + ", which has no members or fields"}
 	}
 	command, line := exec.NewTable()[name].Parse(append([][]byte{[]byte(name), key}, args...))
 	if line != "" {
@@ -99,7 +99,7 @@ func (s *Server) applyEntryChange(key []byte, v *clientop.GuardedValue, change *
 }
 
 // command returns the Redis command for the change of a key of this kind, and its arguments after the key. The name is empty if
-// the kind has no entries.
+// the kind has no members or fields.
 func (c *contentChangeJSON) command(kind kinds.Kind) (name string, args [][]byte) {
 	var put, remove string
 	switch kind {
@@ -109,7 +109,7 @@ func (c *contentChangeJSON) command(kind kinds.Kind) (name string, args [][]byte
 		put, remove, args = "hset", "hdel", [][]byte{c.Name, c.Value}
 	case kinds.SortedSet:
 		put, remove, args = "zadd", "zrem", [][]byte{c.Value, c.Name}
-	case kinds.None, kinds.String:
+	case kinds.None, kinds.String, kinds.List, kinds.Stream:
 	}
 	if c.Remove {
 		return remove, [][]byte{c.Name}

@@ -24,18 +24,19 @@ const contentCounter = "counter"
 
 // keyContentJSON is the type, the content and the expiry of a key, all from one read.
 type keyContentJSON struct {
-	Type    string         `json:"type"`              // none, value, counter, set, map or sorted set; a Redis hash is a map
-	Values  []valueJSON    `json:"values,omitempty"`  // the siblings of a value, or the number of a counter
-	Entries []keyEntryJSON `json:"entries,omitempty"` // of the other types, ordered by name or by rank
-	Context string         `json:"context,omitempty"` // covers the content of an ordinary key
-	Version string         `json:"version,omitempty"` // of a guarded key that exists
-	Expires string         `json:"expires,omitempty"` // absent if the key never expires; of siblings the newest one counts
+	Type    string            `json:"type"`              // none, value, counter, set, map, sorted set, list or stream; a Redis hash is a map
+	Values  []valueJSON       `json:"values,omitempty"`  // the siblings of a value, or the number of a counter
+	Entries []keyEntryJSON    `json:"entries,omitempty"` // of the other types, ordered by name or by rank
+	Groups  []streamGroupJSON `json:"groups,omitempty"`  // of a stream
+	Context string            `json:"context,omitempty"` // covers the content of an ordinary key
+	Version string            `json:"version,omitempty"` // of a guarded key that exists
+	Expires string            `json:"expires,omitempty"` // absent if the key never expires; of siblings the newest one counts
 }
 
-// keyEntryJSON is a member of a set or sorted set, or a field of a map.
+// keyEntryJSON is a member of a set or sorted set, a field of a map, an element of a list with its index, or an entry of a stream with its ID.
 type keyEntryJSON struct {
 	Name  []byte `json:"name_base64,omitempty"`  // absent if it is empty
-	Value []byte `json:"value_base64,omitempty"` // the value of a field, or a score as text; absent if it is empty
+	Value []byte `json:"value_base64,omitempty"` // a value or element, a score as text, or a line for each field of an entry; absent if it is empty
 }
 
 // getContent answers with the content of a key of any type. A missing key is not an error.
@@ -134,6 +135,12 @@ func guardedContentOf(v *clientop.GuardedValue) (keyContentJSON, error) {
 		for _, m := range members {
 			out.Entries = append(out.Entries, keyEntryJSON{Name: m.Name, Value: exec.Double(m.Score).Data})
 		}
+		return out, err
+	case kinds.List:
+		err := out.fillList(v.Data)
+		return out, err
+	case kinds.Stream:
+		err := out.fillStream(v.Data)
 		return out, err
 	case kinds.None:
 	}

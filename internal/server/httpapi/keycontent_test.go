@@ -55,7 +55,14 @@ func guardedOfEachType() map[string]clientop.GuardedValue {
 	of := func(typ types.Type, data []byte) clientop.GuardedValue {
 		return clientop.GuardedValue{Type: typ, Data: data, Version: 7, Expires: time.Date(2100, 1, 31, 0, 0, 0, 1, time.UTC).UnixNano()}
 	}
+	stream, id, group := kinds.NewStream(), kinds.StreamID{Time: 5}, []byte("g")
+	stream.PutEntries(kinds.StreamEntry{ID: id, Fields: [][]byte{[]byte("a"), []byte("1"), []byte("b"), []byte("2")}})
+	stream.PutGroup(kinds.Group{Name: group, LastID: id})
+	stream.PutConsumers(group, kinds.Consumer{Name: []byte("w")})
+	stream.PutPending(group, kinds.Pending{ID: id, Consumer: []byte("w"), Delivered: 1500, Deliveries: 2})
 	return map[string]clientop.GuardedValue{
+		"list":       of(types.Map, kinds.EncodeList([][]byte{[]byte("a")})),
+		"stream":     of(types.Map, stream.Encode()),
 		"value":      of(types.Value, []byte("\xff")),
 		"set":        of(types.Set, kinds.EncodeFields([]types.Field{{Name: []byte("a")}})),
 		"map":        of(types.Map, kinds.EncodeFields([]types.Field{{Name: []byte("a"), Value: []byte("1")}})),
@@ -71,6 +78,20 @@ func TestContentOfEachKind(t *testing.T) {
 		if key.value.Kind() != kind || !hasContent || !strings.HasPrefix(got, `{"type":"`+kind.String()+`"`) {
 			t.Errorf("the %s of guardedOfEachType is shown as %s", kind, got)
 		}
+	}
+}
+
+func TestContentOfQueues(t *testing.T) {
+	for typ, want := range map[string]string{
+		"list": `"entries":[{"name_base64":"MA==","value_base64":"YQ=="}],"version"`,
+		"stream": `"entries":[{"name_base64":"NS0w","value_base64":"YTogMQpiOiAy"}],"groups":[{"name_base64":"Zw==","last_id":"5-0","consumers":1,` +
+			`"pending":1,"oldest":[{"id":"5-0","consumer_base64":"dw==","delivered":"1970-01-01T00:00:01.5Z","deliveries":2}]}]`,
+	} {
+		key := &oneGuardedKey{value: guardedOfEachType()[typ]}
+		if got := callConsole(t, key, http.MethodGet, contentPrefix+"k?db=0", "", "").Body.String(); !strings.Contains(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+		wantStatus(t, callConsole(t, key, http.MethodPost, contentPrefix+"k?db=0", `{"name_base64":"MA==","remove":true}`, "7"), http.StatusConflict)
 	}
 }
 

@@ -1201,6 +1201,8 @@ components:
     Rights: {go: httpapi.rightsJSON}
     KeyContent: {go: httpapi.keyContentJSON}
     KeyEntry: {go: httpapi.keyEntryJSON}
+    StreamGroup: {go: httpapi.streamGroupJSON}
+    PendingEntry: {go: httpapi.pendingEntryJSON}
     SeenContent: {go: httpapi.seenContentJSON, additionalProperties: false}
     EntryChange: {go: httpapi.contentChangeJSON, additionalProperties: false, examples: [{name_base64: bmFtZQ==, value_base64: QWRh}]}
     Sizes: {go: sizes.Report}

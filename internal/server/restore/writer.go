@@ -323,8 +323,8 @@ func (w *Writer) checkGuarded(r *backup.Record) *rules.Refused {
 	}
 	entries := v.Kind().Len(v.Data) // 0 for an encoding that this release cannot read, so such a key is restored as it is
 	if len(v.Data) > clientop.MaxGuardedBytes || entries > clientop.MaxGuardedEntries {
-		return &rules.Refused{Code: contract.CodeTooLarge, Message: fmt.Sprintf("a set, hash or sorted set has %d bytes and %d members or fields; "+
-			"the limits are %d and %d", len(v.Data), entries, clientop.MaxGuardedBytes, clientop.MaxGuardedEntries)}
+		return &rules.Refused{Code: contract.CodeTooLarge, Message: fmt.Sprintf("a %s has %d bytes and %d entries; "+
+			"the limits are %d and %d", v.Kind(), len(v.Data), entries, clientop.MaxGuardedBytes, clientop.MaxGuardedEntries)}
 	}
 	return nil
 }

@@ -60,7 +60,7 @@ type Key struct {
 	RowBase64 []byte           `json:"row_base64,omitempty"` // instead of row, if that is not UTF-8
 	Kind      string           `json:"kind"`                 // ordinary, guarded or rows
 	Database  kvstore.Database `json:"database,omitempty"`   // of a guarded key
-	Type      string           `json:"type"`                 // value, set, map or sorted set
+	Type      string           `json:"type"`                 // value, set, map, sorted set, list or stream
 	Bytes     uint64           `json:"bytes"`
 	HasTTL    bool             `json:"has_ttl"`
 }
