@@ -57,9 +57,9 @@ func allJobs() (jobs []job) {
 	)
 }
 
-// countsAsWrite reports whether a row is part of the geometric mean, which has only the writes of applications.
+// countsAsWrite reports whether a row is part of the geometric mean, which has only the writes of applications that all stores can run.
 func countsAsWrite(name string) bool {
-	return name != "set" && name != "get" && slices.ContainsFunc(bench.Jobs(), func(j bench.Job) bool { return j.Name == name })
+	return name != "set" && name != "get" && name != "queue" && slices.ContainsFunc(bench.Jobs(), func(j bench.Job) bool { return j.Name == name })
 }
 
 func limitByScript(script *redis.Script) func(context.Context, redisCommands, string, []byte) error {
@@ -92,7 +92,7 @@ func (c redisCommands) sendPipeline(ctx context.Context, command string, value [
 // runsOn reports whether a store can run the job.
 func (j job) runsOn(s jobStore) bool {
 	d, isDynamo := s.(*dynamo)
-	return !j.isScript || !isDynamo || d.database != 0
+	return !j.isScript && !j.NeedsGuardedKeys() || !isDynamo || d.database != 0
 }
 
 // connect returns a client for the job's database.

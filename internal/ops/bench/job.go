@@ -10,7 +10,7 @@ import (
 // Redis is a database under test that accepts the commands of Redis. Many goroutines call it.
 type Redis interface {
 	// Command sends a command, whose arguments are of the types string, []byte and int, and must not keep them. The reply is
-	// a string, an int64 or nil. If the kind of an error is known, it is a *Failure.
+	// a string, an int64, nil or a []any of these. If the kind of an error is known, it is a *Failure.
 	Command(ctx context.Context, args ...any) (reply any, err error)
 }
 
@@ -39,6 +39,12 @@ type Job struct {
 	run    step
 }
 
+// queuePrefix begins the keys of the job queue.
+const queuePrefix = "bench:queue:"
+
+// NeedsGuardedKeys reports whether ordinary keys lack the commands of the job.
+func (j Job) NeedsGuardedKeys() bool { return j.Prefix == queuePrefix }
+
 // Jobs returns all jobs, in an order in which they can run on one database: logout deletes the sessions that earlier jobs
 // need, and the keys of rate-limit go on to expire after its run.
 func Jobs() []Job {
@@ -55,6 +61,7 @@ func Jobs() []Job {
 		{"counter", "bench:counter:", 1, 0, OpIncrement, count, count},
 		{"cart", "bench:cart:", 3000, 0, OpIncrement, createCart, addToCart},
 		{"rate-limit", "bench:limit:", 8000, 0, OpIncrement, createLimit, limitRate},
+		{"queue", queuePrefix, 10, 200, OpPut, enqueue, passThroughQueue},
 	}
 }
 
@@ -169,6 +176,23 @@ func limitRate(ctx context.Context, c *jobCall) error {
 		return err
 	}
 	return c.expect(ctx, int64(1), "EXPIRE", c.key, rateWindow)
+}
+
+func enqueue(ctx context.Context, c *jobCall) error {
+	_, err := c.increment(ctx, 1, "LPUSH", c.key, c.caller.value())
+	return err
+}
+
+// passThroughQueue adds a job and takes one, so the queue does not grow during a run.
+func passThroughQueue(ctx context.Context, c *jobCall) error {
+	if err := enqueue(ctx, c); err != nil {
+		return err
+	}
+	reply, err := c.db.Command(ctx, "BRPOP", c.key, 1)
+	if popped, _ := reply.([]any); err == nil && len(popped) != 2 {
+		return c.wrongReply("BRPOP", reply, "a job")
+	}
+	return err
 }
 
 // expect sends a command that must have this reply.

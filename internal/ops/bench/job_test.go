@@ -54,6 +54,13 @@ func (f *fakeRedis) Command(_ context.Context, args ...any) (any, error) {
 		f.keys[name] = key
 		key.numbers[field]++
 		return key.numbers[field], nil
+	case command == "LPUSH":
+		f.keys[name] = key
+		key.numbers[nil]++
+		return key.numbers[nil], nil
+	case command == "BRPOP":
+		key.numbers[nil]--
+		return []any{name, "job"}, nil
 	case command == "GET" && exists:
 		return key.value, nil
 	case command == "GET":
@@ -84,6 +91,7 @@ func TestJobsDoTheirWork(t *testing.T) {
 	want := map[string]string{
 		"set": "map[SET:100]", "get": "map[GET:100]", "login": "map[SET new:100]", "visit": "map[EXPIRE:100]", "save": "map[SET:100]",
 		"logout": "map[DEL:100]", "counter": "map[INCR:100]", "cart": "map[HINCRBY:100]", "rate-limit": "map[INCR:100]",
+		"queue": "map[BRPOP:50 LPUSH:50]",
 	}
 	for _, job := range Jobs() {
 		synctest.Test(t, func(t *testing.T) {
@@ -94,7 +102,7 @@ func TestJobsDoTheirWork(t *testing.T) {
 			}
 			clear(db.seen)
 			r, err := load.Run(t.Context(), Plan{Duration: 100 * time.Millisecond})
-			if got := fmt.Sprint(db.seen); err != nil || r.Operations != 100 || got != want[job.Name] {
+			if got := fmt.Sprint(db.seen); err != nil || r.Errors != 0 || got != want[job.Name] {
 				t.Errorf("%s has sent %s, want %s: %+v, %v", job.Name, got, want[job.Name], r, err)
 			}
 			if err := load.Clean(t.Context(), nil); err != nil || len(db.keys) > 0 {

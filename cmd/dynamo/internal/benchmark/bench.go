@@ -105,6 +105,7 @@ values. Each job has its own defaults for --keys and --value-size.
   counter     INCR of one key
   cart        HINCRBY in 3,000 hashes with 1 to 20 fields
   rate-limit  INCR of 8,000 keys, and EXPIRE after the first in each window
+  queue       LPUSH and BRPOP of 200 bytes in 10 lists; --db is 0 by default
 
 The report shows the CPU time and memory of each node, from its metrics. If a
 node does not provide them, the report says so.
@@ -266,6 +267,9 @@ func (b *benchmark) checkJob(f *pflag.FlagSet) error {
 	b.load.Prefix = keyPrefix + strings.TrimPrefix(usual.Prefix, "bench:")
 	if b.distribution == "" {
 		b.load.Distribution = usual.Distribution
+	}
+	if job.NeedsGuardedKeys() && !f.Changed("db") {
+		b.database = 0
 	}
 	if !f.Changed("keys") {
 		b.load.Keys = usual.Keys

@@ -129,7 +129,7 @@ func (c *connection) exchange(ctx context.Context, args ...any) (reply any, err 
 		return reply, nil
 	}
 	code, _, _ := strings.Cut(string(text), " ")
-	if code == "TRYAGAIN" {
+	if code == "TRYAGAIN" || code == "LOADING" && strings.Contains(string(text), "overloaded") { // guarded databases have only one code
 		code = bench.KindOverloaded
 	}
 	return nil, &bench.Failure{Kind: strings.ToLower(code), Err: errors.New(string(text))}
@@ -147,7 +147,7 @@ func appendCommand(b []byte, args []any) []byte {
 	return b
 }
 
-// read reads a reply, which is a string, an int64, nil or a refusal.
+// read reads a reply, which is a string, an int64, nil, a refusal, or the pair of a pop.
 func (c *connection) read() (any, error) {
 	line, err := c.in.ReadSlice('\n')
 	if err != nil {
@@ -162,6 +162,15 @@ func (c *connection) read() (any, error) {
 		return refusal(text), nil
 	case kind == ':' && err == nil:
 		return n, nil
+	case kind == '*' && n == -1:
+		return nil, nil
+	case kind == '*' && n == 2:
+		key, err := c.read()
+		if err != nil {
+			return nil, err
+		}
+		element, err := c.read()
+		return []any{key, element}, err
 	case kind != '$' || err != nil || n > maxReply:
 		return nil, fmt.Errorf("the reply %.40q is not from a node", line)
 	case n < 0:

@@ -45,15 +45,16 @@ const ping = "*1\r\n$4\r\nPING\r\n"
 // TestReplies also checks that a connection is used again only after a whole reply.
 func TestReplies(t *testing.T) {
 	for reply, want := range map[string]string{
-		"+OK\r\n":              "string OK, <nil>, 1 connections",
-		":-7\r\n":              "int64 -7, <nil>, 1 connections",
-		"$4\r\na\r\nb\r\n":     "string a\r\nb, <nil>, 1 connections",
-		"$-1\r\n":              "<nil> <nil>, <nil>, 1 connections",
-		"-TRYAGAIN later\r\n":  "<nil> <nil>, overloaded: TRYAGAIN later, 1 connections",
-		"-WRONGTYPE a set\r\n": "<nil> <nil>, wrongtype: WRONGTYPE a set, 1 connections",
-		"HTTP/1.1 400\r\n":     `<nil> <nil>, connection: the reply "HTTP/1.1 400\r\n" is not from a node, 2 connections`,
-		"$99999999\r\n":        `<nil> <nil>, connection: the reply "$99999999\r\n" is not from a node, 2 connections`,
-		"$4\r\na":              "<nil> <nil>, context deadline exceeded, 2 connections",
+		"+OK\r\n":                 "string OK, <nil>, 1 connections",
+		":-7\r\n":                 "int64 -7, <nil>, 1 connections",
+		"$4\r\na\r\nb\r\n":        "string a\r\nb, <nil>, 1 connections",
+		"$-1\r\n":                 "<nil> <nil>, <nil>, 1 connections",
+		"*2\r\n$1\r\nq\r\n:1\r\n": "[]interface {} [q 1], <nil>, 1 connections",
+		"-TRYAGAIN later\r\n":     "<nil> <nil>, overloaded: TRYAGAIN later, 1 connections",
+		"-WRONGTYPE a set\r\n":    "<nil> <nil>, wrongtype: WRONGTYPE a set, 1 connections",
+		"HTTP/1.1 400\r\n":        `<nil> <nil>, connection: the reply "HTTP/1.1 400\r\n" is not from a node, 2 connections`,
+		"$99999999\r\n":           `<nil> <nil>, connection: the reply "$99999999\r\n" is not from a node, 2 connections`,
+		"$4\r\na":                 "<nil> <nil>, context deadline exceeded, 2 connections",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			dialed := 0
