@@ -116,8 +116,8 @@ type Config struct {
 	// Time that a peer has to answer before the next one is asked, at least 1ms and at most
 	// RequestTimeout (default 300ms).
 	PeerTimeout time.Duration
-	// Maximum size of an ordinary or guarded value, in bytes, between 1 and 16777216; a guarded
-	// hash, set or sorted set can have 16 MiB (default 1048576).
+	// Maximum size of an ordinary or guarded value, in bytes, between 1 and 16777216; the other
+	// guarded types can have 16 MiB (default 1048576).
 	MaxValueBytes int
 	// Memory for the requests and unread replies of all clients, in bytes, at least 16777216, or
 	// 0 (up to a quarter of the memory).

@@ -107,7 +107,7 @@ func TestWritesAroundAStandstill(t *testing.T) {
 	time.Sleep(core.MinStandstill) // real time: the length of the standstill
 	resumeAll(t, nodes)
 
-	guarded.wantLines("-TRYAGAIN the node has stalled")
+	guarded.wantLines("-LOADING the node has stalled")
 	ordinary.wantLines("-TRYAGAIN the node has stalled")
 	overHTTP.wantResponse(http.StatusServiceUnavailable, "the node has stalled")
 
@@ -163,7 +163,7 @@ func TestWritesOfEndedTLSSessions(t *testing.T) {
 	time.Sleep(2 * core.MinPause) // real time: the length of the pause
 	resumeAll(t, nodes)
 
-	guarded.wantLines("-TRYAGAIN", "$-1")
+	guarded.wantLines("-LOADING", "$-1")
 	for _, c := range []*textConn{ordinary, overHTTP, frames} {
 		_, _ = io.ReadAll(c) // until the node has handled the request
 	}

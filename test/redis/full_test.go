@@ -145,7 +145,7 @@ func randomText(size int) string {
 func (c *fullCluster) hadSpace(err error) bool {
 	is := func(prefix string) bool { return redis.HasErrorPrefix(err, prefix) }
 	refused := is("OOM") || is("storage_full")
-	if err != nil && !refused && !is("TRYAGAIN") && !is("timeout") && !is("quorum") && !is("no_majority") && !is("CLUSTERDOWN") {
+	if err != nil && !refused && !is("TRYAGAIN") && !is("LOADING") && !is("timeout") && !is("quorum") && !is("no_majority") && !is("CLUSTERDOWN") {
 		c.t.Error(err)
 	}
 	return !refused

@@ -17,6 +17,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/blocking"
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
@@ -49,6 +50,8 @@ type Reading struct {
 	// RedisRefusals has the refused commands of Redis, and Channels the figures of publish and subscribe.
 	RedisRefusals []nodestatus.RedisRefusal
 	Channels      pubsub.Stats
+	// Blocked has the figures of the blocking commands.
+	Blocked blocking.Stats
 	// UsersUnusable means that the node cannot use its file of users.
 	UsersUnusable bool
 	// SecretUnusable means the same of its secret file.

@@ -16,6 +16,9 @@ func redisFamilies(r *Reading) []family {
 				}
 			}),
 		counter("redis_sentinel_switches_total", r.SentinelSwitches, "Moves of a master name to another node that this node has announced. It counts once a client has used Sentinel."),
+		gauge("redis_blocked_clients", r.Blocked.Clients, "Connections that wait in a blocking command at this node."),
+		countersBy("redis_abandoned_pops_total", "Pops whose clients had gone before the reply, by whether their elements are back in the list (pushed_back), or may be lost (lost).",
+			"result", map[string]uint64{"pushed_back": r.Blocked.PushedBack, "lost": r.Blocked.Lost}),
 		gauge("redis_subscribers", c.Subscribers, "Connections that have subscribed to channels or patterns at this node."),
 		counter("redis_published_total", c.Published, "Messages that Redis clients have published at this node."),
 		countersBy("redis_subscribers_closed_total", "Subscribers that were closed because they had too many unread messages (slow), or because messages of another node were lost (lost).",

@@ -104,7 +104,7 @@ func requests() []Setting {
 		setting("PeerTimeout", "peer-timeout", 300*time.Millisecond, atLeast(rules.MinTimeout),
 			"time that a peer has to answer before the next one is asked, %s and at most RequestTimeout"),
 		setting("MaxValueBytes", "max-value-bytes", id.DefaultMaxValueBytes, between(1, id.MaxValueBytes),
-			"maximum size of an ordinary or guarded value, in bytes, %s; a guarded hash, set or sorted set can have 16 MiB"),
+			"maximum size of an ordinary or guarded value, in bytes, %s; the other guarded types can have 16 MiB"),
 		setting("RequestMemoryBytes", "request-memory-bytes", int64(0), orZero("up to a quarter of the memory", atLeast[int64](minRequestBytes)),
 			"memory for the requests and unread replies of all clients, in bytes, %s"),
 		setting("MaxConnections", "max-connections", 0, orZero("as many as the open file limit allows", between(1, mux.MaxClients)),

@@ -46,6 +46,7 @@ func (s *Service) reading() (r *metrics.Reading, ok bool) {
 		ClientCertificates: p.Mux.Certificates().FirstToExpire(),
 		RedisRefusals:      p.redis.Refusals(),
 		Channels:           p.redis.ChannelStats(),
+		Blocked:            p.redis.Runner.Blocked(),
 		SentinelSwitches:   p.redis.SentinelSwitchCount(),
 	}, true
 }

@@ -253,6 +253,9 @@ func (t *session) describe() string {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.blocked != nil {
+		flags = "b"
+	}
 	age := time.Since(t.began)
 	idle := min(age, time.Since(t.server.began)-t.client.latest)
 	held := t.held.Load()

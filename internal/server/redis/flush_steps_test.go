@@ -86,7 +86,7 @@ func TestScanFailsIfATypeCannotBeRead(t *testing.T) {
 		items := []clientop.GuardedItem{{Key: kvstore.NewGuardedKey(2, kvstore.NewKey("k"))}}
 		b.answer("guarded_list ", clientop.Result{Code: contract.CodeOK, GuardedPage: &clientop.GuardedPage{Items: items, Done: true}})
 		b.answer("guarded_get k", clientop.Result{Code: contract.CodeTimeout})
-		b.wantReply("-ERR timeout: a majority of the owners has not answered in time")
+		b.wantReply("-LOADING timeout: a majority of the owners has not answered in time")
 	})
 }
 

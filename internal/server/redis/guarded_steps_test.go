@@ -30,7 +30,7 @@ func TestFailedWatchLeavesNothing(t *testing.T) {
 		b.ask("SELECT 1", "+OK")
 		b.send("WATCH a")
 		b.answerGuarded(clientop.OpGuardedGet, "a", contract.CodeNoMajority)
-		b.wantReply("-CLUSTERDOWN")
+		b.wantReply("-LOADING a guarded key needs")
 		b.send("WATCH b")
 		b.answerGuarded(clientop.OpGuardedGet, "b", contract.CodeNotFound)
 		b.wantReply("+OK")
@@ -53,7 +53,7 @@ func TestTimeoutNamesOtherWrites(t *testing.T) {
 			time.Sleep(b.server.Limits.Timeout / 4)
 			b.answerGuarded(clientop.OpGuardedWrite, "a", contract.CodeConditionFailed)
 		}
-		b.wantReply("-ERR timeout: other writes to the key took precedence")
+		b.wantReply("-LOADING timeout: other writes to the key took precedence")
 	})
 }
 

@@ -195,7 +195,8 @@ func TestArrivingCommandsShareMemory(t *testing.T) {
 		c.want(refused + "+OK\r\n" + refused)
 		c.send("MULTI\r\nSELECT 1\r\n" + strings.Repeat(setLarge(50<<10), 20))
 		c.want("+OK\r\n+QUEUED\r\n")
-		for line := ""; line != refused; line, _ = c.in.ReadString('\n') {
+		refusedIfGuarded := strings.Replace(refused, "TRYAGAIN", "LOADING", 1)
+		for line := ""; line != refusedIfGuarded; line, _ = c.in.ReadString('\n') {
 			if line != "" && line != "+QUEUED\r\n" {
 				t.Fatalf("a large transaction gets %q", line)
 			}
