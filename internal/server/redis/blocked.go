@@ -66,6 +66,7 @@ func (c *call) block(cmd exec.Command, size int64) {
 		t.server.Runner.Cancel(&b.Client)
 	}
 	t.server.Runner.Block(&b.Client)
+	t.fresh = true // if the command ends before its handler, only the next endBatch sends the reply
 }
 
 // checkingRights returns the Apply of a command with a step that checks the rights for its keys again. They may end during a wait.

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/machine/redis/blocking"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testnode"
 )
 
@@ -134,5 +136,22 @@ func TestStopClosesTheConnectionOfABlockedCommand(t *testing.T) {
 			t.Fatal(err)
 		}
 		worker.wantEnd()
+	})
+}
+
+// The refused command ends before its handler has returned, as a pop can that finds an element.
+func TestLimitOfBlockedClients(t *testing.T) {
+	long.Only(t)
+	testnode.Run(t, func(t *testing.T) {
+		const keysPerClient = 1000
+		node, command := testnode.StartAlone(t), []string{"BLPOP"}
+		for i := range keysPerClient {
+			command = append(command, fmt.Sprint("q", i))
+		}
+		for range blocking.MaxWaits / keysPerClient {
+			connect(t, node.Addr()).send(encode(append(command, "0")...))
+		}
+		wantInPage(t, node, "/metrics", fmt.Sprint("dynamo_redis_blocked_clients ", blocking.MaxWaits/keysPerClient))
+		connect(t, node.Addr()).play([]step{{"BLPOP q 0", "-LOADING …"}, {"RPUSH q a", ":1"}})
 	})
 }
