@@ -16,7 +16,7 @@ import (
 
 // scenarios play the failures in README.md.
 func scenarios() []coretest.Scenario {
-	return slices.Concat(failedWriteScenarios(), watchScenarios(), manyKeysScenarios(), []coretest.Scenario{
+	return slices.Concat(failedWriteScenarios(), watchScenarios(), manyKeysScenarios(), queueScenarios(), []coretest.Scenario{
 		{Name: "guarded-volatile-promise", Bug: "guarded-volatile-promise", Run: volatilePromise},
 		{Name: "guarded-volatile-value", Bug: "guarded-volatile-value", Run: volatileValue},
 		{Name: "guarded-same-ballot", Bug: "guarded-same-ballot", Run: sameBallot},
