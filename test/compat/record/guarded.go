@@ -77,6 +77,24 @@ func guardedKinds() []guardedKind {
 	}
 }
 
+// queueKinds returns the kinds of guarded keys for job queues.
+func queueKinds() []guardedKind {
+	// These commands do not name their key first.
+	const consume = `redis.pcall('XGROUP', 'CREATE', KEYS[1], 'workers', '0')
+		return redis.call('XREADGROUP', 'GROUP', 'workers', 'ann', 'COUNT', 1, 'STREAMS', KEYS[1], '>')`
+	return []guardedKind{
+		{"list", 2, func(w *guardedWriter) {
+			w.command("RPUSH", fmt.Sprint("of round ", w.round), "\xfe\xff", "", "gone")
+			w.command("RPOP")
+		}},
+		{"stream", 2, func(w *guardedWriter) {
+			w.command("XADD", "*", "round", strconv.Itoa(w.round), "\xfe\xff", "")
+			w.command("XADD", "*", "unread", "1")
+			w.script(consume)
+		}},
+	}
+}
+
 // only returns a function that writes only in one round.
 func only(round int, write func(w *guardedWriter)) func(w *guardedWriter) {
 	return func(w *guardedWriter) {
@@ -209,6 +227,14 @@ func (w *guardedWriter) awaitExpiry() {
 func (w *guardedWriter) command(name string, args ...string) {
 	if w.err == nil {
 		w.err = w.key.Command(w.ctx, w.addr, name, args...)
+	}
+	w.read()
+}
+
+// script runs a script with the key.
+func (w *guardedWriter) script(source string) {
+	if w.err == nil {
+		w.err = w.key.Script(w.ctx, w.addr, source)
 	}
 	w.read()
 }

@@ -76,7 +76,11 @@ func (c *recording) placeSupported() error {
 		guarded := slices.DeleteFunc(guardedKinds(), func(k guardedKind) bool { return k.name == "sorted set" || k.database == 0 })
 		return errors.Join(c.place(without(allKinds(), "counter with a TTL", "counter with a window")), c.placeGuarded(guarded))
 	}
-	return errors.Join(c.place(allKinds()), c.placeRows(), c.placeGuarded(guardedKinds()))
+	guarded := guardedKinds()
+	if released.HasQueues(c.release) {
+		guarded = append(guarded, queueKinds()...)
+	}
+	return errors.Join(c.place(allKinds()), c.placeRows(), c.placeGuarded(guarded))
 }
 
 // without removes the kinds with these names.

@@ -41,6 +41,12 @@ const EighthCommit = "887eb3530cd385db54de075404b32967187b6770"
 // NinthCommit is the commit of the ninth release, which is the last one without a guarded Redis database 0.
 const NinthCommit = "dfa268afd7b88d31e3330bf5ae2b44c5fbaf1d1a"
 
+// TenthCommit is the commit of the tenth release, which is the last one without lists and streams.
+const TenthCommit = "39a68533972623d065f318b3c08f773f77189cff"
+
+// HasQueues reports whether a release, named by its short commit, has lists and streams.
+func HasQueues(release string) bool { return HasGuardedZero(release) && release != Short(TenthCommit) }
+
 // HasGuardedZero reports whether the new clusters of a release, named by its short commit, have a guarded Redis database 0.
 func HasGuardedZero(release string) bool {
 	lacking := []string{Short(SixthCommit), Short(SeventhCommit), Short(EighthCommit), Short(NinthCommit)}

@@ -28,6 +28,8 @@ const (
 	Map     = "map"
 
 	SortedSet = "sorted set" // only guarded keys; each member is a field, whose value is the score
+	List      = "list"       // only guarded keys; each element is a field, whose name is its index
+	Stream    = "stream"     // only guarded keys; one field has all that XINFO STREAM shows
 )
 
 // Content is what clients read of a key. A key that was deleted or has expired has no values and no

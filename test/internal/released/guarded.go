@@ -92,12 +92,37 @@ func (k *GuardedKey) Read(ctx context.Context, addr string) (now GuardedKey, err
 	if ms > 0 {
 		now.Expires = time.UnixMilli(ms).UTC().Format(time.RFC3339Nano)
 	}
-	if replies[1].text == "string" {
+	switch typ := replies[1].text; typ {
+	case "string":
 		now.Values = append(now.Values, []byte(replies[0].elements[0].text))
-	} else {
-		err = now.readFields(ctx, addr, replies[1].text)
+	case List:
+		err = now.readList(ctx, addr)
+	case Stream:
+		err = now.readStream(ctx, addr)
+	default:
+		err = now.readFields(ctx, addr, typ)
 	}
 	return now, err
+}
+
+func (k *GuardedKey) readList(ctx context.Context, addr string) error {
+	replies, err := inDatabase(ctx, addr, k.Database, []string{"LRANGE", string(k.Key), "0", "-1"})
+	if err != nil {
+		return err
+	}
+	k.Type = List
+	for i, e := range replies[0].elements {
+		k.Fields = append(k.Fields, Field{Name: []byte(strconv.Itoa(i)), Value: []byte(e.text)})
+	}
+	return nil
+}
+
+func (k *GuardedKey) readStream(ctx context.Context, addr string) error {
+	replies, err := inDatabase(ctx, addr, k.Database, []string{"XINFO", "STREAM", string(k.Key), "FULL", "COUNT", "0"})
+	if err == nil {
+		k.Type, k.Fields = Stream, []Field{{Name: []byte("XINFO"), Value: []byte(replies[0].String())}}
+	}
+	return err
 }
 
 // readFields reads the members of a set or sorted set, or the fields of a map. typ is the reply to TYPE.
@@ -132,6 +157,12 @@ func (k *GuardedKey) readFields(ctx context.Context, addr, typ string) error {
 // Command executes a command of Redis for the key. The arguments follow the key.
 func (k *GuardedKey) Command(ctx context.Context, addr, name string, args ...string) error {
 	_, err := inDatabase(ctx, addr, k.Database, append([]string{name, string(k.Key)}, args...))
+	return err
+}
+
+// Script runs a script with the key.
+func (k *GuardedKey) Script(ctx context.Context, addr, source string) error {
+	_, err := inDatabase(ctx, addr, k.Database, []string{"EVAL", source, "1", string(k.Key)})
 	return err
 }
 
