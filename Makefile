@@ -190,12 +190,22 @@ pods-check: build ## test the Helm chart on the cluster in KUBECONFIG: make pods
 		-pods.chart='$(abspath $(or $(CHART),deploy/kubernetes))' -pods.from-chart='$(abspath $(FROM_CHART))' -pods.from-image='$(FROM_IMAGE)'
 
 WITH_REDIS_CLIENTS = ./check-packages && clients=$$(./install) && server=$$(./install-server) && rust=$$(./install-rust) && \
-	REDIS_CLIENTS=$$clients REDIS_SERVER=$$server REDIS_RS=$$rust
+	queues=$$(./install queues) && REDIS_CLIENTS=$$clients REDIS_SERVER=$$server REDIS_RS=$$rust REDIS_QUEUES=$$queues
+WITH_QUEUES = ./check-packages && queues=$$(./install queues) && server=$$(./install-server) && REDIS_QUEUES=$$queues REDIS_SERVER=$$server
 
 .PHONY: redis-check
 redis-check: examples/python/.tools/installed examples/javascript/node_modules
 redis-check: build ## test with clients of Redis in Go, Python, JavaScript, Java, Ruby, PHP and Rust; the first run installs them
-	@cd test/redis && $(WITH_REDIS_CLIENTS) $(GO) test -count=1 -timeout 60m ./... && libraries/lint
+	@cd test/redis && $(WITH_REDIS_CLIENTS) $(GO) test -count=1 -timeout 60m ./... && libraries/lint && libraries/lint queues
+
+.PHONY: queues-check
+queues-check: examples/python/.tools/installed examples/javascript/node_modules
+queues-check: build ## the part of redis-check with 15 libraries for job queues: make queues-check BENCH=celery
+	@cd test/redis && $(WITH_QUEUES) $(GO) test -count=1 -v -timeout 30m -run '^TestQueue(s|Example)$$/./$(BENCH)' && libraries/lint queues
+
+.PHONY: queues-failover
+queues-failover: build ## count the jobs that ten faults cost BullMQ and Celery, beside Redis with Sentinel
+	@cd test/redis && $(WITH_QUEUES) $(GO) test -count=1 -v -timeout 60m -run '^TestQueuesUnderFaults$$/$(BENCH)' -queues.failover
 
 .PHONY: redis-defaults
 redis-defaults: build ## the part of redis-check that measures failovers of clients with default options, and compares them with Redis

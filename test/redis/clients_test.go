@@ -18,11 +18,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
-// The ends of the refusals that dynamo status shows.
-const (
-	noCommand = " in database 0: the command does not exist here"
-	inScript  = " in database 0: a script cannot call this command"
-)
+// interpreters has the programs for the endings of file names.
+var interpreters = map[string]string{".py": "python3", ".js": "node", ".rb": "ruby", ".php": "php"}
 
 // TestPrograms runs each program in the folder clients. They show the table of frameworks in docs/redis.md.
 func TestPrograms(t *testing.T) {
@@ -34,11 +31,11 @@ func TestPrograms(t *testing.T) {
 		{path: "clients/django_cache.py"},
 		{path: "clients/django_throttle.py"},
 		{path: "clients/express_session.js"},
-		{"clients/python_frameworks.py", []string{"LLEN" + noCommand, "RPUSH" + noCommand}},
-		{"clients/node_frameworks.js", []string{"XADD" + inScript}},
-		{"clients/JavaFrameworks.java", []string{"RPUSH" + noCommand}},
-		{"clients/ruby_frameworks.rb", []string{"LPUSH" + noCommand}},
-		{"clients/php_frameworks.php", []string{"LPOP" + inScript, "RPUSH" + inScript}},
+		{path: "clients/python_frameworks.py"},
+		{path: "clients/node_frameworks.js"},
+		{path: "clients/JavaFrameworks.java"},
+		{path: "clients/ruby_frameworks.rb"},
+		{path: "clients/php_frameworks.php"},
 	} {
 		t.Run(filepath.Base(p.path), p.compare)
 	}
@@ -102,7 +99,7 @@ func (p clientProgram) run(t *testing.T, addrs []string) {
 	if kind := filepath.Ext(p.path); kind == ".java" {
 		words = javaCommand(t, p.path, "-Djava.util.concurrent.ForkJoinPool.common.parallelism=12") // parallel streams on few cores
 	} else {
-		words = []string{map[string]string{".py": "python3", ".js": "node", ".rb": "ruby", ".php": "php"}[kind], p.path}
+		words = []string{interpreters[kind], p.path}
 	}
 	for _, addr := range addrs {
 		words = append(words, "redis://"+addr)

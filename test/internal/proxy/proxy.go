@@ -21,8 +21,7 @@ var nodeID = regexp.MustCompile(`node-[1-9]`)
 // Network has the proxies of a cluster.
 type Network struct {
 	losesAnswer func(node string, request []byte) bool
-	cut         atomic.Pointer[[]string] // the nodes on one side
-	healed      chan struct{}            // is closed when the cut ends
+	cut         atomic.Pointer[cut] // nil while there is none
 	running     sync.WaitGroup
 	nodes       sync.Map // has each *procs.Node as a key
 }
@@ -30,7 +29,7 @@ type Network struct {
 // New returns a network that ends with the test. losesAnswer, which may be nil, gets all data that clients send. If it returns
 // true, the next answer breaks the connection.
 func New(t *testing.T, losesAnswer func(node string, request []byte) bool) *Network {
-	n := &Network{losesAnswer: losesAnswer, healed: make(chan struct{})}
+	n := &Network{losesAnswer: losesAnswer}
 	t.Cleanup(n.running.Wait)
 	return n
 }
@@ -70,11 +69,17 @@ func (n *Network) Start(ctx context.Context, t *testing.T, l net.Listener, node 
 	n.running.Go(func() { n.serve(t.Context(), l, node) }) //nolint:contextcheck // ctx limits only the start
 }
 
-// Cut separates some nodes from the others. Clients still reach all of them. A network can be cut once.
-func (n *Network) Cut(ids ...string) { n.cut.Store(&ids) }
+// cut has the nodes on one side of a cut.
+type cut struct {
+	ids    []string
+	healed chan struct{} // is closed at its end
+}
+
+// Cut separates some nodes from the others. Clients still reach all of them.
+func (n *Network) Cut(ids ...string) { n.cut.Store(&cut{ids, make(chan struct{})}) }
 
 // Heal ends the cut.
-func (n *Network) Heal() { close(n.healed) }
+func (n *Network) Heal() { close(n.cut.Swap(nil).healed) }
 
 // serve forwards connections to a node until the listener is closed.
 func (n *Network) serve(ctx context.Context, l net.Listener, node *procs.Node) {
@@ -121,9 +126,9 @@ func (k *link) forward(ctx context.Context, from, to net.Conn, passes func([]byt
 		if err != nil || !passes(buffer[:size]) {
 			return
 		}
-		if k.isCut() {
+		if c := k.cut.Load(); k.crosses(c) {
 			select {
-			case <-k.healed:
+			case <-c.healed:
 			case <-ctx.Done():
 				return
 			}
@@ -134,7 +139,8 @@ func (k *link) forward(ctx context.Context, from, to net.Conn, passes func([]byt
 	}
 }
 
-func (k *link) isCut() bool {
-	cut, peer := k.cut.Load(), k.from.Load()
-	return cut != nil && peer != nil && slices.Contains(*cut, *peer) != slices.Contains(*cut, k.to)
+// crosses reports whether the link crosses a cut, which may be nil.
+func (k *link) crosses(c *cut) bool {
+	peer := k.from.Load()
+	return c != nil && peer != nil && slices.Contains(c.ids, *peer) != slices.Contains(c.ids, k.to)
 }

@@ -65,7 +65,9 @@ public class JavaFrameworks {
     config.useSingleServer().setAddress(url).setConnectionMinimumIdleSize(1);
     var redisson = Redisson.create(config);
     try {
-      refused("RPUSH is not supported", () -> redisson.getQueue("mail").add("greet"));
+      var taken = redisson.<String>getBlockingQueue("mail").takeAsync();
+      redisson.getQueue("mail").add("greet");
+      check("greet", taken.toCompletableFuture().join());
     } finally {
       redisson.shutdown();
     }
@@ -95,23 +97,5 @@ public class JavaFrameworks {
     if (!Objects.equals(want, got)) {
       throw new AssertionError("got " + got + ", want " + want);
     }
-  }
-
-  static void refused(String text, Runnable action) {
-    if (!System.getenv("WITH_REDIS").isEmpty()) {
-      action.run();
-      return;
-    }
-    try {
-      action.run();
-    } catch (RuntimeException e) {
-      for (Throwable cause = e; cause != null; cause = cause.getCause()) {
-        if (String.valueOf(cause.getMessage()).contains(text)) {
-          return;
-        }
-      }
-      throw e;
-    }
-    throw new AssertionError("there was no error with " + text);
   }
 }

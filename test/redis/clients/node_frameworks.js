@@ -1,8 +1,7 @@
-// Tries the cache Keyv, the rate limiter of Express with its store for Redis, and the job queue BullMQ.
+// Tries the cache Keyv, and the rate limiter of Express with its store for Redis.
 
 const assert = require("node:assert/strict");
 const KeyvRedis = require("@keyv/redis").default;
-const { Queue } = require("bullmq");
 const Redis = require("ioredis");
 const { Keyv } = require("keyv");
 const { RedisStore } = require("rate-limit-redis");
@@ -23,12 +22,6 @@ async function main() {
   await Promise.all(limiters.map((limiter) => limiter.init({ windowMs: 600_000 })));
   const hits = await Promise.all([...limiters, ...limiters].map((limiter) => limiter.increment("ann")));
   assert.deepEqual(hits.map((hit) => hit.totalHits).sort(), [1, 2, 3, 4, 5, 6]);
-
-  const queue = new Queue("mail", { connection: nodes[0] });
-  queue.on("error", () => {}); // add gets the same error
-  const adding = queue.add("greet", {});
-  await (process.env.WITH_REDIS ? adding : assert.rejects(adding, /Unknown Redis command called from script/));
-  await queue.close();
   for (const db of nodes) db.disconnect();
 }
 

@@ -1,10 +1,10 @@
 <?php
-// Tries PHP's own sessions with phpredis, the cache, sessions and job queue of Laravel, and the cache and
+// Tries PHP's own sessions with phpredis, the cache and sessions of Laravel, and the cache and
 // rate limiter of Symfony.
 
 use Symfony\Component\Cache\Adapter\RedisAdapter;
 
-foreach (['Cache', 'Queue', 'Redis', 'Session'] as $part) {
+foreach (['Cache', 'Redis', 'Session'] as $part) {
     require "Illuminate/$part/autoload.php";
 }
 foreach (['Cache', 'Lock', 'RateLimiter'] as $part) {
@@ -68,12 +68,6 @@ $cache = laravelCache($argv[1]);
 check('hello', $cache->remember('greeting', 60, fn () => 'hello'));
 check('hello', $cache->get('greeting'));
 check(true, $cache->forget('greeting'));
-
-// The queue ignores the reply to its script, so only an exception shows that the job is not stored.
-$queue = new Illuminate\Queue\RedisQueue(laravelRedis($argv[1]), 'default');
-$queue->setContainer(new Illuminate\Container\Container());
-checkRefused("'rpush'", fn () => $queue->push('Greet'));
-checkRefused("'lpop'", fn () => check(true, $queue->pop() !== null));
 
 $pool = symfonyCache($argv[1]);
 check('hello', $pool->get('greeting', fn () => 'hello'));

@@ -1,25 +1,15 @@
-"""Tries Flask-Session, the rate limiter limits, and the job queues RQ and Celery."""
+"""Tries Flask-Session and the rate limiter limits."""
 
-import contextlib
-import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
-from unittest import TestCase
 
-import celery
 import flask
 import flask_session
 import limits
 import redis
-import rq
 
 url = sys.argv[1]
 db = redis.Redis.from_url(url)
-
-
-def refused(text):
-    return contextlib.nullcontext() if os.environ["WITH_REDIS"] else TestCase().assertRaisesRegex(Exception, text)
-
 
 app = flask.Flask(__name__)
 app.config.update(SESSION_TYPE="redis", SESSION_REDIS=db)
@@ -42,9 +32,3 @@ with ThreadPoolExecutor(6) as pool:
     assert list(pool.map(browse, range(12))) == [["1", "2"]] * 12
     assert sum(pool.map(lambda limiter: limiter.hit(limits.parse("7/hour"), "ann"), limiters * 10)) == 7
 assert db.ttl(db.keys("session:*")[0]) > 0
-
-with refused("RPUSH is not supported"):
-    rq.Queue(connection=db).enqueue(print, "hello")
-
-with refused("LLEN is not supported"):
-    celery.Celery(broker=url).send_task("greet", retry=False)

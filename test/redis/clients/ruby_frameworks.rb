@@ -1,4 +1,4 @@
-# Tries the cache store of Rails, the rate limiter Rack::Attack, the session store redis-rack, and the job queue Sidekiq.
+# Tries the cache store of Rails, the rate limiter Rack::Attack, and the session store redis-rack.
 
 require "logger"
 require "active_support"
@@ -7,18 +7,9 @@ require "active_support/core_ext/numeric/time"
 require "rack"
 require "rack/attack"
 require "rack/session/redis"
-require "sidekiq"
 
 def check(want, got)
   raise "got #{got.inspect}, want #{want.inspect}" unless want == got
-end
-
-def refused(text)
-  yield
-rescue Redis::CommandError => e
-  raise unless e.message.include?(text)
-else
-  raise "there was no error with #{text}" if ENV["WITH_REDIS"].empty?
 end
 
 def together(items)
@@ -64,6 +55,3 @@ together(ARGV.permutation(2)) do |here, there|
   renewed = renewing.get("/", "HTTP_COOKIE" => cookie).headers["Set-Cookie"].split(";").first
   check %w[4 1], [renewed, cookie].map { |c| site.get("/", "HTTP_COOKIE" => c).body }
 end
-
-Sidekiq.redis = { url: url }
-refused("LPUSH is not supported") { Sidekiq::Client.push("class" => "Greet", "args" => []) }

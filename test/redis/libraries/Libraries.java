@@ -7,6 +7,7 @@ import java.util.Objects;
 import java.util.TreeSet;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 import java.util.stream.IntStream;
 import org.redisson.Redisson;
 import org.redisson.api.RLock;
@@ -87,13 +88,18 @@ public class Libraries {
 
   // Each caller reads and writes a counter, which is right only if the callers take turns.
   static void countWithLock(List<RedissonClient> clients) {
+    countWith(clients, "count", client -> client.getLock("d"));
+    countWith(clients, "fair count", client -> client.getFairLock("e"));
+  }
+
+  static void countWith(List<RedissonClient> clients, String counter, Function<RedissonClient, RLock> lockOf) {
     IntStream.range(0, REQUESTS).parallel().mapToObj(i -> clients.get(i % 2)).forEach(client -> {
-      RLock lock = client.getLock("d");
+      RLock lock = lockOf.apply(client);
       lock.lock(1, TimeUnit.HOURS);
-      client.getAtomicLong("count").set(client.getAtomicLong("count").get() + 1);
+      client.getAtomicLong(counter).set(client.getAtomicLong(counter).get() + 1);
       lock.unlock();
     });
-    check((long) REQUESTS, clients.get(0).getAtomicLong("count").get());
+    check((long) REQUESTS, clients.get(0).getAtomicLong(counter).get());
   }
 
   static void useRateLimiter(List<RedissonClient> clients) {
