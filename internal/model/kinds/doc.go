@@ -22,7 +22,7 @@
 //  2. In kind.go, add the constant and the first byte, and let KindOf return the kind.
 //  3. Add the cases that make lint demands. They are in kind.go for the stored type, the names and the length, and in these files:
 //     machine/redis/exec/readers.go, ops/jsonl/line.go for exports, server/explain/guarded.go, and server/httpapi/keycontent.go and
-//     keyentry.go for the console.
+//     keychange_write.go for the console.
 //  4. Add the examples that three tests demand: in kind_test.go, ops/jsonl/fuzz_test.go and server/httpapi/keycontent_test.go. The second
 //     one passes when ops/jsonl/parse.go imports the kind.
 //  5. Add the commands, in a new file of machine/redis/exec whose handlers NewTable gets. Package server/redis has the steps.
