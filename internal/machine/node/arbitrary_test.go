@@ -395,7 +395,7 @@ func (c *chaos) forgeRequest(n *chaosNode) {
 		&core.Accept{Guard: guard, Key: guarded, First: first, Ballot: first + core.Ballot(c.IntN(9)), Base: first - 1, State: c.state()},
 		&core.Prepare{Guard: guard, Key: guarded, Known: first, OnlyUse: c.IntN(2) == 0},
 		&core.ReadMany{Guard: guard, Keys: []core.KeyRead{{Key: guarded, Allowance: c.IntN(9), AtProposer: c.chance(50)}}, Pause: c.Uint64N(2), Resume: c.chance(20)},
-		&core.Listen{Key: guarded, Listening: clientop.Listening{Version: uint64(first), Exists: c.chance(50), Rivals: c.Uint64N(2)}},
+		&core.Listen{Key: guarded, Version: uint64(first), Exists: c.chance(50), Rivals: c.Uint64N(2)},
 		&core.Erase{Guard: guard, Key: guarded, Ballot: first},
 		&core.Scan{Guard: guard, After: guarded},
 	)

@@ -150,19 +150,19 @@ func (f *failover) run(ctx context.Context) {
 		changed := f.server.Sentinel.Gossip.Changed()
 		d := f.refresh()
 		if d.AwaitsAnswers && !f.stopping.Load() && f.handovers.Load() == 0 {
-			f.handOver()
+			f.handOver() //nolint:contextcheck // the end of a blocked command starts jobs of other clients
 			continue
 		}
 		// Announce and Leave end the connections of a stopping node.
 		sendsOn := d.Redirects && f.lastFollower.Load() > 0 && !f.stopping.Load()
 		lacksMajority := d.Offer.Readiness == core.ReadinessNoMajority
 		if rounds.isDue(time.Now(), sendsOn, d.Offer.Readiness) {
-			f.dismissClients(f.lastFollower.Load(), lacksMajority)
+			f.dismissClients(f.lastFollower.Load(), lacksMajority) //nolint:contextcheck // the end of a blocked command starts jobs of other clients
 		}
 		// A balancer or another sentinel may know a node on the larger side of a network partition. One round lets the clients ask.
 		if !lacksMajority || !minority.hasBegun {
 			if minority.isDue(time.Now(), lacksMajority, d.Offer.Readiness) {
-				f.dismissClients(math.MaxInt64, true)
+				f.dismissClients(math.MaxInt64, true) //nolint:contextcheck // the end of a blocked command starts jobs of other clients
 			}
 		}
 		select {

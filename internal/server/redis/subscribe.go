@@ -241,7 +241,7 @@ func (s *Server) watchRights(ctx context.Context) {
 		for _, subscriber := range s.broker.Subscribers() {
 			if t := subscriber.(*session); t.hasLostRights(ctx) {
 				s.broker.Remove(t)
-				t.Drop()
+				t.Drop() //nolint:contextcheck // the end of a blocked command starts jobs of other clients
 				s.Logger.Info("subscriber closed because its user has lost a right", "from", t.conn.RemoteAddr().String())
 			}
 		}

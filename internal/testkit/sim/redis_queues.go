@@ -252,7 +252,7 @@ func (r *redisRun) follow(q *jobQueue, p *process, waits int) {
 	}
 	words := []string{"xread", "block", fmt.Sprint(r.drawTimeout().Milliseconds()), "streams", string(q.member(0)), after}
 	r.giveUpLater(q, r.wait(q, p, words, func(reply exec.Reply) {
-		ids, _ := entriesIn(reply)
+		ids := entriesIn(reply)
 		q.followed = append(q.followed, ids...)
 		r.later(time.Second, func() { r.follow(q, pick(r.rng, p, r.anyNode()), waits-1) })
 	}))
@@ -304,7 +304,7 @@ func (r *redisRun) noteDelivery(q *jobQueue, reply exec.Reply) {
 		return
 	}
 	q.delivered = append(q.delivered, jobsIn(showReplies(reply, false)[0])...)
-	ids, _ := entriesIn(reply)
+	ids := entriesIn(reply)
 	if len(ids) == 0 || r.w.healing {
 		return
 	}
@@ -316,13 +316,12 @@ func (r *redisRun) noteDelivery(q *jobQueue, reply exec.Reply) {
 	r.begin(q.redisKey, r.anyNode(), &redisCall{commands: []redisCommand{{words: words}}}, func() {})
 }
 
-// entriesIn returns the IDs and jobs in a reply to XREAD or XREADGROUP.
-func entriesIn(reply exec.Reply) (ids, jobs []string) {
+// entriesIn returns the IDs in a reply to XREAD or XREADGROUP.
+func entriesIn(reply exec.Reply) []string {
 	if reply.Kind != exec.KindByKey {
-		return nil, nil
+		return nil
 	}
-	text := showReplies(reply.Items[0].Items[1], false)[0]
-	return idsIn(text), jobsIn(text)
+	return idsIn(showReplies(reply.Items[0].Items[1], false)[0])
 }
 
 // wordsIn returns the words of a reply that showReplies has written, if they match.

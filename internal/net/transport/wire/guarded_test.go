@@ -80,7 +80,7 @@ func genGuarded(t *rapid.T) core.Message {
 	case 11:
 		return &core.ReadManyReply{Disk: disk, States: []core.KeyState{{Settled: yes, Accepted: a, State: genBytes(t, "state")}, {}}}
 	case 12:
-		return &core.Listen{Key: genGuardedKey(t), Listening: clientop.Listening{Version: uint64(a), Exists: yes, Rivals: disk}}
+		return &core.Listen{Key: genGuardedKey(t), Version: uint64(a), Exists: yes, Rivals: disk}
 	case 13:
 		return &core.ListenReply{Ahead: rapid.IntRange(0, math.MaxUint16).Draw(t, "ahead")}
 	case 8:
@@ -124,7 +124,7 @@ func guardedSamples() []core.Message {
 		},
 		&core.Proposed{Code: contract.CodeConditionFailed, Value: value.Within(1), Again: true, Start: 1, Clock: 2, Delay: 3, AcceptedWithin: 4},
 		&core.Postponed{Bytes: 1},
-		&core.Listen{Key: key, Listening: clientop.Listening{Version: 1, Exists: true, Rivals: 2, Waited: 3}},
+		&core.Listen{Key: key, Version: 1, Exists: true, Rivals: 2, Waited: 3},
 		&core.ListenReply{Ahead: 1},
 		&core.ReadMany{Guard: guard, Keys: []core.KeyRead{{Key: key, Allowance: 1, Peeks: true, AtProposer: true}}, Pause: 2, Resume: true},
 		&core.ReadManyReply{Disk: 1, Shards: 2, States: []core.KeyState{{Settled: true, Accepted: 3, Lived: 4, State: state, Omitted: 5, UnchangedFor: 6}}},
