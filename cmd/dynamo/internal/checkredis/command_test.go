@@ -56,7 +56,7 @@ func TestAdvice(t *testing.T) {
 		{record(0, "EVALSHA abc 0"), "lacks the source for 1 call", 0},
 		{record(0, "EVAL return 0", "lua DEL secret", "lua DEL secret"), "use database 0.", 0},
 		{record(3, "EVAL return 0", "lua SELECT 3", "lua SELECT 4"), "SELECT 1 3 a script cannot call this command", 1},
-		{record(0, "GET k", "LPUSH secret secret", "secret\\x1b"), "LPUSH 1 2 the command does not exist here", 1},
+		{record(0, "GET k", "PFADD secret secret", "secret\\x1b"), "PFADD 1 2 the command does not exist here", 1},
 		{record(0, "GET k") + "secret", "1 line without a whole command could not be checked; the first is line 2.", 0},
 		{"NOAUTH secret\n", "the input has no commands", 2},
 	} {
