@@ -135,6 +135,7 @@ func TestEditsChangeNothingElse(t *testing.T) {
 		editSet(e)
 		if e.kind == guardedKeys() {
 			editSortedSet(e)
+			showQueues(e)
 			wantTrue(e.t, e.Page, `fetch("v1/keys").then(r => r.json()).then(page => page.keys.length === 0)`)
 		} else {
 			editSiblings(e)
@@ -237,6 +238,23 @@ func editSortedSet(e *editor) {
 	e.save(inRow(4, ".remove"), "good", "The member cy was removed.")
 	e.want("ZRANGE ranks 0 -1 WITHSCORES", "\xff", "-inf", "bob", "-2.5", "ann", "0.1")
 	e.wantExpiry("ranks", expires)
+}
+
+// Of lists and streams, only the expiry can be edited.
+func showQueues(e *editor) {
+	e.create("is a list with 2 elements", "RPUSH", "jobs", "<u>a", "b")
+	e.WaitText(inRow(1, ""), "0<u>a")
+	e.Type(ttlField, "never")
+	e.save(".set-ttl", "good", "The key never expires.")
+	e.want("LRANGE jobs 0 -1", "<u>a", "b")
+
+	e.app.do("XADD", "log", "1", "to", "ada")
+	e.app.do("XGROUP", "CREATE", "log", "<b>mailers", "0")
+	e.app.do("EVAL", "redis.call('XREADGROUP', 'GROUP', '<b>mailers', 'ann', 'STREAMS', 'log', '>') return 1", "0")
+	e.create("is a stream with 2 entries", "XADD", "log", "2", "to", "bob")
+	e.WaitText(inRow(2, ""), "2-0to: bob")
+	e.WaitText(".group h3", "Group <b>mailers")
+	e.WaitText(".group tbody tr", "1-0ann")
 }
 
 func editSiblings(e *editor) {

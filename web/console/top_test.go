@@ -33,8 +33,8 @@ func TestRefusalsAreOneNote(t *testing.T) {
 
 	// The command of an application makes the note red, and the note stays open.
 	p.Click("#refusals summary")
-	c.sendRedis(2, "LPUSH jobs a")
-	p.WaitText("#refusals.bad p", "LPUSH")
+	c.sendRedis(2, "PFADD visitors a")
+	p.WaitText("#refusals.bad p", "PFADD")
 	wantTrue(t, p, `document.querySelector("#refusals p").checkVisibility() && !document.querySelector("#first-notes .good")`)
 }
 

@@ -51,11 +51,11 @@ func TestOperatorSeesRefusals(t *testing.T) {
 		var c *client
 		for _, n := range nodes[1:] {
 			c = connectGuarded(t, n)
-			c.play([]step{{"FLUSHALL", "-UNSUPPORTED …"}, {"private", "-ERR …"}, {`EVAL "redis.pcall('keys', 'private') return 1" 1 k`, ":1"}})
+			c.play([]step{{"FLUSHALL", "-UNSUPPORTED …"}, {"private", "-ERR …"}, {`EVAL "redis.pcall('dbsize', 'private') return 1" 1 k`, ":1"}})
 		}
 		pages := wantInPage(t, nodes[0], "/v1/status?all=true", `"command":"FLUSHALL","reason":"no_command","helps":"nothing"`, `"count":2`) +
-			wantInPage(t, nodes[0], "/v1/overview", "the Redis command KEYS was refused 1 time", c.conn.LocalAddr().String()+" in database 1") +
-			wantInPage(t, nodes[2], "/metrics", `dynamo_redis_refused_total{command="KEYS",helps="nothing",reason="in_script"} 1`)
+			wantInPage(t, nodes[0], "/v1/overview", "the Redis command DBSIZE was refused 1 time", c.conn.LocalAddr().String()+" in database 1") +
+			wantInPage(t, nodes[2], "/metrics", `dynamo_redis_refused_total{command="DBSIZE",helps="nothing",reason="in_script"} 1`)
 		if strings.Contains(strings.ToLower(pages), "private") {
 			t.Error("a text of the client is shown")
 		}
@@ -73,7 +73,7 @@ func refusalCases() map[string][]string {
 		"SET a 1 NX":                  {"SET needs_conditions", ""},
 		"ZADD z 1 a":                  {"ZADD needs_guarded_keys", "ZADD needs_guarded_keys", ""},
 		"FLUSHDB":                     {"FLUSHDB flush", "FLUSHDB flush", ""},
-		"MULTI; lpush a b; EXEC":      {"LPUSH no_command"},
+		"MULTI; pfadd a b; EXEC":      {"PFADD no_command"},
 		"JSON.SET a":                  {"JSON.* no_command"},
 		"JSON.GET":                    {"JSON.* inspection"},
 		"private":                     {"other no_command"},
@@ -94,7 +94,7 @@ func refusalCases() map[string][]string {
 		"EVAL redis.pcall('del','b') 1 a; lua del b":       {noScripts, "DEL undeclared_key", ""},
 		"EVAL redis.pcall('sunion','a') 1 a; lua sunion a": {noScripts, "SUNION needs_guarded_keys", ""},
 		"EVAL redis.pcall('spop','s') 1 s; lua spop s":     {noScripts, "SPOP needs_guarded_keys", ""},
-		"EVAL redis.pcall('keys','*') 0; lua keys *":       {noScripts, "KEYS in_script"},
+		"EVAL redis.pcall('dbsize') 0; lua dbsize":         {noScripts, "DBSIZE in_script"},
 		"EVAL coroutine.wrap(1) 0":                         {noScripts, "EVAL lua_library"},
 		"EVAL redis.setresp(3) 0":                          {noScripts, "EVAL lua_library"},
 
