@@ -846,6 +846,8 @@ func excuses() map[string]string {
 	for _, name := range []string{"refused_total", "subscribers", "published_total", "subscribers_closed_total"} {
 		all["dynamo_redis_"+name] = "redis.TestOperatorSeesRefusals and redis.TestSlowSubscriberIsClosed"
 	}
+	all["dynamo_redis_blocked_clients"] = "redis.TestBlockedClientsAreServedInOrder"
+	all["dynamo_redis_abandoned_pops_total"] = "redis.TestPopIsUndoneIfItsClientHasGone"
 	all["dynamo_redis_sentinel_switches_total"] = "redis.TestStoppingNodeAnnouncesTheSwitch"
 	for _, reason := range []string{"refused", "expired", "unknown"} {
 		all["dynamo_transport_dropped_total{reason="+reason+"}"] = "transporttest"

@@ -99,6 +99,25 @@ func TestClientThatHasGoneTakesNothing(t *testing.T) {
 	})
 }
 
+// The client goes later and later, until it does so during the round of its pop.
+func TestPopIsUndoneIfItsClientHasGone(t *testing.T) {
+	withQueues(t, func(t *testing.T, nodes []*dynamo.Node, producer *client) {
+		producer.want(":2", "RPUSH", "q", "a", "b")
+		const pushedBack = `dynamo_redis_abandoned_pops_total{result="pushed_back"} 1`
+		for delay := time.Duration(0); !strings.Contains(wantInPage(t, nodes[1], "/metrics"), pushedBack); delay += 100 * time.Microsecond {
+			worker := connect(t, nodes[1].Addr())
+			worker.want("+PONG", "PING")
+			worker.send(encode("BLPOP", "q", "0"))
+			time.Sleep(delay) // virtual time
+			_ = worker.conn.Close()
+			time.Sleep(100 * time.Millisecond) // virtual time
+			if left := producer.do("LRANGE", "q", "0", "-1"); left != `["a" "b"]` {
+				t.Fatalf("the client has gone after %v, and the list has %s", delay, left)
+			}
+		}
+	})
+}
+
 func TestPipelineWaitsBehindABlockedCommand(t *testing.T) {
 	withQueues(t, func(t *testing.T, nodes []*dynamo.Node, producer *client) {
 		worker := connect(t, nodes[1].Addr())
