@@ -28,7 +28,7 @@ func TestLargeCollectionsInTransactions(t *testing.T) {
 			c.fillHash(key, 11)
 		}
 		other.play([]step{
-			{"HSET a more " + strings.Repeat("v", 2000), "-ERR a set, hash or sorted set can have at most 16 MiB…"},
+			{"HSET a more " + strings.Repeat("v", 2000), "-ERR a set, hash, sorted set, list or stream can have at most 16 MiB…"},
 			{`EVAL "return redis.call('hincrby', KEYS[1], 'n', 1)" 1 a`, ":1"},
 			{`EVAL "redis.call('incr', 'n') return redis.call('hincrby', 'a', 'n', 1)" 0`, ":2"},
 			{"MULTI", "+OK"},
