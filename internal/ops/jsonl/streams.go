@@ -198,7 +198,7 @@ func (s *streamParser) readEntry(first json.Token) {
 }
 
 func (s *streamParser) readGroup(first json.Token) {
-	g := parsedGroup{Group: kinds.Group{Read: kinds.Unknown}}
+	g := parsedGroup{Read: kinds.Unknown}
 	s.readPart("a group", "name, last_id, entries_read and consumers", first, func(name string, token json.Token) bool {
 		switch name {
 		case "name", "name_base64":
