@@ -82,9 +82,12 @@ func (w *Stopwatch) Answered(now time.Duration, requests []*clientop.Request, re
 
 // Paused notes the end of the pause after a result with this code.
 func (w *Stopwatch) Paused(now time.Duration, after contract.Code) {
-	if after == contract.CodeOverloaded {
+	switch after {
+	case contract.CodeOverloaded:
 		w.timing.Charge(now, clientop.CauseQueue)
-	} else {
+	case contract.CodeNoMajority: // a settlement waits until the owners answer
+		w.timing.Charge(now, clientop.CausePeer)
+	default:
 		w.timing.Charge(now, clientop.CauseHeldKey)
 	}
 }
