@@ -149,7 +149,7 @@ func TestPipesAreReadToTheEnd(t *testing.T) {
 func TestImportHelp(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 3)[0]
-	for source, want := range map[string]string{"dynamo import --help": "7 keys", "cat ../../docs/backup.md": "2 keys"} {
+	for source, want := range map[string]string{"dynamo import --help": "9 keys", "cat ../../docs/backup.md": "2 keys"} {
 		if out := node.run(".", source+` | grep '^ *{"key' | dynamo import --dry-run`); out != want+" would be written\n" {
 			t.Errorf("%s: %q", source, out)
 		}

@@ -148,7 +148,7 @@ func checkProto(t *testing.T, drawn []*operation) {
 		"key", "value", "quorum", "type", "prefix", "limit", "cursor", "names",
 		"KEY_TYPE_UNSPECIFIED", "ACTION_UNSPECIFIED", "QUORUM_KIND_LOCAL", // the node's setting
 	}
-	others = append(others, guardedNames()...)
+	others = slices.Concat(others, guardedNames(2), guardedNames(3), guardedNames(4))
 	others = append(others, // TestRows has these; a wait repeats a get
 		"Rows.Do", "Rows.Range", "Rows.Watch", "collection", "from", "to", "reverse", "wait",
 		"Collections.List", "Collections.Count", "Collections.Delete", // a count reads ranges
@@ -186,8 +186,8 @@ func checkProto(t *testing.T, drawn []*operation) {
 }
 
 // guardedNames returns the names in kv.proto of what the clients of guarded keys use in a run.
-func guardedNames() (names []string) {
-	p := NewPlan(2, 10*time.Minute).WithGuarded()
+func guardedNames(seed uint64) (names []string) {
+	p := NewPlan(seed, 10*time.Minute).WithGuarded()
 	p.Guarded.Keys = 16 // so that some have a TTL, whatever the seed draws
 	w := newWorld(p, nil)
 	w.run()
