@@ -40,16 +40,25 @@ type transaction struct {
 func (c *cluster) begin(source string) *transaction { return c.beginWith(source, "x", "y") }
 
 func (c *cluster) beginWith(source string, keys ...string) *transaction {
-	c.starts++
-	limits := schedule.Limits{Timeout: time.Second, MaxBytes: 100, Agreed: func() core.Format { return c.format }}
-	x := &transaction{c: c, scheduler: schedule.NewScheduler(limits, rand.New(rand.NewPCG(c.starts, 0)))}
+	x := c.newTransaction()
 	x.add(source, keys...)
 	x.next()
 	return x
 }
 
+// newTransaction returns a transaction without a script.
+func (c *cluster) newTransaction() *transaction {
+	c.starts++
+	limits := schedule.Limits{Timeout: time.Second, MaxBytes: 100, Agreed: func() core.Format { return c.format }}
+	return &transaction{c: c, scheduler: schedule.NewScheduler(limits, rand.New(rand.NewPCG(c.starts, 0)))}
+}
+
 // add gives the scheduler a further script.
-func (x *transaction) add(source string, names ...string) {
+func (x *transaction) add(source string, names ...string) { x.addJob(x.newJob(source, names...)) }
+
+func (x *transaction) addJob(j *schedule.Job) { x.attempts = append(x.attempts, x.scheduler.Add(j)...) }
+
+func (x *transaction) newJob(source string, names ...string) *schedule.Job {
 	s, line := script.NewEngine(exec.NewTable()).Load([]byte(source))
 	if line != "" {
 		x.c.t.Fatal(line)
@@ -58,8 +67,7 @@ func (x *transaction) add(source string, names ...string) {
 	for _, name := range names {
 		keys = append(keys, []byte(name))
 	}
-	job := &schedule.Job{Command: s.Command(script.Call{Keys: keys, ReadOnly: x.c.readOnly}), Database: x.c.database, Done: func(r schedule.Result) { x.result = r }}
-	x.attempts = append(x.attempts, x.scheduler.Add(job)...)
+	return &schedule.Job{Command: s.Command(script.Call{Keys: keys, ReadOnly: x.c.readOnly, Database: x.c.database}), Database: x.c.database, Done: func(r schedule.Result) { x.result = r }}
 }
 
 // next sets the pending requests.

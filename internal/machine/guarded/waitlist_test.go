@@ -248,3 +248,51 @@ func TestPlainWriteDoesNotWaitForAWholeTurn(t *testing.T) {
 		t.Errorf("behind an abandoned attempt the write has the code %v", write.Code)
 	}
 }
+
+// nameAfterX writes a key that it names after the counter x.
+const nameAfterX = "local n = redis.call('incr', 'x') redis.call('set', 'job' .. n, 1) return n"
+
+// Other nodes use each name before a script can, although the script's second attempt has reserved its keys.
+func outdatedNameSkipsWaitlist(t *testing.T) string {
+	c := newCluster(t, "abc")
+	x := c.newTransaction()
+	job := x.newJob(nameAfterX, "x")
+	job.Extend([][]byte{[]byte("job0")})
+	x.addJob(job)
+	x.next()
+	for _, name := range []string{"job1", "job2"} {
+		x.before(clientop.HoldStep)
+		c.beginWith(nameAfterX, "x", name).finish()
+		x.step()
+		for len(x.pending) > 0 && x.pending[0].Guarded.Step.Is(clientop.ReleaseStep) {
+			x.step()
+		}
+		if len(x.pending) == 0 || !x.pending[0].Guarded.Step.Is(clientop.WaitStep) || x.pending[0].Key.String() != "x" {
+			return "after a loss at " + name + ", the script does not wait for its turn at the counter"
+		}
+	}
+	if n := x.finish().Reply.Number; n != 3 {
+		return fmt.Sprintf("the script gets the number %d", n)
+	}
+	return ""
+}
+
+// A script that runs again stands behind a younger one, and their attempt loses.
+func rerunCountsAsYoung(t *testing.T) string {
+	const waited = 400 * time.Millisecond
+	c := newCluster(t, "abc")
+	x := c.newTransaction()
+	x.mono = waited
+	young := x.newJob(incrementBoth, "x", "y")
+	young.Arrived = waited
+	x.addJob(young)
+	x.add(incrementBoth, "x", "y")
+	x.next()
+	x.before(clientop.HoldStep)
+	c.begin(incrementBoth).finish()
+	step := x.before(clientop.WaitStep).pending[0].Guarded.Step
+	if age := time.Duration(step.Losses) * clientop.TimePerLoss; age != waited {
+		return fmt.Sprintf("a script that has waited for %v joins the waitlist with an age of %v", waited, age)
+	}
+	return ""
+}

@@ -54,6 +54,8 @@ type Job struct {
 	previews int             // how many of its runs were previews
 	found    []*scheduledKey // after a preview: the undeclared keys on which it runs in its present attempt; otherwise nil
 
+	lostFound name // the latest found key at which it has lost and stayed in its attempt
+
 	// The Scheduler sets these fields of a job with several keys.
 	serial        uint64          // grows with each job
 	queues        []*scheduledKey // one for each key

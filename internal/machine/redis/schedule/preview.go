@@ -137,8 +137,9 @@ func (j *Job) forgetPreviews() {
 	}
 }
 
-// loseFoundKeys prepares the next run of the jobs that have lost at a found key, which the next attempt will not have.
-func (q *Transaction) loseFoundKeys() {
+// loseFoundKeys prepares the next run of the jobs that have lost at a found key, which the next attempt will not have. It reports whether
+// that attempt must wait for its turn at a key that gives the names.
+func (q *Transaction) loseFoundKeys() (needsTurn bool) {
 	lost := q.handover.lost
 	var returning, staying []*Job
 	for _, j := range q.jobs {
@@ -146,14 +147,15 @@ func (q *Transaction) loseFoundKeys() {
 		switch {
 		case i < 0:
 			staying = append(staying, j)
-		case q.attempt.losses == 0 && (j.reruns > 0 || slices.ContainsFunc(j.queues, func(k *scheduledKey) bool { return lost[k] })):
-			// Another node has probably found the same name, so the next attempt must wait for its turn at the key that gives the names.
+		case q.isNameOutdated(j, j.found[i].name):
 			for _, k := range j.queues[:max(1, len(j.declaredQueues()))] {
 				lost[k] = true
 			}
+			j.lostFound = j.found[i].name
+			needsTurn = true
 			staying = append(staying, j)
 		default:
-			// That key was reserved or is unchanged, so others compete for the found key itself. The job must wait for it like for any other key.
+			// Others compete for the found key itself. The job must wait for it like for any other key.
 			j.keepFoundKeys()
 			j.idle = nil
 			j.reply = exec.Unread([][]byte{[]byte(j.found[i].name.key)})
@@ -163,4 +165,17 @@ func (q *Transaction) loseFoundKeys() {
 	}
 	q.jobs = slices.Concat(returning, staying)
 	q.end(len(returning), Result{Result: clientop.NotExecuted(contract.CodeOK)})
+	return needsTurn
+}
+
+// isNameOutdated reports whether a job has probably lost at a found key because another node has found the same name, and has then changed
+// the key that gives the names. A reservation does not rule that out, because an attempt with a higher priority can take it.
+func (q *Transaction) isNameOutdated(j *Job, found name) bool {
+	switch {
+	case found == j.lostFound:
+		return false
+	case j.reruns > 0: // an earlier run has found other names
+		return true
+	}
+	return q.attempt.losses == 0 && slices.ContainsFunc(j.queues, func(k *scheduledKey) bool { return q.handover.lost[k] })
 }

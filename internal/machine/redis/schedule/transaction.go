@@ -200,7 +200,9 @@ func (q *Transaction) priority(now core.Now) (losses uint32) {
 
 // age returns the age of the oldest job, in units of clientop.TimePerLoss.
 func (q *Transaction) age(now core.Now) uint32 {
-	return uint32((now.Mono - q.jobs[0].Arrived) / clientop.TimePerLoss)
+	// A job that runs again keeps its time of arrival, but stands behind the jobs that have arrived meanwhile.
+	oldest := slices.MinFunc(q.jobs, func(a, b *Job) int { return cmp.Compare(a.Arrived, b.Arrived) })
+	return uint32((now.Mono - oldest.Arrived) / clientop.TimePerLoss)
 }
 
 // sortKeys puts the keys that most jobs share first, and otherwise orders them by name. It gives them to the attempt.
@@ -517,8 +519,13 @@ func (q *Transaction) lose(now core.Now, keys []int) {
 		j.losses++
 	}
 	q.handover = handover{lost: q.queuesAt(keys)}
-	q.loseFoundKeys()
+	needsTurn := q.loseFoundKeys()
 	q.dropLateJobs(now)
+	if needsTurn {
+		// With its reservations, the next attempt would run beside each turn on the waitlist, and both would lose again and again.
+		q.attempt.abandon()
+		return
+	}
 	q.handOver()
 }
 

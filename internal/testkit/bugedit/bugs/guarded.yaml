@@ -393,6 +393,18 @@
     - in: machine/guarded.blockedKey.reserve
       start: defer func() { b.reservedUntil = b.writesFrom }()
 
+- name: outdated-name-skips-waitlist
+  mistake: A script that has reserved its keys blames a loss at a found key on that key, and not on the key that gives the names.
+  edits:
+    - in: machine/redis/schedule.Transaction.isNameOutdated
+      start: if q.attempt.losses > 0 { return false }
+
+- name: rerun-counts-as-young
+  mistake: An attempt has the age of its first job, although a job behind it has waited longer.
+  edits:
+    - in: machine/redis/schedule.Transaction.age
+      start: return uint32((now.Mono - q.jobs[0].Arrived) / clientop.TimePerLoss)
+
 - name: release-overtakes
   mistake: The release of an interrupted attempt does not wait for the attempt's hold, which then stays.
   edits:
