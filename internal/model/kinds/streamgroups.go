@@ -167,3 +167,12 @@ func (s *StoredStream) RemovePending(group []byte, ids ...StreamID) int {
 	}
 	return s.rows.remove(names...)
 }
+
+// PendingByConsumer returns the pending entries of each consumer of a group that has any.
+func (s *StoredStream) PendingByConsumer(group []byte) map[string][]Pending {
+	all := map[string][]Pending{}
+	for p := range s.PendingFrom(group, StreamID{}) {
+		all[string(p.Consumer)] = append(all[string(p.Consumer)], p)
+	}
+	return all
+}

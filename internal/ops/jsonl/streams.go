@@ -82,12 +82,13 @@ func (c *content) fillStream(data []byte) error {
 }
 
 func consumersOf(s *kinds.StoredStream, group []byte) (all []consumerJSON) {
-	pending := map[string][]pendingJSON{}
-	for p := range s.PendingFrom(group, kinds.StreamID{}) {
-		pending[string(p.Consumer)] = append(pending[string(p.Consumer)], pendingJSON{p.ID, p.Delivered, p.Deliveries})
-	}
+	byConsumer := s.PendingByConsumer(group)
 	for c := range s.Consumers(group) {
-		all = append(all, consumerJSON{nameOf(c.Name), c.Seen, ifKnown(c.Active), pending[string(c.Name)]})
+		var pending []pendingJSON
+		for _, p := range byConsumer[string(c.Name)] {
+			pending = append(pending, pendingJSON{p.ID, p.Delivered, p.Deliveries})
+		}
+		all = append(all, consumerJSON{nameOf(c.Name), c.Seen, ifKnown(c.Active), pending})
 	}
 	return all
 }

@@ -163,7 +163,7 @@ func (c *call) newJob(cmd exec.Command, size int64, then func(exec.Reply)) *sche
 	cmd.Apply = c.reserving(op, cmd.Apply)
 	j := &schedule.Job{Command: cmd, Quick: c.isQuick(size)}
 	if c.effects != nil {
-		j.List = c.effects.listWanted
+		j.MakeListings = c.effects.listWanted
 	}
 	c.expect(j, func(r schedule.Result) {
 		if r.Code != contract.CodeOK {

@@ -64,7 +64,7 @@ func (c *call) awaitLateTurn(policy schedule.Policy) {
 	t.waitWhile(func() bool { return !t.pipeline.Begin(c.scope()) }) // the runtime answers every request
 }
 
-// awaitEarlierCommands lets a script that seemed to have no keys run alone from now on.
+// awaitEarlierCommands waits until the earlier commands of the connection have ended, if the script seemed to have no keys. It then runs alone.
 func (c *call) awaitEarlierCommands() {
 	if c.policy == schedule.NoKeys {
 		c.awaitLateTurn(schedule.Alone)

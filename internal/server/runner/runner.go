@@ -96,7 +96,7 @@ func (r *Runner) add(now time.Duration, jobs []*schedule.Job) (added Added) {
 	for _, j := range jobs {
 		if j.TakeListing() {
 			r.running.Go(func() {
-				j.List()
+				j.MakeListings()
 				r.Go(r.Add(j))
 			})
 			continue

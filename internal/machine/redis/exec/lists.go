@@ -263,11 +263,8 @@ func (l list) find(wanted []byte, s elementSearch) (ranks []int) {
 
 // parseDirected returns the direction and the size of a number whose sign says at which end a search begins, or an error line.
 func parseDirected(arg []byte) (d direction, size int64, line string) {
-	n, isNumber := types.Number(arg)
-	switch {
-	case !isNumber:
-		line = syntax.ErrInteger
-	case n == math.MinInt64:
+	n, line := parseInteger(arg)
+	if n == math.MinInt64 {
 		line = errNoOpposite
 	}
 	return n < 0, max(n, -n), line
@@ -287,14 +284,6 @@ func lrem(k *key, args [][]byte) Reply {
 		l.Remove(ranks)
 		return l.save(count(len(ranks)))
 	})
-}
-
-// parseAtLeast returns an integer, or line if the argument is none or is too low.
-func parseAtLeast(arg []byte, least int64, line string) (int64, string) {
-	if n, isNumber := types.Number(arg); isNumber && n >= least {
-		return n, ""
-	}
-	return 0, line
 }
 
 // parsePositions returns the search for the options of LPOS and whether they have COUNT, or an error line.

@@ -12,7 +12,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/model/clientop"
 	"github.com/dynamo-kv/dynamo/internal/model/kinds"
-	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 func streamHandlers() map[string]handler {
@@ -151,20 +150,6 @@ func parseIDBounds(lower, upper []byte) (first, last kinds.StreamID, line string
 	first, line = parseIDBound(lower, ascending)
 	last, upperLine := parseIDBound(upper, descending)
 	return first, last, cmp.Or(line, upperLine)
-}
-
-// parseInteger returns an integer, or an error line.
-func parseInteger(arg []byte) (int64, string) {
-	return parseAtLeast(arg, math.MinInt64, syntax.ErrInteger)
-}
-
-// parseSize is parseInteger with its own line for a negative one.
-func parseSize(arg []byte, ifNegative string) (int64, string) {
-	n, line := parseInteger(arg)
-	if n < 0 {
-		return 0, ifNegative
-	}
-	return n, line
 }
 
 // trimming has the options of XADD and XTRIM.
@@ -410,9 +395,8 @@ func xrange(d direction) handler {
 			if len(option) < 2 || !syntax.Is(option[0], "count") {
 				return Error(syntax.ErrSyntax)
 			}
-			var isNumber bool
-			if limit, isNumber = types.Number(option[1]); !isNumber {
-				return Error(syntax.ErrInteger)
+			if limit, line = parseInteger(option[1]); line != "" {
+				return Error(line)
 			}
 		}
 		return k.withStream(func(s stream) Reply {

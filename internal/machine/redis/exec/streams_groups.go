@@ -221,21 +221,12 @@ func deleteConsumer(k *key, args [][]byte) Reply {
 	return k.withGroupOfKey(args[0], errGroupNeedsKey, func(s stream, group kinds.Group) Reply {
 		_, isKnown := s.Consumer(group.Name, args[1])
 		var ids []kinds.StreamID
-		for _, p := range s.pendingByConsumer(group.Name)[string(args[1])] {
+		for _, p := range s.PendingByConsumer(group.Name)[string(args[1])] {
 			ids = append(ids, p.ID)
 		}
 		s.RemoveConsumer(group.Name, args[1])
 		return s.saveIf(isKnown, count(s.RemovePending(group.Name, ids...)))
 	})
-}
-
-// pendingByConsumer returns the pending entries of each consumer of a group that has any.
-func (s stream) pendingByConsumer(group []byte) map[string][]kinds.Pending {
-	all := map[string][]kinds.Pending{}
-	for p := range s.PendingFrom(group, kinds.StreamID{}) {
-		all[string(p.Consumer)] = append(all[string(p.Consumer)], p)
-	}
-	return all
 }
 
 func xack(k *key, args [][]byte) Reply {
@@ -300,9 +291,13 @@ func summarizePending(s stream, group kinds.Group) Reply {
 	if len(all) == 0 {
 		return Array(count(0), Reply{}, Reply{}, Reply{Kind: KindNullArray})
 	}
-	byConsumer, counts := s.pendingByConsumer(group.Name), Array()
+	byConsumer := map[string]int{}
+	for _, p := range all {
+		byConsumer[string(p.Consumer)]++
+	}
+	counts := Array()
 	for _, name := range slices.Sorted(maps.Keys(byConsumer)) {
-		counts.Items = append(counts.Items, Array(Bulk([]byte(name)), Bulk([]byte(strconv.Itoa(len(byConsumer[name]))))))
+		counts.Items = append(counts.Items, Array(Bulk([]byte(name)), Bulk([]byte(strconv.Itoa(byConsumer[name])))))
 	}
 	return Array(count(len(all)), idReply(all[0].ID), idReply(all[len(all)-1].ID), counts)
 }

@@ -49,7 +49,7 @@ func knownOrNull(n int64) Reply {
 
 func describeConsumers(k *key, args [][]byte) Reply {
 	return k.withGroupOfKey(args[0], errNoKey, func(s stream, group kinds.Group) Reply {
-		pending := s.pendingByConsumer(group.Name)
+		pending := s.PendingByConsumer(group.Name)
 		return each(slices.Collect(s.Consumers(group.Name)), func(c kinds.Consumer) Reply {
 			inactive := int64(kinds.Unknown)
 			if c.Active != kinds.Unknown {
@@ -135,7 +135,7 @@ func describeStream(k *key, options [][]byte) Reply {
 
 // describeGroup returns a group for the option FULL, with at most limit entries in each list of pending ones.
 func (s stream) describeGroup(g kinds.Group, limit int) Reply {
-	byConsumer := s.pendingByConsumer(g.Name)
+	byConsumer := s.PendingByConsumer(g.Name)
 	consumers := each(slices.Collect(s.Consumers(g.Name)), func(c kinds.Consumer) Reply {
 		own := byConsumer[string(c.Name)]
 		return properties(

@@ -28,9 +28,9 @@ type Job struct {
 	// Done is called once, from a method of the job's queue. It must not block, nor use that queue.
 	Done func(Result)
 
-	// List makes the listings that a script has lacked. It waits for them. The user of a Pipeline must call it before it adds a job to a
+	// MakeListings makes the listings that a script has lacked. It waits for them. The user of a Pipeline must call it before it adds a job to a
 	// queue, if TakeListing says so. It is nil unless the job has scripts.
-	List func()
+	MakeListings func()
 
 	// Divide returns one job for each key of the command. A Pipeline with the policy InOrder calls it instead of Done if the command
 	// exceeds the limits of a transaction. It must not block. nil: the command cannot be divided.
