@@ -222,7 +222,7 @@ redis-scripts: build ## compare generated scripts of Lua with Redis 7.2: make re
 
 .PHONY: applications-check
 applications-check: examples/python/.tools/installed examples/javascript/node_modules
-applications-check: build ## run six applications with their default Redis URL behind HAProxy, and compare them with Redis 7.2: make applications-check BENCH=Dapr
+applications-check: build ## run eight applications with their default Redis URL behind HAProxy, and compare them with Redis 7.2: make applications-check BENCH=Dapr
 	@cd test/redis && applications=$$(applications/install) && server=$$(./install-server) && REDIS_SERVER=$$server \
 		$(GO) test -count=1 -v -timeout 30m -run '^TestApplications$$/$(BENCH)' -applications.folder="$$applications" && libraries/lint applications
 

@@ -37,7 +37,13 @@ func newBrowser(t *testing.T) browser {
 // call it: after an error it marks the test as failed, and returns 0.
 func (b browser) post(target string, header http.Header, body string, reply any) (status int) {
 	b.t.Helper()
-	status, text, err := b.send(target, header, body)
+	return b.request(http.MethodPost, target, header, body, reply)
+}
+
+// request is post with any method.
+func (b browser) request(method, target string, header http.Header, body string, reply any) (status int) {
+	b.t.Helper()
+	status, text, err := b.send(method, target, header, body)
 	if err == nil && reply != nil {
 		err = json.Unmarshal(text, reply)
 	}
@@ -48,8 +54,8 @@ func (b browser) post(target string, header http.Header, body string, reply any)
 	return status
 }
 
-func (b browser) send(target string, header http.Header, body string) (status int, text []byte, err error) {
-	request, err := http.NewRequestWithContext(b.t.Context(), http.MethodPost, target, strings.NewReader(body))
+func (b browser) send(method, target string, header http.Header, body string) (status int, text []byte, err error) {
+	request, err := http.NewRequestWithContext(b.t.Context(), method, target, strings.NewReader(body))
 	if err != nil {
 		return 0, nil, err
 	}
@@ -142,6 +148,7 @@ var mediaWiki = application{
 		"concurrent guesses: map[wrongpassword:6]", "one more guess: login-throttled",
 		"concurrent visits: map[true <p>Version 3\n</p>:4]",
 		"logged in since the first round: true",
+		"edits: Success Success Success", "pages in the category: 0", "after the jobs: 1", "jobs left: 0",
 	},
 }
 
@@ -159,6 +166,10 @@ func startMediaWiki(t *testing.T, redisAddr string) scenario {
 	env := []string{"MW_CONFIG_FILE=" + settings, "WIKI=" + folder, "REDIS_ADDR=" + redisAddr}
 	for _, addr := range addrs {
 		awaitListener(t, startServer(t, "MediaWiki", serverCommand(t, env, "php", "-d", "opcache.enable_cli=1", "-S", addr, "-t", code)), addr)
+	}
+
+	maintain := func(script string) string {
+		return run(t, serverCommand(t, nil, "php", code+"/maintenance/"+script), env...)
 	}
 
 	users := map[string]wikiUser{}
@@ -180,10 +191,34 @@ func startMediaWiki(t *testing.T, redisAddr string) scenario {
 		}
 		// MediaWiki checks and counts in two steps, so concurrent guesses could exceed the limit with Redis too. These only
 		// reach it, and a lost count would allow one more.
-		return append(results,
+		results = append(results,
 			fmt.Sprint("concurrent guesses: ", together(6, guess)), "one more guess: "+guess(0),
 			fmt.Sprint("concurrent visits: ", together(4, visit)),
 			fmt.Sprint("logged in since the first round: ", users[firstRound].isLoggedIn()))
+
+		editor := wikiUser{newBrowser(t), sites[1], "Editor " + round}
+		return append(results, editor.categorize(round, maintain)...)
+	}
+}
+
+// categorize adds a category to a template. Only a job adds the page that uses the template to that category.
+func (u wikiUser) categorize(name string, maintain func(script string) (output string)) []string {
+	u.createAccount()
+	u.logIn(wikiPassword)
+	template := "Template:" + name
+	edits := []string{u.edit(template, "Text"), u.edit("About "+name, "{{"+name+"}}")}
+	maintain("runJobs.php") // the jobs of the earlier edits would find the category too
+	edits = append(edits, u.edit(template, "<includeonly>[[Category:"+name+"]]</includeonly>"))
+
+	pages := func() int {
+		return len(u.call("query", "list", "categorymembers", "cmtitle", "Category:"+name).Query.CategoryMembers)
+	}
+	before := pages()
+	maintain("runJobs.php")
+	return []string{
+		"edits: " + strings.Join(edits, " "),
+		fmt.Sprint("pages in the category: ", before), fmt.Sprint("after the jobs: ", pages()),
+		"jobs left: " + strings.TrimSpace(maintain("showJobs.php")),
 	}
 }
 
@@ -200,8 +235,9 @@ type wikiReply struct {
 	Edit                       struct{ Result string }
 	Parse                      struct{ Text string }
 	Query                      struct {
-		Tokens   map[string]string
-		UserInfo struct{ Name string }
+		Tokens          map[string]string
+		UserInfo        struct{ Name string }
+		CategoryMembers []struct{ Title string }
 	}
 }
 

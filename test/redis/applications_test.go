@@ -46,9 +46,11 @@ func TestApplications(t *testing.T) {
 	for name, app := range map[string]application{
 		"Dapr":       dapr,
 		"Envoy":      envoy,
+		"Gitea":      gitea,
 		"Hocuspocus": hocuspocus,
 		"LiteLLM":    liteLLM,
 		"MediaWiki":  mediaWiki,
+		"pretalx":    pretalx,
 		"Rspamd":     rspamd,
 	} {
 		t.Run(name+"/Redis", app.runWithRedis)

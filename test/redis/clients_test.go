@@ -203,7 +203,7 @@ func TestRedisBenchmark(t *testing.T) {
 // run runs a command, which must succeed, and returns its output.
 func run(t *testing.T, command *exec.Cmd, env ...string) string {
 	t.Helper()
-	command.Env = append(os.Environ(), env...)
+	command.Env = append(command.Environ(), env...)
 	output, err := command.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", command, err, output)

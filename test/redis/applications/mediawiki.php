@@ -1,5 +1,5 @@
 <?php
-// The settings of a wiki with its sessions and caches in Redis. WIKI is the folder that the installer has written.
+// The settings of a wiki with its sessions, caches and jobs in Redis. WIKI is the folder that the installer has written.
 
 declare(strict_types=1);
 
@@ -13,6 +13,14 @@ $wgMainCacheType = 'redis';
 $wgSessionCacheType = 'redis';
 $wgParserCacheType = 'redis';
 $wgMainStash = 'redis';
+
+$wgJobTypeConf['default'] = [
+    'class' => 'JobQueueRedis',
+    'redisServer' => getenv('REDIS_ADDR'),
+    'redisConfig' => [],
+    'daemonized' => true,
+];
+$wgJobRunRate = 0; // only runJobs.php runs jobs
 
 // No window ends during a test.
 $wgRateLimits['edit'] = ['user' => [3, 86400]];
