@@ -73,9 +73,13 @@ func runQueueFaults(t *testing.T, file string, servers sentinelServers) (lost in
 		adding.Go(func() { pauses = append(pauses, fmt.Sprintf("%.1f", p.addMany(jobsPerFault).Seconds())) })
 		time.Sleep(time.Second) // real time: the fault meets a busy queue
 		end := faults[round%len(faults)](t, master)
+		ranBefore := len(q.runs())
 		time.Sleep(faultLength) // real time: the length of the fault
 		end()
+		ranAfter := len(q.runs())
 		adding.Wait()
+		t.Logf("fault %d: %d jobs had run at its beginning, and %d at its end; %d are refused so far, the latest with: %v",
+			round+1, ranBefore, ranAfter, p.refused, p.refusal)
 	}
 	servers.awaitMaster(t)
 	select {
@@ -92,7 +96,12 @@ func runQueueFaults(t *testing.T, file string, servers sentinelServers) (lost in
 	for _, count := range q.runs() {
 		repeated += min(1, count-1)
 	}
-	lost = len(q.missing(p.added))
+	missing := q.missing(p.added)
+	lost = len(missing)
+	for _, name := range missing[:min(lost, queueFaults)] {
+		// Jobs run in their order, so this number shows whether the worker was about to get the job when a fault began.
+		t.Logf("%s is lost; %d jobs were acknowledged before it", name, 1+slices.Index(p.added, name))
+	}
 	t.Logf("acknowledged %d, refused %d, lost %d, ran twice %d; the producer's longest pause in each fault, in s: %s",
 		len(p.added), p.refused, lost, repeated, strings.Join(pauses, " "))
 	return lost
@@ -111,6 +120,7 @@ type pacedProducer struct {
 	producer
 	added   []string
 	refused int
+	refusal error // the latest one
 }
 
 // addMany tries to add some jobs, and returns the longest time without an acknowledgement.
@@ -121,8 +131,9 @@ func (p *pacedProducer) addMany(count int) (longest time.Duration) {
 	for range count {
 		<-pace.C
 		name := fmt.Sprint("job-", len(p.added)+p.refused)
-		if p.add(name) != nil {
+		if err := p.add(name); err != nil {
 			p.refused++
+			p.refusal = err
 			continue
 		}
 		p.added = append(p.added, name)
