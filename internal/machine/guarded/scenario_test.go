@@ -99,6 +99,7 @@ func scenarios() []coretest.Scenario {
 		{Name: "commit-breaks-reservation", Bug: "commit-breaks-reservation", Run: commitBreaksReservation},
 		{Name: "turn-ends-early", Bug: "turn-ends-early", Run: turnEndsEarly},
 		{Name: "outdated-name-skips-waitlist", Bug: "outdated-name-skips-waitlist", Run: outdatedNameSkipsWaitlist},
+		{Name: "shared-counter-ignored", Bug: "shared-counter-ignored", Run: sharedCounterIgnored},
 		{Name: "rerun-counts-as-young", Bug: "rerun-counts-as-young", Run: rerunCountsAsYoung},
 		{Name: "distant-turn-ends-early", Bug: "turn-ends-early", Run: distantTurnEndsEarly},
 		{Name: "release-overtakes", Bug: "release-overtakes", Run: releaseOvertakes},

@@ -252,6 +252,34 @@ func TestPlainWriteDoesNotWaitForAWholeTurn(t *testing.T) {
 // nameAfterX writes a key that it names after the counter x.
 const nameAfterX = "local n = redis.call('incr', 'x') redis.call('set', 'job' .. n, 1) return n"
 
+// waitsAfterLossAt lets another node run nameAfterX just before the holds of an attempt. It reports whether the next attempt joins the waitlist of x.
+func (x *transaction) waitsAfterLossAt(name string) bool {
+	x.before(clientop.HoldStep)
+	x.c.beginWith(nameAfterX, "x", name).finish()
+	isPending := func(kind clientop.StepKind) bool { return len(x.pending) > 0 && x.pending[0].Guarded.Step.Is(kind) }
+	for x.step(); isPending(clientop.ReleaseStep); {
+		x.step()
+	}
+	return isPending(clientop.WaitStep) && x.pending[0].Key.String() == "x"
+}
+
+// Two scripts share their first attempt, and another node uses the name of one.
+func sharedCounterIgnored(t *testing.T) string {
+	c := newCluster(t, "abc")
+	x := c.newTransaction()
+	x.add(nameAfterX, "x", "y")
+	x.add(nameAfterX, "x", "y")
+	x.next()
+	results := []clientop.Result{x.do(0), x.do(1)}
+	x.attempts[0].Finish(x.clock(), results)
+	x.scheduler.Fill(x.attempts[0])
+	x.next()
+	if !x.waitsAfterLossAt("job1") {
+		return "the scripts do not wait for their turn at the counter"
+	}
+	return ""
+}
+
 // Other nodes use each name before a script can, although the script's second attempt has reserved its keys.
 func outdatedNameSkipsWaitlist(t *testing.T) string {
 	c := newCluster(t, "abc")
@@ -261,13 +289,7 @@ func outdatedNameSkipsWaitlist(t *testing.T) string {
 	x.addJob(job)
 	x.next()
 	for _, name := range []string{"job1", "job2"} {
-		x.before(clientop.HoldStep)
-		c.beginWith(nameAfterX, "x", name).finish()
-		x.step()
-		for len(x.pending) > 0 && x.pending[0].Guarded.Step.Is(clientop.ReleaseStep) {
-			x.step()
-		}
-		if len(x.pending) == 0 || !x.pending[0].Guarded.Step.Is(clientop.WaitStep) || x.pending[0].Key.String() != "x" {
+		if !x.waitsAfterLossAt(name) {
 			return "after a loss at " + name + ", the script does not wait for its turn at the counter"
 		}
 	}

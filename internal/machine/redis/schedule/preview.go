@@ -177,5 +177,9 @@ func (q *Transaction) isNameOutdated(j *Job, found name) bool {
 	case j.reruns > 0: // an earlier run has found other names
 		return true
 	}
-	return q.attempt.losses == 0 && slices.ContainsFunc(j.queues, func(k *scheduledKey) bool { return q.handover.lost[k] })
+	return slices.ContainsFunc(j.queues, func(k *scheduledKey) bool {
+		// A key that several jobs of this node share is probably busy at other nodes too.
+		sharesKey := func(other *Job) bool { return other != j && slices.Contains(other.queues, k) }
+		return q.handover.lost[k] || slices.ContainsFunc(q.jobs, sharesKey)
+	})
 }

@@ -399,6 +399,12 @@
     - in: machine/redis/schedule.Transaction.isNameOutdated
       start: if q.attempt.losses > 0 { return false }
 
+- name: shared-counter-ignored
+  mistake: After their first loss at found keys, scripts that share the key that gives the names run again without waiting for their turn there.
+  edits:
+    - in: machine/redis/schedule.Transaction.isNameOutdated
+      start: if j.reruns == 0 { return false }
+
 - name: rerun-counts-as-young
   mistake: An attempt has the age of its first job, although a job behind it has waited longer.
   edits:
