@@ -36,6 +36,7 @@ func failedWriteScenarios() []coretest.Scenario {
 		{Name: "failed-list-during-round", Bug: "failed-scan-hides", Run: failedListDuringRound},
 		{Name: "seal-missing", Bug: "seal-missing", Run: sealMissing},
 		{Name: "seal-ignored", Bug: "seal-ignored", Run: sealMissing},
+		{Name: "seal-at-same-ballot", Bug: "seal-at-same-ballot", Run: sealAtSameBallot},
 		{Name: "seal-of-older-value", Bug: "seal-ignored", Run: sealOfOlderValue},
 		{Name: "seal-unrepaired", Bug: "seal-unrepaired", Run: sealUnrepaired},
 		{Name: "seal-without-promise", Bug: "seal-without-promise", Run: sealWithoutPromise},

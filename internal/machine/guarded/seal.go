@@ -213,6 +213,9 @@ func (m *Machine) voteForSeal(now core.Now, p ring.Partition, q *core.Scan, out 
 // rankOf returns the ballot by which a round compares an owner's answer with the others.
 func rankOf(a *core.Prepared) core.Ballot { return max(a.Accepted, a.Sealed) }
 
+// isSealedAbove reports whether an owner's answer has its rank from the seal, and not from its state.
+func isSealedAbove(a *core.Prepared) bool { return a.Sealed > a.Accepted }
+
 // isVoid reports whether an owner's seal shows that another owner's state with a ballot was never decided. own is the ballot that the
 // owner with the seal has accepted.
 func isVoid(ballot, own, sealed core.Ballot) bool { return own < ballot && ballot <= sealed }

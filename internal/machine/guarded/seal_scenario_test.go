@@ -31,6 +31,23 @@ func sealMissing(t *testing.T) string {
 	return c.mustRead("e"+second+third, missing)
 }
 
+// sealAtSameBallot lets the write time out at its proposer. The lost promise, and so the seal, is then exactly the ballot of that write.
+func sealAtSameBallot(t *testing.T) string {
+	c, first, second, third := newLedCluster(t)
+	write := c.create(id.Node(first), "x")
+	c.deliverOnly(first, second)
+	c.Queue = nil
+	c.Now += 4 * time.Second // so no usual round follows, whose promise the proposer would store
+	c.run(first, time.Second)
+	if c.Queue = nil; write.Code == 0 || write.won() {
+		t.Fatalf("the write has the code %v", write.Code)
+	}
+	if got := c.readByList("e" + first + third); got != missing {
+		t.Fatalf("the list shows %s", got)
+	}
+	return c.mustRead("e"+second+third, missing)
+}
+
 func sealOfOlderValue(t *testing.T) string {
 	c, first, second, third := newLedCluster(t)
 	c.set(first+"abc", value("old"))

@@ -80,7 +80,14 @@ func (r *rounds) takePrepared(v *voter, a *core.Prepared) {
 
 // outranks reports whether a round prefers the state in one answer to that in another one.
 func outranks(a, b *core.Prepared) bool {
-	return cmp.Or(cmp.Compare(rankOf(a), rankOf(b)), cmp.Compare(a.Accepted, b.Accepted), cmp.Compare(a.Age, b.Age)) > 0
+	if rankOf(a) != rankOf(b) {
+		return rankOf(a) > rankOf(b)
+	}
+	if isSealedAbove(a) != isSealedAbove(b) {
+		// The other state has exactly the ballot of the seal, so it is void too.
+		return isSealedAbove(a)
+	}
+	return cmp.Or(cmp.Compare(a.Accepted, b.Accepted), cmp.Compare(a.Age, b.Age)) > 0
 }
 
 func (r *rounds) take(v *voter, yes bool, disk uint64, promised core.Ballot) {

@@ -647,6 +647,12 @@
     - in: machine/guarded.rankOf
       start: return a.Accepted
 
+- name: seal-at-same-ballot
+  mistake: A round prefers a void state whose ballot is exactly that of the seal.
+  edits:
+    - in: machine/guarded.isSealedAbove
+      start: return false
+
 - name: seal-unrepaired
   mistake: An owner gets a seal although it lacks a decided state.
   edits:
