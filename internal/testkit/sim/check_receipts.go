@@ -44,10 +44,12 @@ func (k *keyHistory) acceptKeptTotals(e *expectation, field, shown string) {
 	}
 	differences := []int64{0}
 	for _, node := range k.countingNodes(e.counted, field) {
-		before := differences
-		for _, kept := range k.mayBeKept(e, node, field) {
-			for _, d := range before {
-				differences = append(differences, d+kept)
+		for _, sums := range k.mayBeKept(e, node, field) {
+			before := differences
+			for _, kept := range sums {
+				for _, d := range before {
+					differences = append(differences, d+kept)
+				}
 			}
 		}
 	}
@@ -66,20 +68,25 @@ func (k *keyHistory) countingNodes(increments audit.Set, field string) (nodes []
 	return nodes
 }
 
-// mayBeKept returns the sums of a node's latest removed increments, back to the first one that a removal has certainly seen. Other
-// owners may have told the overwrite of any state of the total, so each of these sums is possible.
-func (k *keyHistory) mayBeKept(e *expectation, node id.Node, field string) (sums []int64) {
+// mayBeKept returns, for each total of a node, the sums of its latest removed increments, back to the first one that a removal has certainly
+// seen. Other owners may have told the overwrite of any state of the total, so each of these sums is possible.
+func (k *keyHistory) mayBeKept(e *expectation, node id.Node, field string) (totals [][]int64) {
+	var sums []int64
 	var sum int64
+	var seen *mint // the increment of the present total that a removal has certainly seen
 	for i := len(k.mints) - 1; i >= 0; i-- {
-		m := &k.mints[i]
-		if !e.removed.Has(i) || m.dot.Actor.Node != node || m.field() != field {
-			continue
+		switch m := &k.mints[i]; {
+		case m.dot.Actor.Node != node || m.field() != field:
+		case seen != nil && e.counted.Has(i) && m.dot.Actor != seen.dot.Actor:
+			// The later start has not had this increment, or the removal would have seen it too. So the earlier start has a total of its own.
+			totals, sums, sum, seen = append(totals, sums), nil, 0, nil
+		case seen != nil || !e.removed.Has(i):
+		case k.namedByReceipt.Has(i):
+			sum += m.change().Number
+			sums = append(sums, sum)
+		default:
+			seen = m
 		}
-		if !k.namedByReceipt.Has(i) {
-			break
-		}
-		sum += m.change().Number
-		sums = append(sums, sum)
 	}
-	return sums
+	return append(totals, sums)
 }

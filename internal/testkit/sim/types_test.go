@@ -193,3 +193,25 @@ func TestPartOfCounter(t *testing.T) {
 	s.w.emit(finished{o, &clientop.Result{Code: contract.CodeOK, Set: got, Context: got.Clock}})
 	s.expect("false sibling")
 }
+
+// A receipt names the first increment of a start, which then counts on. A later start lacks that total, and a removal sees its increment.
+func TestKeptTotalOfAnEarlierStart(t *testing.T) {
+	k := &keyHistory{}
+	e := &expectation{}
+	for i, start := range []uint64{1, 1, 2, 2} {
+		update := &types.Update{Type: types.Value, Changes: []types.Change{{Action: types.Add, Number: 1 << i}}}
+		k.mints = append(k.mints, mint{dot: version.Dot{Actor: version.Actor{Node: "n1", Epoch: version.Epoch{Start: start}}}, write: &write{update: update}})
+		if i%2 == 0 {
+			e.removed.Add(i)
+		} else {
+			e.counted.Add(i)
+		}
+	}
+	k.namedByReceipt.Add(0)
+	for shown, isRight := range map[string]bool{"11": true, "14": false, "15": false} {
+		e.fields = map[string]string{"": "10"}
+		if k.acceptKeptTotals(e, "", shown); (e.fields[""] == shown) != isRight {
+			t.Errorf("the counter shows %s, and the checker expects %s", shown, e.fields[""])
+		}
+	}
+}
