@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/kvstore"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/telemetry"
 )
 
 // Guarded keys keep their promises under all faults, with two exceptions. Each ends the histories of the affected keys, and
@@ -80,11 +81,16 @@ func (g *guardedRun) acceptLoss() {
 	g.w.queue.push(g.w.now+lossPause, g.acceptLoss)
 	for p := range g.w.members() {
 		if p.up && p.joined && p.view != nil && p.view.Guard.IsChanging() {
-			if st := p.ctl.control.Status(); st.Guarded().Lost > 0 && !st.VotersLost {
+			if st := p.ctl.control.Status(); st.Guarded().Lost > 0 && !st.VotersLost && g.w.knowsAllMembers(&st) {
 				g.w.crew.askWithoutWaiting(p, &clientop.Change{Kind: clientop.AcceptLoss, Force: true})
 			}
 		}
 	}
+}
+
+// knowsAllMembers is the check that the refusal of accept-loss asks for. A node on an old disk may never have heard of the present owners.
+func (w *facts) knowsAllMembers(st *telemetry.ClusterStatus) bool {
+	return !slices.ContainsFunc(slices.Collect(w.members()), func(p *process) bool { return p.joined && st.Member(p.id) == nil })
 }
 
 // noteCopy notes that a fault copies the disk of a node.

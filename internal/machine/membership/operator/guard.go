@@ -25,7 +25,8 @@ func (a *applier) acceptGuardedLoss() {
 		a.refuse("%s keeps damaged tables, which may have guarded keys; stop it and use 'dynamo salvage' first", a.st.Members[keeper].ID)
 	case !a.change.Force:
 		a.refuse("%d partitions have lost too many disks: their guarded keys may get older values back or be missing, so a lock "+
-			"may get a second holder; stop the programs that hold locks, and use --force", lost)
+			"may get a second holder; members that this node does not know may still serve these keys, so check that 'dynamo status' "+
+			"lists all members, stop the programs that hold locks, and use --force", lost)
 	case !g.IsChanging() || !g.Live[0].Equal(a.st.Guard.Live[0]) || g.Name.Number+decision.LossGap >= decision.MaxGuardNumber:
 		a.refuse("the next owners of the guarded keys are not decided yet; try again in a moment")
 	case g.Forced:
