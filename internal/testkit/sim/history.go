@@ -431,9 +431,27 @@ func (h *history) checkContext(who string, k *keyHistory, clock version.Clock, s
 				who, k.key, k.mints[i].dot, k.mints[i].write.number)
 		})
 	})
-	if unknown > 0 {
+	if unknown > 0 && unknown > k.replacedAtOnce(clock) {
 		h.fail("context", "%s of %s has a context that covers %d dots that were never minted", who, k.key, unknown)
 	}
+}
+
+// replacedAtOnce counts the dots of a clock that lie between two mints of one record. A later step of their write has replaced these
+// versions, so no node has stored them.
+func (k *keyHistory) replacedAtOnce(clock version.Clock) (count uint64) {
+	for i := 1; i < len(k.mints); i++ {
+		before, after := &k.mints[i-1], &k.mints[i]
+		if before.record != after.record || before.dot.Actor != after.dot.Actor {
+			continue
+		}
+		for counter := before.dot.Counter + 1; counter < after.dot.Counter; counter++ {
+			dot := version.Dot{Actor: after.dot.Actor, Counter: counter}
+			if _, isMinted := k.At(dot); !isMinted && clock.Covers(dot) {
+				count++
+			}
+		}
+	}
+	return count
 }
 
 // addContext stores the context that an operation has returned, so that its client and others can use it.

@@ -215,3 +215,16 @@ func TestKeptTotalOfAnEarlierStart(t *testing.T) {
 		}
 	}
 }
+
+func TestDotsThatOneWriteHasReplaced(t *testing.T) {
+	actor := version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1}}
+	for secondRecord, want := range map[uint64]uint64{1: 1, 2: 0} {
+		k := &keyHistory{mints: []mint{
+			{dot: version.Dot{Actor: actor, Counter: 1}, record: 1},
+			{dot: version.Dot{Actor: actor, Counter: 3}, record: secondRecord},
+		}}
+		if got := k.replacedAtOnce(version.RangeClock(actor, 1, 4)); got != want {
+			t.Errorf("with the third dot in record %d, %d dots count as replaced; want %d", secondRecord, got, want)
+		}
+	}
+}
