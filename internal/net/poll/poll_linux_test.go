@@ -258,8 +258,10 @@ func TestPollersRunAtOnce(t *testing.T) {
 func TestRoundIsRepeatedWithoutData(t *testing.T) {
 	events, rounds := make(chan string, 1000), 0
 	f := fixtureOf(t, events, NewGroup(1, patient, func() bool {
-		events <- "again"
-		rounds++
+		// While the socket is being closed, epoll may report it in any number of further rounds. They must not fill the channel.
+		if rounds++; rounds <= 3 {
+			events <- "again"
+		}
 		return rounds < 3
 	}))
 	f.connect(nil)
